@@ -1,7 +1,4 @@
 //! `cronlatch doctor`: each check fails where it has to, held by the real binary and real databases.
-#![allow(clippy::unwrap_used)]
-
-mod support;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,13 +7,13 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use support::answer::Answer;
-use support::daemon::BINARY;
-use support::fleet::Fleet;
-use support::pgbouncer::Pgbouncer;
-use support::postgres::{Cluster, Shutdown};
-use support::schedule::Schedule;
-use support::tables::Database;
+use crate::support::answer::Answer;
+use crate::support::daemon::BINARY;
+use crate::support::fleet::Fleet;
+use crate::support::pgbouncer::Pgbouncer;
+use crate::support::postgres::{Cluster, Shutdown};
+use crate::support::schedule::Schedule;
+use crate::support::tables::Database;
 
 /// A configuration of one job, and a database.
 struct Patient {
@@ -251,7 +248,7 @@ fn two_daemons_of_one_name_and_those_that_disagree_are_named() {
     patient.fleet.launch("a");
     patient.fleet.launch("b");
     patient.fleet.wait_until_up();
-    support::wait::eventually("both are seen", support::wait::PATIENCE, || {
+    crate::support::wait::eventually("both are seen", crate::support::wait::PATIENCE, || {
         let (code, found) = patient.complaints();
         let checks: Vec<_> = found.iter().map(|(check, status, _)| (check.as_str(), status.as_str())).collect();
         code == 0 && checks == [("host names", "warn"), ("schedules", "warn")]

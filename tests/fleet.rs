@@ -1,9 +1,6 @@
 //! Three daemons, twenty triggers a second, sixty seconds: every trigger runs once, and nothing overlaps.
 //!
 //! A test crate of its own, so that nothing else runs beside it.
-#![allow(clippy::unwrap_used)]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -11,11 +8,11 @@ use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
-use support::fleet::Fleet;
-use support::ledger::Entries;
-use support::schedule::Schedule;
-use support::tables::{Database, Run};
-use support::wait::{PATIENCE, eventually};
+use crate::support::fleet::Fleet;
+use crate::support::ledger::Entries;
+use crate::support::schedule::Schedule;
+use crate::support::tables::{Database, Run};
+use crate::support::wait::{PATIENCE, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 80;

@@ -1,6 +1,5 @@
 //! `cronlatch import` as people call it: the real binary on crontabs in a folder, its TOML given to
 //! `cronlatch check`, its shell lines to a real shell.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -13,10 +12,7 @@ use proptest::sample::select;
 use serde_json::Value;
 use tempfile::TempDir;
 
-#[path = "support/answer.rs"]
-mod answer;
-
-use answer::Answer;
+use crate::support::answer::Answer;
 
 /// A folder with crontabs.
 struct Folder(TempDir);

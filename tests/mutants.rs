@@ -6,16 +6,14 @@
 //! Two rules are not here, for what they guard has a second guard, and nothing can be seen from outside where one of the two is
 //! missing: a renewal asks for the owner, and a deadline counts from before the request, but the shim ends a tree by
 //! the deadline that it knows, and no answer is taken that comes later than the slack. The model in `tests/protocol` has both.
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-mod support;
+#![allow(clippy::print_stderr)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use support::scratch::{Farewell, Scratch};
-use support::tables::Database;
+use crate::support::scratch::{Farewell, Scratch};
+use crate::support::tables::Database;
 
 struct Mutant {
     name: &'static str,
@@ -100,10 +98,8 @@ fn each_rule_is_where_its_mutant_looks_for_it() {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn each_mutant_is_found() {
-    if std::env::var_os("CRONLATCH_TEST_LONG").is_none() {
-        return;
-    }
     let only = std::env::var("CRONLATCH_TEST_MUTANT").unwrap_or_default();
     let spared: Vec<_> = MUTANTS.iter().filter(|mutant| mutant.name.contains(&only)).filter_map(survives).collect();
     assert!(spared.is_empty(), "{}", spared.join("\n\n"));

@@ -1,13 +1,11 @@
 //! Through a stock pgbouncer in transaction mode: no statement of one host meets the session of
 //! another's.
 
-#![allow(clippy::unwrap_used, reason = "a test says by its panic what went wrong")]
-
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::pgbouncer::Pgbouncer;
+use crate::support::postgres::Cluster;
 use chrono::{TimeDelta, Utc};
 use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
@@ -17,8 +15,6 @@ use cronlatch::store::{
     SharedStore, StoreError, WhenHeld, open,
 };
 use cronlatch::trigger::{RunId, RunState, Target, Trigger, TriggerKind};
-use support::pgbouncer::Pgbouncer;
-use support::postgres::Cluster;
 use tokio::task::JoinSet;
 
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -1,7 +1,4 @@
 //! What `contention` and `why` tell of a real fleet: by its tables, and by its logs alone.
-#![allow(clippy::unwrap_used)]
-
-mod support;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,15 +8,15 @@ use chrono::{SubsecRound, TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use support::answer::Answer;
-use support::asking::ask;
-use support::daemon::BINARY;
-use support::fleet::Fleet;
-use support::machine::write_script;
-use support::postgres::{Cluster, Shutdown};
-use support::schedule::{EVERY_SECOND, Schedule};
-use support::tables::{Database, Run};
-use support::wait::{PATIENCE, eventually};
+use crate::support::answer::Answer;
+use crate::support::asking::ask;
+use crate::support::daemon::BINARY;
+use crate::support::fleet::Fleet;
+use crate::support::machine::write_script;
+use crate::support::postgres::{Cluster, Shutdown};
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::tables::{Database, Run};
+use crate::support::wait::{PATIENCE, eventually};
 
 const SHARED: &str = "lock = \"shared\"";
 
@@ -31,7 +28,7 @@ fn command(arguments: &[&str]) -> Command {
 
 /// What each daemon of a fleet has said, a file a host.
 fn logs(fleet: &Fleet) -> Vec<PathBuf> {
-    let write = |(place, daemon): (usize, &support::daemon::Daemon)| {
+    let write = |(place, daemon): (usize, &crate::support::daemon::Daemon)| {
         let path = fleet.folder().join(format!("{place}-{}.log", daemon.host()));
         let lines = daemon.log().lines().iter().map(|line| format!("{line}\n")).collect::<String>();
         fs::write(&path, lines).unwrap();
@@ -144,7 +141,7 @@ fn by_the_journal(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
 /// A line of a log as `journalctl -o json` says it: every value is text.
 fn entry(line: &str) -> String {
     let Value::Object(fields) = serde_json::from_str(line).unwrap() else { return String::new() };
-    let at = support::tables::instant(&fields["timestamp"]).unwrap();
+    let at = crate::support::tables::instant(&fields["timestamp"]).unwrap();
     let mut entry = json!({ "__REALTIME_TIMESTAMP": at.timestamp_micros().to_string(), "MESSAGE": fields["message"] });
     for (name, value) in fields.iter().filter(|(name, _)| !["timestamp", "message", "level"].contains(&name.as_str())) {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -261,7 +258,8 @@ fn why_tells_of_an_outage_which_hosts_did_not_reach_the_database() {
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
     cluster.stop(Shutdown::Immediate);
     let lost = ["a", "b"].map(|host| fleet[host].wait_for_event("database.lost", |_| true));
-    let away_since = lost.iter().filter_map(|event| support::tables::instant(&event["timestamp"])).max().unwrap();
+    let away_since =
+        lost.iter().filter_map(|event| crate::support::tables::instant(&event["timestamp"])).max().unwrap();
     // One instant at least that nobody could claim.
     let at = (away_since + TimeDelta::seconds(2)).trunc_subsecs(0);
     // What is tried again and again is given up at the next try after a later trigger has come, two seconds apart at most.

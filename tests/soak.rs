@@ -1,19 +1,17 @@
 //! Three hosts, 200 jobs, three quarters of an hour with mild faults: nothing grows.
 //!
 //! `tests/run --long --test soak -- --nocapture`; `CRONLATCH_TEST_SOAK=5` for five minutes, of which each is a round.
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
-
-mod support;
+#![allow(clippy::print_stderr)]
 
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use support::fleet::Fleet;
-use support::machine::belongings;
-use support::schedule::Schedule;
-use support::tables::Database;
-use support::wait::{PATIENCE, eventually};
+use crate::support::fleet::Fleet;
+use crate::support::machine::belongings;
+use crate::support::schedule::Schedule;
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 200;
@@ -28,10 +26,8 @@ struct Measured {
 }
 
 #[test]
+#[ignore = "needs --long"]
 fn nothing_grows_in_three_quarters_of_an_hour() {
-    if std::env::var_os("CRONLATCH_TEST_LONG").is_none() {
-        return;
-    }
     let minutes = std::env::var("CRONLATCH_TEST_SOAK").ok().and_then(|text| text.parse().ok()).unwrap_or(45);
     let mut fleet = Fleet::new();
     let database = Database::postgres();

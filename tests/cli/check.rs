@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::ask;
+use crate::cli::ask;
 use crate::support::fleet::Fleet;
 
 #[test]

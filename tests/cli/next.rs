@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::ask;
+use crate::cli::ask;
 use crate::support::answer::Answer;
 use crate::support::fleet::Fleet;
 

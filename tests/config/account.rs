@@ -6,16 +6,14 @@ use std::process::{Command, Stdio};
 use cronlatch::config;
 use rustix::process::geteuid;
 
-use crate::fixtures::{HEAD, folder, lines, names};
+use crate::config::fixtures::{HEAD, folder, lines, names};
 
 /// `nobody` and `nogroup`.
 const NOBODY: u32 = 65_534;
 
 #[test]
+#[ignore = "needs root"]
 fn a_daemon_that_runs_as_root_refuses_jobs_that_do_not_say_as_whom_they_run() {
-    if !geteuid().is_root() {
-        return;
-    }
     let job = |name: &str, user: &str| format!("[jobs.{name}]\nschedule = \"@daily\"\nshell = \"true\"\n{user}\n");
     let main = format!("{HEAD}{}{}", job("root", "user = \"root\""), job("own", "user = \"@daemon\""));
     let careless = job("a", "user = \"no-such-user\"") + &job("careless", "");

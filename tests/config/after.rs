@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use cronlatch::config;
 use cronlatch::job::JobName;
 
-use crate::fixtures::{GOOD, HEAD, bare, folder, good, lines, lines_of, load, names, warnings, write};
+use crate::config::fixtures::{GOOD, HEAD, bare, folder, good, lines, lines_of, load, names, warnings, write};
 
 /// Jobs with nothing but their name and these keys, each on four lines.
 fn jobs(jobs: &[(&str, &str)]) -> String {

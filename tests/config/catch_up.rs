@@ -2,7 +2,7 @@
 
 use cronlatch::job::CatchUp;
 
-use crate::fixtures::{bare, good, lines_of, secs};
+use crate::config::fixtures::{bare, good, lines_of, secs};
 
 #[test]
 fn each_fault_of_the_keys_of_catch_up_is_told_with_its_place_and_its_remedy() {

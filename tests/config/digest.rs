@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cronlatch::job::JobName;
 
-use crate::fixtures::{HEAD, bare, good, job};
+use crate::config::fixtures::{HEAD, bare, good, job};
 
 #[test]
 fn a_digest_tells_what_a_job_does_and_not_how_it_is_written() {

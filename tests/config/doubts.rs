@@ -2,7 +2,7 @@
 
 use cronlatch::config;
 
-use crate::fixtures::{HEAD, bare, folder, warnings};
+use crate::config::fixtures::{HEAD, bare, folder, warnings};
 
 #[test]
 fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {

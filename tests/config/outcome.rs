@@ -2,7 +2,7 @@
 
 use cronlatch::job::{OnLeaseLost, Retries};
 
-use crate::fixtures::{good, job, lines_of, secs, warnings};
+use crate::config::fixtures::{good, job, lines_of, secs, warnings};
 
 #[track_caller]
 fn retries(keys: &str) -> Retries {

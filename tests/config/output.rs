@@ -7,7 +7,7 @@ use cronlatch::job::{OutputFile, OutputKeep, OutputTo};
 
 use rustix::fs::{CWD, mkfifoat};
 
-use crate::fixtures::{good, job, lines_of, secs, warnings};
+use crate::config::fixtures::{good, job, lines_of, secs, warnings};
 
 #[track_caller]
 fn output(keys: &str) -> OutputTo {

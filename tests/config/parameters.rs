@@ -2,7 +2,7 @@
 
 use cronlatch::job::judge_parameters;
 
-use crate::fixtures::{good, job, lines_of};
+use crate::config::fixtures::{good, job, lines_of};
 
 #[test]
 fn parameters_of_the_defaults_are_those_of_each_job_that_has_none() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cronlatch::fleet::{HostName, Label};
 use cronlatch::job::{OnLeaseLost, RunOn};
 
-use crate::fixtures::{HEAD, bare, good, lines_of};
+use crate::config::fixtures::{HEAD, bare, good, lines_of};
 
 #[test]
 fn each_fault_of_the_keys_of_placement_is_told_with_its_place_and_its_remedy() {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cronlatch::job::{Limits, ProcessSetup, Stdin, Umask};
 
-use crate::fixtures::{good, job, lines_of, secs};
+use crate::config::fixtures::{good, job, lines_of, secs};
 
 /// What a job with these keys says about its process.
 #[track_caller]

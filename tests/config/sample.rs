@@ -7,7 +7,7 @@ use cronlatch::config::{self, Loaded};
 use cronlatch::job::Overlap;
 use cronlatch::lock::LeaseTiming;
 
-use crate::fixtures::{good, names, secs};
+use crate::config::fixtures::{good, names, secs};
 
 const SAMPLE: &str = include_str!("../../config/cronlatch.toml");
 

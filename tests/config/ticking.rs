@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cronlatch::job::start_delay;
 
-use crate::fixtures::{HEAD, bare, good, instants, lines_of, secs};
+use crate::config::fixtures::{HEAD, bare, good, instants, lines_of, secs};
 
 /// Keys of a job, from line 5 on, and what is told about them.
 const FAULTS: [(&str, &[&str]); 39] = [

@@ -1,6 +1,6 @@
 //! Triggers are claimed ahead of their instants, and run at them.
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, instant};

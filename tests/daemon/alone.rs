@@ -8,8 +8,9 @@ use cronlatch::clock::BootInstant;
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::Signal;
 
-use crate::accounting::wait_until_accounted;
-use crate::jobs::short;
+use crate::daemon::accounting::wait_until_accounted;
+use crate::daemon::jobs::short;
+use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::asking::ask;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
@@ -18,7 +19,6 @@ use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
-use crate::upgrade::{launch, upgrade};
 
 const ALONE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
 

@@ -6,8 +6,8 @@ use std::thread;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::answer::Answer;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;

@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::commands::cronlatch;
-use crate::held_start::HeldStart;
-use crate::jobs::{first_run_endures, first_run_holds, wait_for_beat};
-use crate::last_words::unexecuted;
+use crate::daemon::commands::cronlatch;
+use crate::daemon::held_start::HeldStart;
+use crate::daemon::jobs::{first_run_endures, first_run_holds, wait_for_beat};
+use crate::daemon::last_words::unexecuted;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
@@ -15,8 +15,8 @@ use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// The bound within which its host sees a request, and a moment for a loaded machine.
-const SEEN_WITHIN: Duration = Duration::from_secs(2);
+/// Far below the 30 s start timeout, which would end a hanging start even if the cancel had no effect.
+const CANCEL_BOUND: Duration = Duration::from_secs(8);
 
 /// The run of a job that is under way, told by its first beat.
 fn under_way(fleet: &Fleet, database: &Database, job: &str) -> Run {
@@ -25,7 +25,7 @@ fn under_way(fleet: &Fleet, database: &Database, job: &str) -> Run {
 }
 
 #[test]
-fn a_cancel_from_another_host_stops_the_run_by_term_within_two_seconds() {
+fn a_cancel_from_another_host_stops_the_run_by_term() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
@@ -37,7 +37,7 @@ fn a_cancel_from_another_host_stops_the_run_by_term_within_two_seconds() {
     let took = asked.elapsed();
     assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
     assert!(said.stdout.contains(&run.id) && said.stdout.contains("is over: cancelled (cancelled by "), "{said:?}");
-    assert!(took < SEEN_WITHIN + PATIENCE / 5, "it took {took:?}");
+    assert!(took < CANCEL_BOUND, "it took {took:?}");
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");
     let reason = ended.reason.as_deref().unwrap();
@@ -62,7 +62,7 @@ fn a_run_that_is_cancelled_before_its_process_is_started_executes_nothing() {
     let said = cronlatch(&held.config(), &["cancel", &held.run.id, "--wait"]);
     assert_eq!(said.code, 0, "{said:?}");
     let took = asked.elapsed();
-    assert!(took < SEEN_WITHIN + PATIENCE / 5, "it took {took:?}, as long as the start was waited for");
+    assert!(took < CANCEL_BOUND, "it took {took:?}, as long as the start was waited for");
     held.executes_nothing();
 }
 
@@ -81,7 +81,7 @@ fn a_run_whose_preparation_hangs_is_cancelled_and_executes_nothing() {
     let asked = Instant::now();
     let said = cronlatch(&fleet.config_path("a"), &["cancel", &run.id, "--wait"]);
     let took = asked.elapsed();
-    assert!(said.code == 0 && took < SEEN_WITHIN + PATIENCE / 5, "it took {took:?}: {said:?}");
+    assert!(said.code == 0 && took < CANCEL_BOUND, "it took {took:?}: {said:?}");
     let ended = database.wait_for_run("job", "is over", Run::is_final);
     assert_eq!((ended.state.as_str(), ended.started_at), ("cancelled", None), "{ended:#?}");
     fleet.drain(PATIENCE);

@@ -3,8 +3,8 @@
 use chrono::{DateTime, SubsecRound, TimeDelta, Timelike, Utc};
 use rustix::process::Signal;
 
-use crate::accounting::wait_until_accounted;
-use crate::jobs::short;
+use crate::daemon::accounting::wait_until_accounted;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, instant};

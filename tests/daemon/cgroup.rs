@@ -7,7 +7,7 @@ use std::process::Command;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use rustix::process::Signal;
 
-use crate::jobs::wait_for_beat;
+use crate::daemon::jobs::wait_for_beat;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
@@ -56,11 +56,8 @@ impl Drop for Cgroup {
 }
 
 #[test]
+#[ignore = "needs root with namespaces"]
 fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
-    if !rustix::process::geteuid().is_root() {
-        // Only root can delegate a cgroup to this test; the walk over the tree is tested without.
-        return;
-    }
     let fleet = Fleet::new();
     let cgroup = Cgroup::new(fleet.folder());
     let database = Database::sqlite_in(fleet.folder());

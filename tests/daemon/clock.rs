@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::accounting::{odd_runs, wait_until_accounted};
-use crate::jobs::short;
+use crate::daemon::accounting::{odd_runs, wait_until_accounted};
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entries, Mark};
 use crate::support::machine::{libfaketime, uptime_of};

@@ -6,7 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::SCHEMA_VERSION;
 use serde_json::Value;
 
-use crate::jobs::{first_run_holds, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
 use crate::support::answer::Answer;
 pub use crate::support::asking::ask as cronlatch;
 use crate::support::fleet::Fleet;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 
-use crate::jobs::{first_run_endures, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_endures, run_of, short, wait_for_beat};
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;

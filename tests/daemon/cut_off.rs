@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use crate::jobs::{first_run_endures, wait_for_beat};
+use crate::daemon::jobs::{first_run_endures, wait_for_beat};
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
@@ -21,23 +21,21 @@ struct Cable {
 }
 
 impl Cable {
-    /// An error is what a container says, or a machine where the tests are not root's.
-    fn lay() -> Result<Self, String> {
+    fn lay() -> Self {
         let pid = std::process::id();
         let (name, net) = (format!("cl{pid}"), format!("10.{}.{}", 64 + pid % 64, pid / 64 % 250));
-        let made = Command::new("ip").args(["netns", "add", &name]).output().unwrap();
-        if !made.status.success() {
-            return Err(String::from_utf8_lossy(&made.stderr).into_owned());
-        }
+        ip(&format!("netns add {name}"));
         let cable = Self { name, net };
         let (name, near) = (&cable.name, cable.near());
+        // While the link is down, the server's retransmissions must not follow the default route.
+        ip(&format!("route replace blackhole {}.0/30 metric 1000", cable.net));
         ip(&format!("link add {near} type veth peer name far netns {name}"));
         ip(&format!("addr add {}.1/30 dev {near}", cable.net));
         ip(&format!("-n {name} addr add {}.2/30 dev far", cable.net));
         ip(&format!("-n {name} link set far up"));
         ip(&format!("-n {name} link set lo up"));
         cable.plug(true);
-        Ok(cable)
+        cable
     }
 
     fn near(&self) -> String {
@@ -53,6 +51,7 @@ impl Drop for Cable {
     fn drop(&mut self) {
         // The ends go with the network.
         Command::new("ip").args(["netns", "del", &self.name]).status().ok();
+        Command::new("ip").args(["route", "del", "blackhole", &format!("{}.0/30", self.net)]).status().ok();
     }
 }
 
@@ -62,12 +61,9 @@ fn ip(arguments: &str) {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "whoever runs the tests has to know what was left out")]
+#[ignore = "needs root with namespaces"]
 fn a_host_that_is_cut_off_has_ended_its_job_when_another_has_the_lock_and_serves_again_when_it_is_back() {
-    let cable = match Cable::lay() {
-        Ok(cable) => cable,
-        Err(why) => return eprintln!("left out, for this machine gives no network of its own: {why}"),
-    };
+    let cable = Cable::lay();
     let settings = vec![("listen_addresses".to_owned(), format!("127.0.0.1,{}.1", cable.net))];
     let cluster = Cluster::start_with(Setup { settings, ..Setup::default() });
     tokio::runtime::Runtime::new().unwrap().block_on(cluster.admit(&format!("{}.0/30", cable.net)));

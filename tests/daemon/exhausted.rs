@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rustix::process::{Pid, Resource, Signal, geteuid, getrlimit, kill_process};
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;

@@ -4,9 +4,9 @@ use std::time::Instant;
 
 use chrono::Utc;
 
-use crate::commands::cronlatch;
-use crate::held_start::HeldStart;
-use crate::jobs::{first_run_endures, first_run_holds, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::held_start::HeldStart;
+use crate::daemon::jobs::{first_run_endures, first_run_holds, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 
-use crate::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};

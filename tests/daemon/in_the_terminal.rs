@@ -4,8 +4,8 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_holds, let_go, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
 use crate::support::answer::Answer;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::commands::cronlatch;
+use crate::daemon::commands::cronlatch;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive, parent_of};

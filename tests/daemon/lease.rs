@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use chrono::Utc;
 
-use crate::jobs::{first_run_holds, let_go, run_of, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, let_go, run_of, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};

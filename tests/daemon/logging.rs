@@ -53,14 +53,11 @@ fn a_stream_that_is_not_the_journal_gets_json_whatever_a_variable_that_was_inher
 }
 
 #[test]
+#[ignore = "needs a host without journald"]
 fn a_journal_that_was_asked_for_by_name_and_is_not_there_refuses_the_start() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
-    if fs::exists("/run/systemd/journal/socket").unwrap() {
-        // It would be used; tests/systemd.rs does so.
-        return;
-    }
     let mut command = Command::new(BINARY);
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).env("CRONLATCH_LOG_FORMAT", "journald");
     let said = command.stdin(Stdio::null()).output().unwrap();

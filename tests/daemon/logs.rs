@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use crate::commands::cronlatch;
+use crate::daemon::commands::cronlatch;
 use crate::support::answer::Answer;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;

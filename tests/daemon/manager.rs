@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::jobs::{first_run_holds, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::accounting::odd_runs;
+use crate::daemon::accounting::odd_runs;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
@@ -189,10 +189,10 @@ fn a_job_that_can_not_be_started_is_told_by_a_command_that_can() {
 fn the_host_that_finds_a_lost_run_tells_about_it() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let line = crate::jobs::first_run_holds(&fleet, "job");
+    let line = crate::daemon::jobs::first_run_holds(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &["on_failure = \"cat >> told\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let held = crate::jobs::wait_for_beat(&fleet, "job");
+    let held = crate::daemon::jobs::wait_for_beat(&fleet, "job");
     fleet[&*held.host].kill9();
     let lost = || told(&fleet).into_iter().find(|notice| notice["state"] == "lost");
     let lost = eventually_some("the loss is told", PATIENCE, lost);
@@ -208,12 +208,12 @@ fn a_lost_run_is_told_once_though_its_own_host_comes_back() {
     let service = Service::start();
     let ping_url = format!("ping_url = {:?}", service.url);
     let keys = ["on_failure = \"cat >> told\"", &*ping_url];
-    let line = crate::jobs::first_run_holds(&fleet, "job");
+    let line = crate::daemon::jobs::first_run_holds(&fleet, "job");
     let (once, _) = once_in(std::time::Duration::from_secs(2));
     let job = |url: &str| Schedule::new(&fleet, &database).url(url.to_owned()).job("job", &once, &line, &keys);
     let (cut_off, others) = (job(&proxy.url(database.url())), job(database.url()));
     fleet.start(&["a"], |host| cut_off.on(host));
-    let held = crate::jobs::wait_for_beat(&fleet, "job");
+    let held = crate::daemon::jobs::wait_for_beat(&fleet, "job");
     fleet.start(&["b"], |host| others.on(host));
     proxy.set(Mode::Reset);
     eventually("the loss is told", PATIENCE, || told(&fleet).iter().any(|notice| notice["id"] == held.run.as_str()));

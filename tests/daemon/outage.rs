@@ -5,8 +5,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::lock::LeaseTiming;
 
-use crate::accounting::wait_until_accounted;
-use crate::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
+use crate::daemon::accounting::wait_until_accounted;
+use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::{is_alive, uptime, uptime_of};

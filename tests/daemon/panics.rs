@@ -1,6 +1,6 @@
 //! A panic while the daemon looks after a run, brought about on purpose: `CRONLATCH_TEST_PANIC=PLACE`.
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};

@@ -7,7 +7,7 @@ use chrono::{TimeDelta, Utc};
 use cronlatch::job::JobName;
 use cronlatch::store::{Location, OpenOptions, Pausing, SharedStore, open};
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::accounting::odd_runs;
-use crate::notices::{Service, Silent};
+use crate::daemon::accounting::odd_runs;
+use crate::daemon::notices::{Service, Silent};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};

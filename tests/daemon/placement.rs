@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use chrono::Utc;
 use rustix::process::Signal;
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;

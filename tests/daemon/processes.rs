@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_endures, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_endures, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;

@@ -2,8 +2,8 @@
 
 use chrono::{TimeDelta, Timelike, Utc};
 
-use crate::accounting::wait_until_accounted;
-use crate::jobs::{first_run_holds, short, wait_for_beat};
+use crate::daemon::accounting::wait_until_accounted;
+use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};

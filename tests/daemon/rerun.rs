@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};

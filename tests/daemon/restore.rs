@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::postgres::{Cluster, Shutdown};

@@ -4,8 +4,8 @@ use std::fs;
 
 use rustix::process::Signal;
 
-use crate::commands::cronlatch;
-use crate::jobs::{first_run_holds, let_go, wait_for_beat};
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::postgres::{Cluster, Shutdown};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronlatch::job::{JobName, start_delay};
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, instant};

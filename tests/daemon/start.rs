@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::{SubsecRound, TimeDelta};
 use rustix::process::Signal;
 
-use crate::jobs::{first_run_holds, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
@@ -88,7 +88,7 @@ fn a_daemon_that_takes_a_while_to_begin_claims_what_is_due_meanwhile() {
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["catch_up = \"none\""]);
     fleet.configure("a", &schedule.on("a"));
-    assert_eq!(crate::commands::cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
+    assert_eq!(crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
     // Some answers lie between the moment in which its job is known and that in which it has begun.
     let proxy = Proxy::to_port(Cluster::shared().port());
     proxy.set(Mode::Delay(Duration::from_millis(100)));
@@ -110,7 +110,7 @@ fn a_daemon_that_may_not_make_the_tables_waits_until_somebody_has() {
     assert!(lost["reason"].as_str().unwrap().contains("cronlatch migrate"), "{lost}");
     stays_alive(&mut fleet["a"]);
     assert!(database.rows("runs").is_empty());
-    let migrated = crate::commands::cronlatch(&fleet.config_path("a"), &["migrate"]);
+    let migrated = crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]);
     assert_eq!(migrated.code, 0, "{migrated:?}");
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
 }

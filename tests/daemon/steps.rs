@@ -6,7 +6,7 @@ use std::path::Path;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::jobs::short;
+use crate::daemon::jobs::short;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;

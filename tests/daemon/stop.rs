@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, Timelike, Utc};
 use rustix::process::Signal;
 
-use crate::accounting::{odd_runs, wait_until_accounted};
-use crate::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
+use crate::daemon::accounting::{odd_runs, wait_until_accounted};
+use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::{is_alive, uptime};
@@ -16,8 +16,8 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// The bound of the second SIGTERM; a loaded machine has a moment more.
-const AT_ONCE: Duration = Duration::from_secs(2);
+/// The documented two seconds plus three for a loaded machine; far below the drain time of these tests.
+const EXIT_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
 fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
@@ -130,7 +130,7 @@ fn a_restart_of_every_daemon_in_turn_eats_no_trigger() {
 }
 
 #[test]
-fn a_second_sigterm_ends_daemon_and_job_within_two_seconds() {
+fn a_second_sigterm_ends_daemon_and_job_within_five_seconds() {
     let fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database);
@@ -138,7 +138,7 @@ fn a_second_sigterm_ends_daemon_and_job_within_two_seconds() {
 }
 
 #[test]
-fn a_second_sigterm_ends_daemon_and_job_within_two_seconds_when_the_database_hangs_too() {
+fn a_second_sigterm_ends_daemon_and_job_within_five_seconds_when_the_database_hangs_too() {
     let cluster = Cluster::shared();
     let proxy = Proxy::to_port(cluster.port());
     let fleet = Fleet::new();
@@ -160,7 +160,7 @@ fn end_at_once(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
     let status = fleet["a"].wait_exit(PATIENCE);
     let took = told.elapsed();
     assert!(status.success(), "{status}");
-    assert!(took < AT_ONCE + PATIENCE / 10, "it took {took:?}");
+    assert!(took < EXIT_BOUND, "it took {took:?}");
     fleet["a"].wait_for_event("daemon.hurried", |_| true);
     assert!(!is_alive(running.pid));
     let terms = fleet.ledger().read().marked(Mark::Term).count();

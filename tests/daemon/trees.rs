@@ -5,8 +5,8 @@ use nix::sys::ptrace;
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use rustix::process::Signal;
 
-use crate::accounting::odd_runs;
-use crate::jobs::wait_for_beat;
+use crate::daemon::accounting::odd_runs;
+use crate::daemon::jobs::wait_for_beat;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::parent_of;
@@ -149,7 +149,7 @@ fn a_shim_that_stands_still_is_killed_with_its_tree_before_its_lock_can_be_taken
 fn a_run_whose_killed_process_does_not_go_keeps_its_lock_until_it_has() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let line = crate::jobs::first_run_endures(&fleet, "job");
+    let line = crate::daemon::jobs::first_run_endures(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &["timeout = \"2s\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "job");
@@ -181,8 +181,8 @@ fn a_run_whose_killed_process_does_not_go_keeps_its_lock_until_it_has() {
 fn a_killed_fork_server_costs_no_running_job_and_no_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let line = crate::jobs::first_run_holds(&fleet, "long");
-    let short = crate::jobs::short(&fleet);
+    let line = crate::daemon::jobs::first_run_holds(&fleet, "long");
+    let short = crate::daemon::jobs::short(&fleet);
     let schedule =
         Schedule::new(&fleet, &database).job("long", EVERY_SECOND, &line, &[]).job("short", EVERY_SECOND, &short, &[]);
     fleet.start(&["a"], |host| schedule.on(host));
@@ -192,7 +192,7 @@ fn a_killed_fork_server_costs_no_running_job_and_no_trigger() {
     fleet["a"].wait_for_event("fork_server.died", |_| true);
     let died_at = chrono::Utc::now();
     database.wait_for_run("short", "runs again", |run| run.scheduled_at > died_at && run.state == "succeeded");
-    crate::jobs::let_go(&fleet);
+    crate::daemon::jobs::let_go(&fleet);
     let ended = database.wait_for_run("long", "ends", |run| run.id == long.run && run.is_final());
     assert_eq!(ended.state, "succeeded", "{ended:#?}");
     fleet.drain(PATIENCE);

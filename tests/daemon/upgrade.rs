@@ -10,8 +10,8 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
-use crate::manager::Manager;
+use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
+use crate::daemon::manager::Manager;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use chrono::Utc;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::upgrade::{launch, program, replace, upgrade};
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entry;
@@ -14,7 +15,6 @@ use crate::support::machine::{children_of, is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually_some};
-use crate::upgrade::{launch, program, replace, upgrade};
 
 /// Puts a script in the place of the program.
 fn replace_by_script(fleet: &Fleet, text: &str) {

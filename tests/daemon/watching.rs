@@ -5,8 +5,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use crate::commands::cronlatch;
-use crate::jobs::short;
+use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::short;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};

@@ -5,8 +5,8 @@ use std::time::Duration;
 use chrono::Utc;
 use rustix::process::Signal;
 
-use crate::accounting::odd_runs;
-use crate::jobs::short;
+use crate::daemon::accounting::odd_runs;
+use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::belongings;

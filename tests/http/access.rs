@@ -6,9 +6,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::client::{Door, Reply};
-use crate::stage::{Stage, idle};
+use crate::http::stage::{Stage, idle};
 use crate::support::asking::ask;
+use crate::support::client::{Door, Reply};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::scratch::{Farewell, Scratch};
@@ -93,6 +93,7 @@ fn tokens_are_read_again_when_their_file_changes_and_a_bad_file_locks_nobody_out
 }
 
 #[test]
+#[ignore = "needs root"]
 fn over_the_socket_the_kernel_says_who_writes() {
     let fleet = Fleet::new();
     // The folder of the tests is their user's alone.
@@ -107,9 +108,6 @@ fn over_the_socket_the_kernel_says_who_writes() {
     fleet.wait_until_up();
     let door = Door::Unix(socket.clone());
     assert_eq!(door.ask("POST", "/locks/report", Some(&body())).json()["acquired"], true);
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
     let as_user = |user: &str, method: &str| {
         let script = format!(
             "$s = IO::Socket::UNIX->new('{}') or die $!; $b = '{{\"owner\":\"a\",\"ttl_seconds\":60}}'; \

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::browser::Browser;
-use crate::stage::{Stage, WRITE, on_both, tokens};
+use crate::http::browser::Browser;
+use crate::http::stage::{Stage, WRITE, on_both, tokens};
 use crate::support::fleet::Fleet;
 use crate::support::tables::Database;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::{Connection, Door, Reply};
+use crate::support::client::{Connection, Door, Reply};
 
 /// What a browser says that it reads.
 const ACCEPT: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::client::Door;
-use crate::stage::{Stage, WRITE, tokens};
+use crate::http::stage::{Stage, WRITE, tokens};
+use crate::support::client::Door;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
 
 /// Somebody generates names from paths.
@@ -15,8 +15,7 @@ const HOSTILE: &str = "<img src=x onerror='window.hostile = 1'>";
 
 #[test]
 fn pages_are_live_act_for_whoever_may_and_take_what_is_hostile_for_text() {
-    let tools = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("tools").join("browser");
-    assert!(tools.exists(), "{} is missing: run tests/run, which installs it", tools.display());
+    let tools = std::env::var_os("CRONLATCH_TEST_BROWSER_TOOLS").expect("use tests/run, which installs Playwright");
     let (folder, keys) = tokens();
     let let_go = folder.path().join("let-go");
     let report = format!("echo \"{HOSTILE}\"; until test -e {}; do sleep 0.05; done", let_go.display());

@@ -5,21 +5,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::client::Door;
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::Door;
 use crate::support::scratch::{Farewell, Scratch};
 
 const TOKEN: &str = "write-0123456789abcdef";
 
-/// Where `tests/run` installs it.
-fn schemathesis() -> std::path::PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("tools").join("schemathesis/bin/schemathesis")
-}
-
 #[test]
 fn schemathesis_finds_nothing() {
-    let program = schemathesis();
-    assert!(program.exists(), "{} is missing: run tests/run, which installs it", program.display());
+    let program = std::env::var_os("CRONLATCH_TEST_SCHEMATHESIS").expect("use tests/run, which installs schemathesis");
     let folder = Scratch::new("schemathesis", Farewell::Kill);
     let tokens = folder.path().join("tokens");
     fs::write(&tokens, format!("write {TOKEN}\n")).unwrap();

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use serde_json::json;
 
-use crate::stage::{Stage, on_both};
+use crate::http::stage::{Stage, on_both};
 use crate::support::wait::{PATIENCE, eventually};
 
 on_both!(
@@ -215,7 +215,7 @@ fn of_many_who_race_one_is_granted(stage: &Stage) {
             racers.into_iter().map(|racer| racer.join().unwrap()).collect()
         });
         assert!(answers.iter().all(|answer| answer.status == 200), "{answers:?}");
-        let answers: Vec<_> = answers.iter().map(crate::client::Reply::json).collect();
+        let answers: Vec<_> = answers.iter().map(crate::support::client::Reply::json).collect();
         let winner = answers.iter().find(|answer| answer["acquired"] == true).unwrap()["lock"]["owner"].clone();
         assert_eq!(answers.iter().filter(|answer| answer["acquired"] == true).count(), 1);
         assert!(answers.iter().filter(|answer| answer["acquired"] == false).all(|answer| answer["owner"] == winner));

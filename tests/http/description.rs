@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use crate::stage::Stage;
+use crate::http::stage::Stage;
 
 /// What the sources under a folder route, but for what is made for people: handlers of `page`.
 fn routed(folder: &Path) -> BTreeSet<String> {

@@ -5,8 +5,8 @@ use std::fs;
 
 use fastrand::Rng;
 
-use crate::client::{Connection, Door};
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::{Connection, Door};
 use crate::support::wait::{PATIENCE, eventually};
 
 const CLIENTS: u64 = 4;

@@ -1,7 +1,7 @@
 //! Whether it lives, and what it says when the database does not.
 
-use crate::client::Door;
-use crate::stage::{Stage, idle};
+use crate::http::stage::{Stage, idle};
+use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::tables::Database;

@@ -5,8 +5,8 @@ use std::fs;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::client::Door;
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::Door;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::client::Reply;
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::Reply;
 
 #[test]
 fn each_fault_has_its_status() {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
 
-use crate::client::Door;
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::EVERY_SECOND;
 use crate::support::tables::Database;

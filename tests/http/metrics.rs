@@ -10,8 +10,8 @@ use regex::Regex;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::client::Door;
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};

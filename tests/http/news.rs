@@ -2,8 +2,8 @@
 
 use rustix::process::Signal;
 
-use crate::browser::Browser;
-use crate::stage::Stage;
+use crate::http::browser::Browser;
+use crate::http::stage::Stage;
 use crate::support::fleet::Fleet;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use crate::browser::Browser;
-use crate::client::Door;
-use crate::stage::{Stage, tokens};
+use crate::http::browser::Browser;
+use crate::http::stage::{Stage, tokens};
+use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::EVERY_SECOND;
@@ -186,7 +186,7 @@ fn with_the_database_away_a_page_says_so_and_what_is_known() {
 fn a_daemon_that_has_never_reached_its_database_tells_what_it_has_read() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = crate::stage::idle(&fleet, &database);
+    let schedule = crate::http::stage::idle(&fleet, &database);
     let socket = fleet.folder().join("http.sock");
     fleet.start(&["web-1"], |host| {
         let text = format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display());
@@ -216,7 +216,7 @@ fn without_a_token_a_page_shows_no_output_and_no_way_to_act() {
     let (tokens, keys) = tokens();
     let stage = Stage::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "is over", |run| run.state == "succeeded");
-    let mut browser = Browser::signed_in(&stage.door, crate::stage::READ);
+    let mut browser = Browser::signed_in(&stage.door, crate::http::stage::READ);
     browser.read(&format!("/runs/{}", run.id)).has(secret).lacks("/actions/");
     assert_eq!(browser.send("/actions/pause", &[("job", "tells")]).reply.status, 403);
     drop(tokens);

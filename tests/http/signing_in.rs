@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::browser::Browser;
-use crate::stage::{READ, Stage, WRITE, tokens};
+use crate::http::browser::Browser;
+use crate::http::stage::{READ, Stage, WRITE, tokens};
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 
-use crate::client::{Door, Reply};
+use crate::support::client::{Door, Reply};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::scratch::{Farewell, Scratch};
@@ -110,10 +110,10 @@ impl Stage {
 macro_rules! on_both {
     ($($case:ident),+ $(,)?) => {
         mod postgres {
-            $(#[test] fn $case() { super::$case(&crate::stage::Stage::postgres()) })+
+            $(#[test] fn $case() { super::$case(&crate::http::stage::Stage::postgres()) })+
         }
         mod sqlite {
-            $(#[test] fn $case() { super::$case(&crate::stage::Stage::sqlite()) })+
+            $(#[test] fn $case() { super::$case(&crate::http::stage::Stage::sqlite()) })+
         }
     };
 }

@@ -1,7 +1,7 @@
 //! The timeline tells what really happened: who had a lock when, whom that held off, and who took it over.
 
-use crate::client::{Door, Reply};
-use crate::stage::Stage;
+use crate::http::stage::Stage;
+use crate::support::client::{Door, Reply};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::client::{Connection, Reply};
-use crate::stage::{Stage, on_both};
+use crate::http::stage::{Stage, on_both};
+use crate::support::client::{Connection, Reply};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::tables::Database;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::stage::Stage;
+use crate::lock::stage::Stage;
 use crate::support::schedule::EVERY_SECOND;
 use crate::support::wait::{PATIENCE, eventually};
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal};
 
-use crate::stage::{BEATS, Stage};
+use crate::lock::stage::{BEATS, Stage};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::wait::{PATIENCE, eventually, stays};
 

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::process::Stdio;
 
-use crate::stage::Stage;
+use crate::lock::stage::Stage;
 use crate::support::answer::Answer;
 
 #[test]

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 
-use crate::stage::Stage;
+use crate::lock::stage::Stage;
 use crate::support::daemon::BINARY;
 use crate::support::wait::{PATIENCE, eventually};
 

@@ -1,6 +1,6 @@
 //! A history as a fleet leaves it: most runs are of few jobs, and a few of them didn't end well.
 
-use super::support::tables::Database;
+use crate::support::tables::Database;
 
 /// What all rows lie in: so much history is kept by default.
 const DAYS: u32 = 90;

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::operator::{NEVER, ask};
 use crate::support::answer::Answer;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
@@ -9,7 +10,6 @@ use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-use crate::{NEVER, ask};
 
 /// Asserts the exit code, the first line up to its figures, and what is said below.
 #[track_caller]

@@ -2,13 +2,13 @@
 
 use std::process::Command;
 
+use crate::operator::{NEVER, ask, refused};
 use crate::support::answer::Answer;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::PATIENCE;
-use crate::{NEVER, ask, refused};
 
 /// The text of a host whose file names a cluster.
 fn text(schedule: &Schedule, host: &str, cluster: &str) -> String {

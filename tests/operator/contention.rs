@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::ask;
+use crate::operator::ask;
 use crate::support::answer::Answer;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;

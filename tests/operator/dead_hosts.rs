@@ -2,11 +2,11 @@
 
 use rustix::process::Signal;
 
+use crate::operator::{NEVER, ask};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-use crate::{NEVER, ask};
 
 fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]);

@@ -2,10 +2,10 @@
 
 use chrono::{Days, Utc};
 
+use crate::operator::{NEVER, ask, refused};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
-use crate::{NEVER, ask, refused};
 
 fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]).job("yearly", NEVER, "true", &[]);

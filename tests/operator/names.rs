@@ -2,11 +2,11 @@
 
 use std::fs;
 
+use crate::operator::{NEVER, ask, refused};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-use crate::{NEVER, ask, refused};
 
 fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, "true", &[]).job(

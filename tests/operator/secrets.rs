@@ -1,6 +1,6 @@
 //! What a schedule file holds that nobody else is to know is in no log, at whatever level, and in no answer.
 
-use crate::ask;
+use crate::operator::ask;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};

@@ -3,11 +3,11 @@
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
+use crate::operator::{NEVER, ask, refused};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-use crate::{NEVER, ask, refused};
 
 fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).timing(60_000, 15_000, 5_000).job("report", NEVER, "true", &[]).job(

@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::corner::{Corner, kept};
+use crate::selftest::corner::{Corner, kept};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 

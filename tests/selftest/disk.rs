@@ -5,22 +5,19 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::corner::Corner;
-use crate::server::{judged, start, wait_for_silence};
+use crate::selftest::corner::Corner;
+use crate::selftest::server::{judged, start, wait_for_silence};
 use crate::support::tables::Database;
 
 /// A file system of its own, in memory. Gone when it is dropped.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    /// An error is what a container says, or a machine where the tests are not root's.
-    fn mount(at: &Path) -> Result<Self, String> {
+    fn mount(at: &Path) -> Self {
         fs::create_dir(at).unwrap();
         let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", "size=32m", "disk"]).arg(at).output().unwrap();
-        match mounted.status.success() {
-            true => Ok(Self(at.to_owned())),
-            false => Err(String::from_utf8_lossy(&mounted.stderr).into_owned()),
-        }
+        assert!(mounted.status.success(), "mount: {}", String::from_utf8_lossy(&mounted.stderr));
+        Self(at.to_owned())
     }
 
     /// Writes until nothing more has room.
@@ -44,17 +41,14 @@ impl Drop for SmallDisk {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "whoever runs the tests has to know what was left out")]
+#[ignore = "needs root with namespaces"]
 fn promises_are_kept_on_sqlite_when_its_disk_is_full_for_a_while() {
-    let mut disk = Err(String::new());
+    let mut disk = None;
     let corner = Corner::new(|folder| {
-        disk = SmallDisk::mount(&folder.join("disk"));
+        disk = Some(SmallDisk::mount(&folder.join("disk")));
         Database::sqlite_in(&folder.join("disk"))
     });
-    let disk = match disk {
-        Ok(disk) => disk,
-        Err(why) => return eprintln!("left out, for this machine gives no disk of its own: {why}"),
-    };
+    let disk = disk.unwrap();
     let command = start(&corner, &[]);
     disk.fill();
     wait_for_silence(&corner);

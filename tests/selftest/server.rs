@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 
 use cronlatch::store::Server;
 
-use crate::corner::{Corner, kept};
+use crate::selftest::corner::{Corner, kept};
 use crate::support::machine::libfaketime;
 use crate::support::postgres::{Cluster, Setup, Shutdown};
 use crate::support::proxy::Proxy;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use cronlatch::clock::BootInstant;
 use cronlatch::shim::{Exit, OwnStop};
 
-use crate::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Stage, to_the_end};
 use crate::support::wait::{PATIENCE, eventually_async};
 
 /// A tree that only KILL ends: each process ignores TERM; one has forked twice, one has a session of its

@@ -10,7 +10,7 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::AsyncWriteExt;
 
-use crate::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Stage, to_the_end};
 use crate::support::machine::{is_stopped, parent_of};
 use crate::support::wait::{PATIENCE, eventually_async};
 

@@ -7,18 +7,21 @@ use std::time::Duration;
 use cronlatch::job::{Stdin, Umask};
 use cronlatch::shim::Exit;
 
-use crate::fixtures::Stage;
+use crate::shim::fixtures::Stage;
 
 #[tokio::test]
+#[ignore = "needs a non-root user"]
+async fn without_root_a_job_cannot_run_as_another_user() {
+    let stage = Stage::new();
+    let mut request = stage.request("true");
+    request.setup.user = Some("nobody".to_owned());
+    let error = stage.spawn(&request).await.unwrap_err().to_string();
+    assert!(error.contains("only a daemon of root can run jobs as other users"), "{error}");
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
 async fn a_job_runs_as_its_user_with_all_of_its_groups_and_none_of_the_daemons() {
-    if !nix::unistd::geteuid().is_root() {
-        let stage = Stage::new();
-        let mut request = stage.request("true");
-        request.setup.user = Some("nobody".to_owned());
-        let error = stage.spawn(&request).await.unwrap_err().to_string();
-        assert!(error.contains("only a daemon of root can run jobs as other users"), "{error}");
-        return;
-    }
     // Groups that must not get through: a container's root may have none.
     nix::unistd::setgroups(&[nix::unistd::Gid::from_raw(0), nix::unistd::Gid::from_raw(4)]).unwrap();
     let stage = Stage::new();
@@ -35,11 +38,8 @@ async fn a_job_runs_as_its_user_with_all_of_its_groups_and_none_of_the_daemons()
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_user_without_the_right_to_a_folder_is_told_so() {
-    if !nix::unistd::geteuid().is_root() {
-        // Nobody else can be made to lack it.
-        return;
-    }
     let stage = Stage::new();
     fs::create_dir(stage.file("secret")).unwrap();
     fs::set_permissions(stage.file("secret"), fs::Permissions::from_mode(0o700)).unwrap();

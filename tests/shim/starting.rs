@@ -7,7 +7,7 @@ use std::time::Duration;
 use cronlatch::job::Stdin;
 use cronlatch::shim::{Exit, Program, SpawnError, SpawnRequest};
 
-use crate::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Stage, to_the_end};
 
 fn executing(stage: &Stage, argv: &[&str]) -> SpawnRequest {
     let program = Program::Execute(argv.iter().map(|argument| (*argument).to_owned()).collect());

@@ -18,12 +18,12 @@ use super::restoring::restore;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_postgres!(
-    a_lock_whose_row_is_locked_is_busy_within_a_second_and_not_granted,
-    a_run_whose_row_is_locked_is_busy_within_a_second_and_not_changed,
-    a_trigger_that_somebody_is_claiming_is_busy_within_a_second,
-    a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_a_second,
+    a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted,
+    a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed,
+    a_trigger_that_somebody_is_claiming_is_busy_within_two_seconds,
+    a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_two_seconds,
     of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other,
-    a_success_whose_follower_somebody_is_claiming_is_busy_within_a_second,
+    a_success_whose_follower_somebody_is_claiming_is_busy_within_two_seconds,
     hosts_that_do_everything_at_once_never_deadlock,
     a_watermark_moves_without_touching_an_index,
     a_renewal_of_a_locked_row_is_unknown_and_delays_no_other,
@@ -51,7 +51,7 @@ pub async fn assert_busy<T: std::fmt::Debug>(what: &str, call: impl AsyncFn() ->
     panic!("{what}: after {took:?}");
 }
 
-async fn a_lock_whose_row_is_locked_is_busy_within_a_second_and_not_granted(db: &TestDb) {
+async fn a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted(db: &TestDb) {
     let store = db.store();
     for name in ["expired", "own"] {
         acquire(&store, name, "a").await;
@@ -70,7 +70,7 @@ async fn a_lock_whose_row_is_locked_is_busy_within_a_second_and_not_granted(db: 
     assert!(acquire(&store, "expired", "b").await.taken_from.is_some());
 }
 
-async fn a_run_whose_row_is_locked_is_busy_within_a_second_and_not_changed(db: &TestDb) {
+async fn a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
@@ -90,7 +90,7 @@ async fn a_run_whose_row_is_locked_is_busy_within_a_second_and_not_changed(db: &
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn a_trigger_that_somebody_is_claiming_is_busy_within_a_second(db: &TestDb) {
+async fn a_trigger_that_somebody_is_claiming_is_busy_within_two_seconds(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let claim = host.claim("backup", now);
@@ -117,7 +117,7 @@ async fn claiming(db: &TestDb, at: DateTime<Utc>) -> Blocker {
     Blocker::begin(db.as_postgres().connect().await, &claiming).await
 }
 
-async fn a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_a_second(db: &TestDb) {
+async fn a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_two_seconds(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let blocker = claiming(db, now - SECOND).await;
@@ -158,7 +158,7 @@ async fn of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other(db: &Te
     blocker.end().await;
 }
 
-async fn a_success_whose_follower_somebody_is_claiming_is_busy_within_a_second(db: &TestDb) {
+async fn a_success_whose_follower_somebody_is_claiming_is_busy_within_two_seconds(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("extract", now)).await;

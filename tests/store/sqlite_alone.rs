@@ -38,7 +38,7 @@ struct OtherProcess {
 impl OtherProcess {
     fn hold(file: &Path) -> Self {
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "--nocapture", "store::sqlite_alone::holds_a_file_for_another_process"])
+            .args(["--ignored", "--exact", "--nocapture", "store::sqlite_alone::holds_a_file_for_another_process"])
             .env(HOLD, file)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -57,9 +57,9 @@ impl OtherProcess {
 }
 
 #[tokio::test]
+#[ignore = "subprocess of another test"]
 async fn holds_a_file_for_another_process() {
-    // Nothing to do unless it is the other process of two cases above.
-    let Some(file) = std::env::var_os(HOLD) else { return };
+    let file = std::env::var_os(HOLD).expect("`OtherProcess::hold` starts this process");
     let blocker = Blocker::begin(connect_to_file(Path::new(&file)).await, "BEGIN EXCLUSIVE").await;
     writeln!(std::io::stdout(), "held").unwrap();
     std::io::stdin().read_to_end(&mut Vec::new()).unwrap();

@@ -6,6 +6,7 @@
 //! | [`proxy`] | a TCP proxy that delays, stalls, loses answers and cuts |
 //! | [`daemon`] | the real binary, its log as JSON values, its signals |
 //! | [`answer`] | what a command answered |
+//! | [`client`] | a raw HTTP/1.1 client |
 //! | [`fleet`] | several daemons with one schedule and different host names |
 //! | [`ledger`] | a file that jobs append to, and the checks that read it |
 //! | [`schedule`] | the text of a configuration, from the keys that a test is about |
@@ -16,10 +17,11 @@
 //!
 //! Everything here blocks its thread unless it is `async`, and nothing needs a runtime of the
 //! caller to go on: the proxy and the readers of logs have threads of their own.
-#![allow(dead_code, reason = "each test crate compiles this module for itself and uses a part of it")]
+#![allow(dead_code, reason = "the benchmarks include this module and use only part of it")]
 
 pub mod answer;
 pub mod asking;
+pub mod client;
 pub mod daemon;
 pub mod fleet;
 pub mod ledger;

@@ -87,11 +87,14 @@ impl Drop for Scratch {
     }
 }
 
-/// `/var/tmp/cronlatch-test-UID`: where all folders of the suite are, and what it keeps between
-/// two runs. Not under the target folder, because another user's server must be able to reach it.
+/// The parent of all test directories: `cronlatch-test-UID` in `CRONLATCH_TEST_DIR` (default `/var/tmp`).
+/// It is outside the clone because servers that run as another user must be able to reach it.
 pub fn base() -> PathBuf {
     let uid = rustix::process::geteuid().as_raw();
-    let base = PathBuf::from(format!("/var/tmp/cronlatch-test-{uid}"));
+    let parent = env::var("CRONLATCH_TEST_DIR").unwrap_or_else(|_| "/var/tmp".to_owned());
+    // The guard compares this path with the resolved working directories in /proc.
+    let parent = fs::canonicalize(&parent).unwrap_or_else(|e| panic!("CRONLATCH_TEST_DIR={parent}: {e}"));
+    let base = parent.join(format!("cronlatch-test-{uid}"));
     if let Err(e) = fs::create_dir(&base) {
         assert!(e.kind() == io::ErrorKind::AlreadyExists, "can't make {}: {e}", base.display());
     }

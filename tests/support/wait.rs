@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 /// Long enough for a loaded two-core machine; a wait that takes this long has failed.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The pause between two looks.
+/// The shortest and longest pause between two polls.
 const PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 
 /// Waits until `holds` says true.
 ///
@@ -29,12 +30,13 @@ pub fn eventually(what: impl Display, within: Duration, mut holds: impl FnMut() 
 pub fn eventually_some<T>(what: impl Display, within: Duration, mut probe: impl FnMut() -> Option<T>) -> T {
     let until = Instant::now() + within;
     loop {
+        let polled_at = Instant::now();
         // Looked at before the clock: a state that is there counts, however late we come.
         if let Some(value) = probe() {
             return value;
         }
         assert!(Instant::now() < until, "waited {within:?} in vain: {what}");
-        pause();
+        pause(polled_at.elapsed());
     }
 }
 
@@ -77,12 +79,14 @@ pub fn eventually_some_async<T>(
 pub fn stays(what: impl Display, span: Duration, mut holds: impl FnMut() -> bool) {
     let until = Instant::now() + span;
     while Instant::now() < until {
+        let polled_at = Instant::now();
         assert!(holds(), "did not stay so for {span:?}: {what}");
-        pause();
+        pause(polled_at.elapsed());
     }
 }
 
+/// Expensive probes are polled less often, so that tests waiting in parallel leave the CPU to their daemons.
 #[expect(clippy::disallowed_methods, reason = "the pause between two looks at a state that is waited for")]
-fn pause() {
-    std::thread::sleep(PAUSE);
+fn pause(probe_time: Duration) {
+    std::thread::sleep((30 * probe_time).clamp(PAUSE, LONGEST_PAUSE));
 }

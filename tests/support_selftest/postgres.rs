@@ -155,7 +155,7 @@ fn a_cluster_is_gone_after_its_test_process_was_killed() {
             std::thread::park();
         }
     }
-    let name = "postgres::a_cluster_is_gone_after_its_test_process_was_killed";
+    let name = "support_selftest::postgres::a_cluster_is_gone_after_its_test_process_was_killed";
     let mut child = Command::new(env::current_exe().unwrap())
         .args(["--exact", name, "--nocapture"])
         .env(CHILD, "1")

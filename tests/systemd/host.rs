@@ -42,23 +42,6 @@ pub struct Host {
     groups: Vec<PathBuf>,
 }
 
-/// Why this machine can't have such hosts, if so.
-pub fn why_not() -> Option<String> {
-    if !rustix::process::geteuid().is_root() {
-        return Some("it needs root, for containers".to_owned());
-    }
-    let missing = |program: &&&str| !Path::new("/usr/bin").join(program).exists();
-    if let Some(program) = ["systemd-nspawn", "nsenter", "unshare"].iter().find(missing) {
-        return Some(format!("{program} is missing: tests/run installs it (Debian: systemd-container, util-linux)"));
-    }
-    if !fs::symlink_metadata("/bin").is_ok_and(|found| found.is_symlink()) {
-        return Some("/bin is not a part of /usr".to_owned());
-    }
-    let unshared = Command::new("unshare").args(["--mount", "--pid", "--fork", "true"]).output();
-    let allowed = unshared.is_ok_and(|output| output.status.success()) && !groups("probe").is_empty();
-    (!allowed).then(|| "this machine gives no namespaces or control groups, being a container itself".to_owned())
-}
-
 impl Host {
     /// Boots a host with the two units and waits until its systemd is up. `config` is its schedule file.
     pub fn boot(name: &str, config: &str) -> Self {

@@ -194,16 +194,17 @@ fn a_file_that_can_not_be_rotated_grows_and_that_is_said_once() {
 /// The writer as a process whose files have at most 64 KiB: the nearest to a full disk that needs no mount.
 fn limited_to_64_kib(path: &Path) -> Child {
     let test = std::env::current_exe().unwrap();
-    let script = "trap '' XFSZ; ulimit -f 64; exec \"$0\" --exact shim::writer::tests::as_a_process --nocapture";
+    let script =
+        "trap '' XFSZ; ulimit -f 64; exec \"$0\" --ignored --exact shim::writer::tests::as_a_process --nocapture";
     let mut command = Command::new("bash");
     command.args(["-c", script]).arg(test).env("WRITER_TEST_PATH", path);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-/// The process that another test starts; by itself it has nothing to do.
 #[test]
+#[ignore = "subprocess of another test"]
 fn as_a_process() {
-    let Some(path) = std::env::var_os("WRITER_TEST_PATH").map(PathBuf::from) else { return };
+    let path = PathBuf::from(std::env::var_os("WRITER_TEST_PATH").expect("`limited_to_64_kib` starts this process"));
     write_files(io::stdin(), &path, &OutputKeep::default()).unwrap();
 }
 

@@ -5,33 +5,23 @@
 //! million -- --nocapture`, which prints a table. `CRONLATCH_TEST_RUNS=50000000` makes as many runs instead; so many take 30 GB
 //! and half an hour. `CRONLATCH_TEST_HISTORY=postgres://...` measures a database that was filled so before, and kept. The short
 //! form makes a hundredth of a million, and the time of a debug build is only looked at roughly.
-#![allow(clippy::unwrap_used, clippy::print_stdout)]
+#![allow(clippy::print_stdout)]
 
-#[path = "http/client.rs"]
-#[allow(dead_code)]
-mod client;
-mod support;
-
-mod million {
-    pub mod claims;
-    pub mod figures;
-    pub mod rows;
-
-    use super::support;
-}
+pub mod claims;
+pub mod figures;
+pub mod rows;
 
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use client::Door;
-use million::figures::Figures;
-use million::{claims, rows};
-use support::daemon::BINARY;
-use support::fleet::Fleet;
-use support::schedule::Schedule;
-use support::tables::Database;
-use support::wait::{PATIENCE, eventually};
+use crate::support::client::Door;
+use crate::support::daemon::BINARY;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::Schedule;
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually};
+use figures::Figures;
 
 #[test]
 fn answers_from_a_million_runs_on_postgresql_come_at_once() {

@@ -1,34 +1,19 @@
 //! The schedule files: what is told about bad ones, what a bad job file puts out of use, and that the
 //! files in `config/` are in step with the code.
-#![allow(clippy::unwrap_used)]
 
-#[path = "config/account.rs"]
 mod account;
-#[path = "config/after.rs"]
 mod after;
-#[path = "config/catch_up.rs"]
 mod catch_up;
-#[path = "config/digest.rs"]
 mod digest;
-#[path = "config/doubts.rs"]
 mod doubts;
-#[path = "config/fixtures.rs"]
 mod fixtures;
-#[path = "config/notices.rs"]
 mod notices;
-#[path = "config/outcome.rs"]
 mod outcome;
-#[path = "config/output.rs"]
 mod output;
-#[path = "config/parameters.rs"]
 mod parameters;
-#[path = "config/placement.rs"]
 mod placement;
-#[path = "config/process.rs"]
 mod process;
-#[path = "config/sample.rs"]
 mod sample;
-#[path = "config/ticking.rs"]
 mod ticking;
 
 use std::fs;
@@ -335,18 +320,26 @@ fn nothing_is_usable_when_every_job_is_in_a_bad_file() {
     assert!(!loaded.is_usable());
 }
 
-#[test]
-fn as_root_files_that_others_can_write_are_refused() {
-    let root = rustix::process::geteuid().is_root();
+fn group_writable_job_file() -> (tempfile::TempDir, std::path::PathBuf) {
     let folder =
         folder(&[("cronlatch.toml", GOOD), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
     let job_file = folder.path().join("jobs.d/b.toml");
     fs::set_permissions(&job_file, fs::Permissions::from_mode(0o664)).unwrap();
+    (folder, job_file)
+}
+
+#[test]
+#[ignore = "needs a non-root user"]
+fn without_root_files_that_others_can_write_are_accepted() {
+    let (folder, _) = group_writable_job_file();
+    assert_eq!(names(&load(&folder)), ["a", "b"]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn as_root_files_that_others_can_write_are_refused() {
+    let (folder, job_file) = group_writable_job_file();
     let loaded = load(&folder);
-    if !root {
-        assert_eq!(names(&loaded), ["a", "b"]);
-        return;
-    }
     assert_eq!(names(&loaded), ["a"]);
     assert_eq!(loaded.problems[0].remedy, Some(format!("chmod go-w {}", job_file.display())));
     let main = folder.path().join("cronlatch.toml");
@@ -355,10 +348,8 @@ fn as_root_files_that_others_can_write_are_refused() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn as_root_files_of_another_owner_are_refused() {
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
     let folder =
         folder(&[("cronlatch.toml", GOOD), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
     let job_file = folder.path().join("jobs.d/b.toml");
@@ -447,7 +438,7 @@ fn a_check_warns_about_what_is_not_on_this_host_and_about_unequal_locks() {
 #[test]
 fn no_mutilated_file_brings_more_than_problems() {
     let folder = folder(&[]);
-    let whole = include_str!("../config/demo.toml");
+    let whole = include_str!("../../config/demo.toml");
     let ends = (0..whole.len()).filter(|end| whole.is_char_boundary(*end));
     let cut = ends.map(|end| whole[..end].to_owned());
     let marks = ['[', ']', '"', '=', '.', '#', '\n'];

@@ -5,19 +5,11 @@
 //! seed is another one in each long run, and told; `CRONLATCH_TEST_SEED` sets it.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
-#[path = "fuzz/bodies.rs"]
 mod bodies;
-#[path = "fuzz/crontabs.rs"]
 mod crontabs;
-#[path = "fuzz/expressions.rs"]
 mod expressions;
-#[path = "fuzz/log_lines.rs"]
 mod log_lines;
-#[path = "fuzz/messages.rs"]
 mod messages;
-#[path = "fuzz/mutation.rs"]
 mod mutation;
-#[path = "fuzz/schedule_files.rs"]
 mod schedule_files;
-#[path = "fuzz/trial.rs"]
 mod trial;

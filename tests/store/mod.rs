@@ -7,9 +7,6 @@
 //!
 //! Each test has a database of its own. Time stands still where an instant matters: the tables
 //! read their clock through one place, and the tests put another there.
-#![allow(clippy::unwrap_used)]
-
-mod support;
 
 /// Makes a test of each case on each database. A case that is not listed is dead code.
 macro_rules! on_both_databases {
@@ -45,72 +42,70 @@ macro_rules! on_sqlite {
     };
 }
 
-mod store {
-    mod database;
-    mod fixtures;
+mod database;
+mod fixtures;
 
-    mod acquiring;
-    mod clocks;
-    mod fencing;
-    mod forcing;
-    mod forcing_in_turn;
-    mod giving_up;
-    mod holding;
-    mod names;
-    mod naming;
-    mod racing;
-    mod reading;
-    mod releasing;
-    mod renewing;
-    mod waiting_in_line;
+mod acquiring;
+mod clocks;
+mod fencing;
+mod forcing;
+mod forcing_in_turn;
+mod giving_up;
+mod holding;
+mod names;
+mod naming;
+mod racing;
+mod reading;
+mod releasing;
+mod renewing;
+mod waiting_in_line;
 
-    mod adopting;
-    mod by_hand;
-    mod cancelling;
-    mod catching_up;
-    mod claim_race;
-    mod claiming;
-    mod claiming_together;
-    mod draining;
-    mod finishing;
-    mod following;
-    mod giving_back;
-    mod history;
-    mod listening;
-    mod long_history;
-    mod outcomes;
-    mod particulars;
-    mod pausing;
-    mod pruning;
-    mod pruning_targets;
-    mod recovering;
-    mod replacing;
-    mod reporting;
-    mod restoring;
-    mod retry_pauses;
-    mod retrying;
-    mod running_late;
-    mod silence;
-    mod standing;
-    mod starting;
-    mod superseding;
-    mod taking;
-    mod taking_back;
-    mod targets;
-    mod telling;
-    mod timeline;
+mod adopting;
+mod by_hand;
+mod cancelling;
+mod catching_up;
+mod claim_race;
+mod claiming;
+mod claiming_together;
+mod draining;
+mod finishing;
+mod following;
+mod giving_back;
+mod history;
+mod listening;
+mod long_history;
+mod outcomes;
+mod particulars;
+mod pausing;
+mod pruning;
+mod pruning_targets;
+mod recovering;
+mod replacing;
+mod reporting;
+mod restoring;
+mod retry_pauses;
+mod retrying;
+mod running_late;
+mod silence;
+mod standing;
+mod starting;
+mod superseding;
+mod taking;
+mod taking_back;
+mod targets;
+mod telling;
+mod timeline;
 
-    mod disagreeing;
-    mod fleet;
-    mod former_version;
-    mod registering;
-    mod schema;
-    mod upgrading;
+mod disagreeing;
+mod fleet;
+mod former_version;
+mod registering;
+mod schema;
+mod upgrading;
 
-    mod postgres_alone;
-    mod postgres_former;
-    mod postgres_locking;
-    mod postgres_migrating;
-    mod postgres_planning;
-    mod sqlite_alone;
-}
+mod postgres_alone;
+mod postgres_former;
+mod postgres_locking;
+mod postgres_migrating;
+mod postgres_planning;
+mod sqlite_alone;

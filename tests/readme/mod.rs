@@ -1,10 +1,6 @@
 //! What the README shows is what the binary does.
 
-#![allow(clippy::unwrap_used)]
-
-#[path = "readme/played.rs"]
 mod played;
-mod support;
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
@@ -19,7 +15,7 @@ fn block<'a>(readme: &'a str, heading: &str, language: &str) -> &'a str {
 
 #[test]
 fn the_problems_of_the_readmes_example_are_those_that_check_reports() {
-    let readme = include_str!("../README.md");
+    let readme = include_str!("../../README.md");
     let heading = "## The schedule file";
     let folder = tempfile::tempdir().expect("a temporary folder");
     std::fs::write(folder.path().join("cronlatch.toml"), block(readme, heading, "toml")).expect("written");
@@ -39,7 +35,7 @@ fn the_problems_of_the_readmes_example_are_those_that_check_reports() {
 
 #[test]
 fn the_crontab_line_of_the_readme_becomes_a_schedule_without_problems() {
-    let readme = include_str!("../README.md");
+    let readme = include_str!("../../README.md");
     let example: String = block(readme, "## Replace one crontab line", "toml")
         .lines()
         .map(|line| format!("{}\n", line.trim_start()))
@@ -67,7 +63,7 @@ fn the_crontab_line_of_the_readme_becomes_a_schedule_without_problems() {
 
 #[test]
 fn the_crontab_of_the_readme_is_imported_as_it_says() {
-    let readme = include_str!("../README.md");
+    let readme = include_str!("../../README.md");
     let heading = "## Coming from cron";
     let folder = tempfile::tempdir().expect("a temporary folder");
     std::fs::write(folder.path().join("joe.crontab"), block(readme, heading, "crontab")).expect("written");
@@ -86,7 +82,7 @@ fn the_crontab_of_the_readme_is_imported_as_it_says() {
 
 #[test]
 fn the_readme_has_all_commands_and_says_which_of_them_speak_json() {
-    let readme = include_str!("../README.md");
+    let readme = include_str!("../../README.md");
     let help = |command: &[&str]| {
         let answer = Command::new(env!("CARGO_BIN_EXE_cronlatch")).args(command).arg("--help").output();
         String::from_utf8(answer.expect("the binary runs").stdout).expect("commands write UTF-8")

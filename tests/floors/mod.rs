@@ -2,12 +2,10 @@
 //!
 //! The sources are read as text, comments and literals left out; macros are not expanded. So this
 //! finds what people write by mistake, not what somebody hides on purpose.
-#![allow(clippy::unwrap_used, reason = "helpers of tests are tests too")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-#[path = "floors/source.rs"]
 mod source;
 
 use source::{Mention, Source};

@@ -1,5 +1,4 @@
 //! Schedules against recorded instants, against other readings of the same text, and against their own rules.
-#![allow(clippy::unwrap_used, reason = "helpers of tests are tests too")]
 
 mod blackouts;
 mod cautions;

@@ -1,20 +1,14 @@
 //! The units under a real systemd as PID 1, the journal included.
-//!
-//! Where the machine can't run containers, each test says so and why on standard error, and passes.
-#![allow(clippy::unwrap_used)]
 
-#[path = "systemd/host.rs"]
 mod host;
-mod support;
 
-use std::io::Write;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use host::{Host, why_not};
-use support::tables::Database;
-use support::wait::{PATIENCE, eventually, eventually_some, stays};
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
+use host::Host;
 
 const UNIT: &str = "cronlatch.service";
 const UNPRIVILEGED: &str = "cronlatch-unprivileged.service";
@@ -24,16 +18,6 @@ const SQLITE: &str = "[database]\nurl = \"sqlite:///var/lib/cronlatch/cronlatch.
 
 /// Jobs as another user than the daemon's, in a folder that is theirs, too.
 const AS_NOBODY: &str = "[defaults]\nuser = \"nobody\"\ndirectory = \"/tmp\"\n";
-
-/// Whether this machine can't run the test that asks; says so past the test harness, which shows the output of
-/// failures alone.
-fn is_impossible(test: &str) -> bool {
-    let why = why_not();
-    if let Some(why) = &why {
-        std::io::stderr().write_all(format!("NOT RUN: {test}: {why}\n").as_bytes()).unwrap();
-    }
-    why.is_some()
-}
 
 /// A job that is due each second.
 fn job(name: &str, shell: &str, keys: &str) -> String {
@@ -50,10 +34,8 @@ fn field<'a>(entry: &'a Value, name: &str) -> &'a str {
 }
 
 #[test]
+#[ignore = "needs root with containers"]
 fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
-    if is_impossible("start, reload and stop") {
-        return;
-    }
     let tick = job("tick", "echo \"as $(id -un)\"; grep ^0:: /proc/self/cgroup", "");
     let config = format!("{SQLITE}{AS_NOBODY}{tick}");
     let host = Host::boot("one", &config);
@@ -88,10 +70,8 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
 }
 
 #[test]
+#[ignore = "needs root with containers"]
 fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
-    if is_impossible("the watchdog") {
-        return;
-    }
     let beats = "[lock]\nttl = \"4s\"\nheartbeat = \"800ms\"\nkill_grace = \"500ms\"\n";
     let host = Host::boot("one", &format!("{SQLITE}{beats}{AS_NOBODY}{}", first_run_lasts("long", 600)));
     host.drop_in(UNIT, "WatchdogSec=6s\nRestartSec=100ms");
@@ -112,10 +92,8 @@ fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
 }
 
 #[test]
+#[ignore = "needs root with containers"]
 fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
-    if is_impossible("two hosts") {
-        return;
-    }
     let database = Database::postgres();
     let schedule = format!(
         "[database]\nurl = {:?}\npassword_file = \"/run/credentials/cronlatch.service/db-password\"\n\
@@ -156,10 +134,8 @@ fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
 }
 
 #[test]
+#[ignore = "needs root with containers"]
 fn an_unprivileged_daemon_runs_jobs_as_itself_without_a_way_to_more() {
-    if is_impossible("the unprivileged unit") {
-        return;
-    }
     let tells = "id -un; grep -E '^(NoNewPrivs|CapBnd):' /proc/self/status | tr -d '\\t'; grep ^0:: /proc/self/cgroup; touch ~/made /tmp/made";
     let config = format!("{SQLITE}[defaults]\nuser = \"@daemon\"\n{}", job("tells", tells, ""));
     let host = Host::boot("one", &config);
@@ -177,10 +153,8 @@ fn an_unprivileged_daemon_runs_jobs_as_itself_without_a_way_to_more() {
 }
 
 #[test]
+#[ignore = "needs root with containers"]
 fn a_journal_that_stands_still_or_is_restarted_stops_no_job_and_loses_no_event() {
-    if is_impossible("a journal that stands still") {
-        return;
-    }
     // Each run writes more than the socket and the output's share of the queue have room for.
     let flood = job("flood", "head -c 1000000 /dev/zero | tr '\\0' x | fold -w 10000; date >>flood.ended", "");
     let host = Host::boot("one", &format!("{SQLITE}{AS_NOBODY}{flood}"));

@@ -1,12 +1,8 @@
 //! What the commands say when they are called as scripts and people call them: the real binary, with
 //! one daemon on a SQLite file where a history is needed.
-#![allow(clippy::unwrap_used)]
 
-#[path = "cli/check.rs"]
 mod check;
-#[path = "cli/next.rs"]
 mod next;
-mod support;
 
 use std::fs::{self, File};
 use std::process::Command;
@@ -14,13 +10,13 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use support::answer::Answer;
-use support::asking::{ask, command};
-use support::daemon::BINARY;
-use support::fleet::Fleet;
-use support::schedule::{EVERY_SECOND, Schedule};
-use support::tables::Database;
-use support::wait::PATIENCE;
+use crate::support::answer::Answer;
+use crate::support::asking::{ask, command};
+use crate::support::daemon::BINARY;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::tables::Database;
+use crate::support::wait::PATIENCE;
 
 const LONG_NAME: &str = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
 

@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# Installs development tools into a cache that all of a user's clones share. Source this file.
+# Each version has its own directory, so clones that need different versions do not interfere.
+
+CRONLATCH_TEST_CACHE=$(realpath -m "${CRONLATCH_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/cronlatch}")
+export CRONLATCH_TEST_CACHE
+
+# cached NAME COMMAND...: sets $tool_dir to the cache entry NAME, which COMMAND fills on first use.
+cached() {
+    tool_dir=$CRONLATCH_TEST_CACHE/$1
+    shift
+    mkdir -p "$CRONLATCH_TEST_CACHE"
+    (
+        flock 9
+        if [ ! -e "$tool_dir/.complete" ]; then
+            echo "installing $tool_dir"
+            rm -rf "$tool_dir"
+            mkdir "$tool_dir"
+            "$@" </dev/null
+            touch "$tool_dir/.complete"
+        fi
+    ) 9>"$tool_dir.lock" >&2
+}
+
+# cargo_tool NAME VERSION: puts a crate's program on PATH.
+cargo_tool() {
+    cached "$1-$2" install_crate "$1@$2"
+    PATH=$tool_dir/bin:$PATH
+}
+
+# The build is not optimised: these tools take minutes to compile and seconds to run.
+install_crate() { CARGO_PROFILE_DEV_DEBUG=false cargo install --quiet --locked --debug --root "$tool_dir" "$1"; }
+
+# python_tools REQUIREMENTS: sets $tool_dir to a virtual environment with exactly these packages.
+python_tools() {
+    local digest
+    digest=$(python3 -c 'import sys; print(sys.base_prefix, sys.version)' | cat - "$1" | sha256sum)
+    cached "python-${digest:0:12}" install_requirements "$1"
+}
+
+install_requirements() {
+    python3 -m venv "$tool_dir"
+    "$tool_dir/bin/python" -m pip --disable-pip-version-check install --quiet --no-deps --requirement "$1"
+}
+
+# node_tools PACKAGE@VERSION...: sets $tool_dir to a directory whose node_modules has these packages.
+node_tools() {
+    local digest
+    digest=$(sha256sum <<<"$*")
+    cached "node-${digest:0:12}" install_node_packages "$@"
+}
+
+install_node_packages() { npm install --prefix "$tool_dir" --no-save --no-audit --no-fund --ignore-scripts --loglevel=error "$@"; }
