@@ -176,13 +176,15 @@ impl TestDb {
 
     /// Lets calls wait for one another as long as a call may take. The half second of the functions is over where many meet
     /// on a machine that stands still for that long; it has tests of its own, in `postgres_locking`.
+    ///
+    /// The 5 ms timeout of renewals stays: it is what keeps two batches from deadlocking.
     pub async fn wait_for_rows_at_length(&self) {
         if let Self::Postgres(_) = self {
             self.sql(
                 r"DO $$ DECLARE f text; BEGIN
                   FOR f IN SELECT pg_get_functiondef(oid) FROM pg_proc
                   WHERE proname LIKE 'cronlatch%' AND prosrc LIKE '%''lock_timeout''%' LOOP
-                      EXECUTE regexp_replace(f, '(''lock_timeout'', )''\w+''', '\1''20s''');
+                      EXECUTE regexp_replace(f, '(''lock_timeout'', )''(500ms|2s)''', '\1''20s''');
                   END LOOP; END $$",
             )
             .await;
