@@ -6,6 +6,7 @@
 mod support;
 
 mod cli;
+mod compat;
 mod config;
 mod daemon;
 mod doctor;

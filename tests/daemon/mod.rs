@@ -3,7 +3,7 @@
 //! One file a promise. Jobs write to a ledger what they do; the tables are read by SQL of the tests'
 //! own. `tests/fleet.rs` is the long run of three daemons.
 
-mod accounting;
+pub mod accounting;
 mod ahead;
 mod alone;
 mod by_hand;
@@ -22,7 +22,7 @@ mod forced_release;
 mod full;
 mod held_start;
 mod in_the_terminal;
-mod jobs;
+pub mod jobs;
 mod last_words;
 mod lease;
 mod listening;

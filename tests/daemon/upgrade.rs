@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
@@ -15,22 +14,11 @@ use crate::daemon::manager::Manager;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
-use crate::support::machine::{copy_program, is_alive, parent_of};
+use crate::support::length::is_long;
+use crate::support::machine::{is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
-
-/// Where the program of a host is, which a package would replace.
-pub fn program(fleet: &Fleet, host: &str) -> PathBuf {
-    fleet.folder().join(host).join("cronlatch")
-}
-
-/// Puts a program in the place of the one that runs, as a package does.
-pub fn replace(fleet: &Fleet, host: &str, by: &Path) {
-    let (new, place) = (fleet.folder().join(host).join("new"), program(fleet, host));
-    copy_program(by, &new);
-    fs::rename(new, place).unwrap();
-}
 
 /// A daemon from a program of its own.
 pub fn launch(fleet: &Fleet, host: &str, config: &str) -> Daemon {
@@ -39,22 +27,14 @@ pub fn launch(fleet: &Fleet, host: &str, config: &str) -> Daemon {
 
 fn launch_with(fleet: &Fleet, host: &str, config: &str, env: &[(&str, &str)]) -> Daemon {
     fleet.configure(host, config);
-    replace(fleet, host, Path::new(BINARY));
-    let mut command = Command::new(program(fleet, host));
-    command
-        .args(["daemon", "--config"])
-        .arg(fleet.config_path(host))
-        .current_dir(fleet.folder())
-        .envs(env.iter().copied());
-    let daemon = Daemon::from_command(host, command);
-    daemon.wait_for_event("daemon.started", |_| true);
-    daemon
+    fleet.install(host, Path::new(BINARY));
+    fleet.start_installed(host, env)
 }
 
 /// Upgrades a daemon to a program of the same version in another file.
 #[track_caller]
 pub fn upgrade(fleet: &Fleet, daemon: &Daemon) -> Value {
-    replace(fleet, daemon.host(), Path::new(BINARY));
+    fleet.install(daemon.host(), Path::new(BINARY));
     let mark = daemon.log().mark();
     daemon.signal(Signal::USR2);
     daemon.wait_for_event_after(mark, "daemon.upgraded", |_| true)
@@ -350,8 +330,7 @@ fn a_stop_that_comes_at_any_moment_of_an_upgrade_is_obeyed() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
-    let moments: Vec<_> =
-        if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { (0..200).collect() } else { (0..12).collect() };
+    let moments: Vec<_> = if is_long() { (0..200).collect() } else { (0..12).collect() };
     for moment in moments {
         let mut a = launch(&fleet, "a", &schedule.on("a"));
         a.signal(Signal::USR2);

@@ -7,7 +7,7 @@ use chrono::Utc;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
-use crate::daemon::upgrade::{launch, program, replace, upgrade};
+use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entry;
@@ -20,7 +20,7 @@ use crate::support::wait::{PATIENCE, eventually_some};
 fn replace_by_script(fleet: &Fleet, text: &str) {
     let script = fleet.folder().join("script");
     fs::write(&script, format!("#!/bin/sh\n{text}\n")).unwrap();
-    replace(fleet, "a", &script);
+    fleet.install("a", &script);
 }
 
 /// Asks for an upgrade, and gives why it is refused.
@@ -73,11 +73,11 @@ fn a_program_that_is_broken_does_not_take_over_and_a_good_one_does_after_it() {
     replace_by_script(&fleet, "echo starting; echo 'no good' >&2; exit 1");
     let reason = refused(&daemon);
     assert!(
-        reason.contains(&program(&fleet, "a").display().to_string()) && reason.contains("exit code 1: no good"),
+        reason.contains(&fleet.program("a").display().to_string()) && reason.contains("exit code 1: no good"),
         "{reason}"
     );
     assert_goes_on(&fleet, &database, &running);
-    fs::remove_file(program(&fleet, "a")).unwrap();
+    fs::remove_file(fleet.program("a")).unwrap();
     assert!(refused(&daemon).contains("No such file"), "a program that is gone");
     fleet.configure("a", &schedule.job("new", EVERY_SECOND, &short(&fleet), &[]).on("a"));
     daemon.signal(Signal::HUP);

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
 
 use super::daemon::Daemon;
 use super::ledger::Ledger;
+use super::machine::copy_program;
 use super::scratch::{Farewell, Scratch};
 
 /// Daemons by host name, each with a folder and a configuration of its own, and one ledger.
@@ -61,6 +63,28 @@ impl Fleet {
         self.daemons.remove(host);
         let daemon = Daemon::start_with(host, &self.config_path(host), env);
         self.daemons.insert(host.to_owned(), daemon);
+    }
+
+    /// The path of a host's own copy of the binary.
+    pub fn program(&self, host: &str) -> PathBuf {
+        self.folder().join(host).join("cronlatch")
+    }
+
+    /// Replaces a configured host's binary by a rename, as a package manager does.
+    pub fn install(&self, host: &str, binary: &Path) {
+        let new = self.program(host).with_file_name("new");
+        copy_program(binary, &new);
+        fs::rename(new, self.program(host)).expect("the folder is our own");
+    }
+
+    /// Starts the installed binary and waits until it is up. The caller owns the daemon.
+    pub fn start_installed(&self, host: &str, env: &[(&str, &str)]) -> Daemon {
+        let mut command = Command::new(self.program(host));
+        command.args(["daemon", "--config"]).arg(self.config_path(host));
+        command.current_dir(self.folder()).envs(env.iter().copied());
+        let daemon = Daemon::from_command(host, command);
+        daemon.wait_for_event("daemon.started", |_| true);
+        daemon
     }
 
     /// Waits until each daemon ticks.

@@ -9,6 +9,7 @@
 //! | [`client`] | a raw HTTP/1.1 client |
 //! | [`fleet`] | several daemons with one schedule and different host names |
 //! | [`ledger`] | a file that jobs append to, and the checks that read it |
+//! | [`length`] | whether to run the long form of a test |
 //! | [`schedule`] | the text of a configuration, from the keys that a test is about |
 //! | [`tables`] | the shared tables, read by SQL of its own |
 //! | [`machine`] | the clock that the ledger writes, whether a process lives, and programs to execute |
@@ -25,6 +26,7 @@ pub mod client;
 pub mod daemon;
 pub mod fleet;
 pub mod ledger;
+pub mod length;
 pub mod machine;
 pub mod pgbouncer;
 pub mod postgres;

@@ -155,6 +155,18 @@ impl Database {
         answer.unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
+    /// Executes a script on a connection of its own.
+    pub fn execute(&self, script: &str) {
+        let script = sqlx::raw_sql(AssertSqlSafe(script.to_owned()));
+        let result = self.runtime.block_on(async {
+            match self.connect().await? {
+                Link::Postgres(mut connection) => script.execute(&mut connection).await.map(drop),
+                Link::Sqlite(mut connection) => script.execute(&mut connection).await.map(drop),
+            }
+        });
+        result.expect("the script succeeds");
+    }
+
     /// Every run so far, in the order in which they were made.
     pub fn runs(&self) -> Vec<Run> {
         let mut runs: Vec<_> = self.rows("runs").into_iter().map(Run::of).collect();
@@ -237,7 +249,8 @@ impl Database {
         }
     }
 
-    fn is_postgres(&self) -> bool {
+    /// Whether this is PostgreSQL rather than SQLite.
+    pub fn is_postgres(&self) -> bool {
         self.url.starts_with("postgres")
     }
 

@@ -1,0 +1,112 @@
+//! The release's configuration keys, commands, flags, JSON fields, routes, events and metrics still exist.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::hash::Hasher;
+use std::path::{Path, PathBuf};
+
+use cronlatch::trigger::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};
+use regex::Regex;
+use siphasher::sip::SipHasher13;
+
+use super::build::{Build, RELEASE};
+use super::fixture;
+use super::scenario::Scenario;
+use crate::support::fleet::Fleet;
+use crate::support::tables::Database;
+
+#[track_caller]
+fn assert_still_present(listing: &str, current: &BTreeSet<String>) {
+    let released = fixture::read(listing);
+    assert!(!released.is_empty(), "{listing} is empty");
+    let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).collect();
+    assert!(missing.is_empty(), "removed or changed since release {RELEASE} ({listing}):\n{}", missing.join("\n"));
+}
+
+#[test]
+fn released_commands_and_flags_exist() {
+    assert_still_present("commands.txt", &commands(&Build::current()));
+}
+
+#[test]
+fn released_events_and_their_fields_exist() {
+    assert_still_present("events.txt", &events(&Build::current()));
+}
+
+#[test]
+fn released_migrations_are_unchanged() {
+    assert_still_present("migrations.txt", &migrations(&Build::current()));
+}
+
+#[test]
+fn released_configuration_keys_and_enumerated_values_exist() {
+    assert_still_present("names.txt", &names());
+}
+
+#[test]
+fn released_json_fields_exit_codes_routes_and_metrics_exist() {
+    let (build, fleet, database) = (Build::current(), Fleet::new(), Database::postgres());
+    assert_still_present("observed.txt", &Scenario::play(&build, &fleet, &database, database.url()).observed);
+}
+
+/// Configuration keys and enumerated values of the library that the tests are linked with.
+pub fn names() -> BTreeSet<String> {
+    let keys = cronlatch::config::known_keys();
+    let mut lines: BTreeSet<_> = keys.map(|(table, key)| format!("key [{table}] {key}")).collect();
+    lines.extend(RunState::ALL.iter().map(|value| format!("run state {value}")));
+    lines.extend(TriggerKind::ALL.iter().map(|value| format!("trigger kind {value}")));
+    lines.extend(SkipReason::ALL.iter().map(|value| format!("skip reason {value}")));
+    lines.extend(MissedReason::ALL.iter().map(|value| format!("missed reason {value}")));
+    lines.extend(RangeKind::ALL.iter().map(|value| format!("range kind {value}")));
+    lines.extend(RequestOutcome::ALL.iter().map(|value| format!("request outcome {value}")));
+    lines
+}
+
+/// Commands, aliases and flags, read from a completion script because its layout does not depend on the help text.
+pub fn commands(build: &Build) -> BTreeSet<String> {
+    let script = build.succeed(Path::new("/unused.toml"), "completions elvish").stdout;
+    let mut command = String::new();
+    let mut lines = BTreeSet::new();
+    for line in script.lines().map(str::trim) {
+        if let Some(path) = line.strip_prefix("&'").and_then(|rest| rest.strip_suffix("'= {")) {
+            command = path.replace(';', " ");
+        } else if let Some(candidate) = line.strip_prefix("cand ").filter(|_| !command.contains(" help")) {
+            lines.insert(format!("{command} {}", candidate.split(' ').next().unwrap()));
+        }
+    }
+    lines
+}
+
+/// Event names and fields, read from the `event!` calls because no scenario can cause every event.
+pub fn events(build: &Build) -> BTreeSet<String> {
+    let call = Regex::new(r#"(?s)event!\([^"]*"([a-z_]+\.[a-z_]+)",[^{]*\{(.*?)\},\s*""#).unwrap();
+    let nested = Regex::new(r"\([^()]*\)").unwrap();
+    let mut lines = BTreeSet::new();
+    for file in files_below(&build.sources.join("src/events")) {
+        for (_, [name, fields]) in call.captures_iter(&fs::read_to_string(file).unwrap()).map(|found| found.extract()) {
+            let mut fields = fields.to_owned();
+            while nested.is_match(&fields) {
+                fields = nested.replace_all(&fields, "").into_owned();
+            }
+            let fields = fields.split(',').filter_map(|field| field.split_whitespace().next());
+            lines.extend(fields.map(|field| format!("{name} {}", field.trim_start_matches(['%', '?']))));
+            lines.insert(name.to_owned());
+        }
+    }
+    lines
+}
+
+/// Each migration with a hash of its contents.
+pub fn migrations(build: &Build) -> BTreeSet<String> {
+    let describe = |file: &PathBuf| {
+        let mut hasher = SipHasher13::new();
+        hasher.write(&fs::read(file).unwrap());
+        format!("{} {:016x}", file.strip_prefix(&build.sources).unwrap().display(), hasher.finish())
+    };
+    files_below(&build.sources.join("migrations")).iter().map(describe).collect()
+}
+
+pub fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}

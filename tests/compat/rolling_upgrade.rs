@@ -1,0 +1,81 @@
+//! The released daemon shares a database with the current one, then upgrades in place while a job runs.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use chrono::Utc;
+use rustix::process::Signal;
+
+use super::build::Build;
+use crate::daemon::accounting::{odd_runs, wait_until_accounted};
+use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::support::fleet::Fleet;
+use crate::support::ledger::Mark;
+use crate::support::machine::is_alive;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, stays};
+
+#[test]
+#[ignore = "needs --long"]
+fn no_trigger_is_duplicated_or_lost_on_postgres() {
+    upgrade(&Fleet::new(), &Database::postgres());
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn no_trigger_is_duplicated_or_lost_on_sqlite() {
+    let fleet = Fleet::new();
+    upgrade(&fleet, &Database::sqlite_in(fleet.folder()));
+}
+
+fn upgrade(fleet: &Fleet, database: &Database) {
+    let (released, current) = (Build::released(), Build::current());
+    let long_job = format!("echo before; {}; echo after", first_run_holds(fleet, "long"));
+    let schedule = Schedule::new(fleet, database)
+        .timing(12_000, 3_000, 500)
+        .job("long", EVERY_SECOND, &long_job, &[])
+        .job("tick", EVERY_SECOND, &short(fleet), &[]);
+    let old = released.start(fleet, "old", &schedule.on("old"));
+    let running = wait_for_beat(fleet, "long");
+    let new = current.start(fleet, "new", &schedule.on("new"));
+    let both_hosts_work = || {
+        let since = Utc::now();
+        stays("the long job outlives its TTL", schedule.ttl(), || is_alive(running.pid));
+        for host in ["old", "new"] {
+            database.wait_for_run("tick", &format!("succeeds on {host}"), |run| {
+                run.scheduled_at > since && run.state == "succeeded" && run.host.as_deref() == Some(host)
+            });
+        }
+    };
+    both_hosts_work();
+    assert_eq!(released.succeed(&fleet.config_path("old"), "hosts --json").objects().len(), 2);
+
+    fleet.install("old", &current.binary);
+    old.signal(Signal::USR2);
+    old.wait_for_event("daemon.upgraded", |event| event["runs"].as_u64() >= Some(1));
+    let executing = fs::metadata(format!("/proc/{}/exe", old.pid())).unwrap();
+    assert_eq!(executing.ino(), fs::metadata(fleet.program("old")).unwrap().ino());
+    both_hosts_work();
+
+    let_go(fleet);
+    let ended = database.wait_for_run("long", "ends", |run| run.id == running.run && run.is_final());
+    assert_eq!((ended.state.as_str(), ended.token), ("succeeded", Some(running.token)));
+    assert_eq!(ended.row["output_tail"], "before\nafter\n");
+    let until = Utc::now();
+    for job in ["long", "tick"] {
+        let without_run = wait_until_accounted(database, job, until);
+        assert!(without_run.is_empty(), "{job} missed {without_run:?}");
+    }
+    for mut daemon in [old, new] {
+        daemon.signal(Signal::TERM);
+        assert!(daemon.wait_exit(PATIENCE).success());
+        assert!(daemon.log().events("schedule.disagreement").is_empty(), "the versions compute different job digests");
+    }
+    let (ledger, ticks) = (fleet.ledger().read(), database.runs_of("tick"));
+    ledger.assert_locks_held();
+    ledger.assert_each_trigger_ran_once();
+    let has_ended = |id| ledger.marked(Mark::End).any(|entry| entry.run == id);
+    let not_executed = odd_runs(&ticks, |run| run.scheduled_at <= until && !has_ended(run.id.clone()));
+    assert!(not_executed.is_empty(), "{not_executed:#?}");
+}

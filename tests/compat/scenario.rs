@@ -1,0 +1,236 @@
+//! Drives one build through a short history that leaves runs in every state.
+//!
+//! Run with the release, it produces the fixtures. Run with the working tree, it shows what that version prints,
+//! logs and serves in the same situations.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::Command;
+
+use chrono::{SecondsFormat, TimeDelta, Utc};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::build::Build;
+use super::json::shape;
+use crate::support::client::Door;
+use crate::support::daemon::Daemon;
+use crate::support::fleet::Fleet;
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually};
+
+pub const CONFIG: &str = include_str!("scenario.toml");
+
+/// The host that runs most of the scenario, and whose state directory is kept.
+pub const MAIN_HOST: &str = "web-2";
+
+/// Stands in for the next version: it accepts the upgrade, saves the handover state and exits.
+const SAVE_HANDOVER: &str = r#"
+#include <stdlib.h>
+int main(void) {
+    return getenv("CRONLATCH_HANDOVER") && system("cat /proc/self/fd/${CRONLATCH_HANDOVER#*:} >handover.json");
+}
+"#;
+
+/// Fills in the placeholders of a configuration.
+pub fn render(template: &str, fleet: &Fleet, url: &str, host: &str) -> String {
+    template.replace("HOST", host).replace("URL", url).replace("DIRECTORY", fleet.folder().to_str().unwrap())
+}
+
+pub struct Scenario<'a> {
+    build: &'a Build,
+    fleet: &'a Fleet,
+    database: &'a Database,
+    url: &'a str,
+    /// In start order. Steps use the last one.
+    pub daemons: Vec<Daemon>,
+    /// One line for each field, status code and metric that was seen.
+    pub observed: BTreeSet<String>,
+}
+
+impl<'a> Scenario<'a> {
+    /// `url` is how the daemons reach `database`.
+    pub fn play(build: &'a Build, fleet: &'a Fleet, database: &'a Database, url: &'a str) -> Self {
+        let mut scenario = Self { build, fleet, database, url, daemons: Vec::new(), observed: BTreeSet::new() };
+        scenario.start("web-1", &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 2"));
+        scenario.crash_during_upgrade();
+        scenario.start(MAIN_HOST, CONFIG);
+        scenario.finish_runs();
+        scenario.leave_runs_open();
+        scenario.use_local_commands();
+        scenario.use_http_locks();
+        scenario.use_other_routes();
+        scenario.read_metrics();
+        scenario.start("web-3", &CONFIG.replace("exit 3", "exit 4"));
+        scenario.command("hosts drain web-3 --reason maintenance");
+        scenario
+    }
+
+    fn crash_during_upgrade(&mut self) {
+        let (source, program) = (self.fleet.folder().join("save.c"), self.fleet.folder().join("save"));
+        fs::write(&source, SAVE_HANDOVER).unwrap();
+        assert!(Command::new("cc").arg(source).arg("-o").arg(&program).status().unwrap().success());
+        self.fleet.install("web-1", &program);
+        self.wait_for("ticks", "succeeded");
+        self.trigger("crashes", "running");
+        self.trigger("blocked", "waiting");
+        self.trigger("writes-file", "running");
+        // Both run slots are taken, so the handover state also has a trigger that waits for one.
+        let full_since = Utc::now();
+        eventually("another tick is due", PATIENCE, || Utc::now() > full_since + TimeDelta::seconds(3));
+        let due = Utc::now() + TimeDelta::seconds(8);
+        self.command(&format!("trigger misses --at {}", due.to_rfc3339_opts(SecondsFormat::Secs, true)));
+        self.daemon().signal(Signal::USR2);
+        assert!(self.daemons[0].wait_exit(PATIENCE).success());
+        eventually("the start deadline passes", PATIENCE, || Utc::now() > due + TimeDelta::seconds(2));
+    }
+
+    fn finish_runs(&mut self) {
+        self.json("trigger succeeds --param mode=full --reason release --wait");
+        self.json("rerun succeeds --wait");
+        self.trigger("fails", "failed");
+        self.trigger("holds", "running");
+        self.command("cancel holds --reason stuck --wait");
+        self.trigger("holds", "running");
+        self.command("locks release shared --force --reason stuck --wait");
+        self.wait_for("follows", "succeeded");
+        self.wait_for("blocked", "succeeded");
+        self.wait_for("misses", "missed");
+        self.wait_for("writes-file", "lost");
+        self.events("succeeds", &["run.requested", "run.started", "run.output", "run.succeeded"]);
+        self.events("fails", &["run.failed", "notice.sent"]);
+        self.events("holds", &["run.cancelled"]);
+        self.events("crashes", &["run.lost"]);
+        let notification = fs::read(self.fleet.folder().join("notification.json")).unwrap();
+        self.observed.extend(shape("on_failure ", &serde_json::from_slice(&notification).unwrap()));
+        eventually("missed triggers are recorded", PATIENCE, || !self.database.missed_ranges("ticks").is_empty());
+    }
+
+    fn leave_runs_open(&mut self) {
+        self.trigger("holds", "running");
+        self.trigger("skips", "skipped");
+        self.trigger("waits", "waiting");
+        self.trigger("retries", "failed");
+        self.events("skips", &["lock.contended", "run.skipped"]);
+        self.events("retries", &["run.retrying"]);
+        self.command("pause skips");
+        self.command("resume skips");
+        self.command("pause ticks --reason maintenance");
+        self.json("trigger succeeds --at 2098-01-01T00:00:00Z");
+    }
+
+    /// Commands whose values depend on the machine or the date. `record.rs` lists those that read the database.
+    fn use_local_commands(&mut self) {
+        let crontab = "MAILTO=ops\n# Backup\n15 2 * * 1-5 /bin/true\n*/7 1-3 */2 * 1 date +%F\n@reboot /bin/true\n";
+        fs::write(self.fleet.folder().join(MAIN_HOST).join("crontab"), crontab).unwrap();
+        self.json("import crontab --user nobody --timezone Europe/Berlin --from 2026-01-01");
+        for arguments in ["check", "next", "next --expr @daily", "env succeeds", "doctor"] {
+            self.json(arguments);
+        }
+        // On a machine without any problem, this field is always null.
+        self.observed.remove("json `doctor` [].remedy: string");
+        for arguments in
+            ["lock manual -- true", "lock shared -- true", "cancel fails", "trigger unknown", "status --check"]
+        {
+            let code = self.build.run(&self.fleet.config_path(MAIN_HOST), arguments).code;
+            self.observed.insert(format!("exit `{arguments}` {code}"));
+        }
+    }
+
+    fn use_http_locks(&mut self) {
+        let lease = |owner| Some(json!({"owner": owner, "ttl_seconds": 3_600}));
+        for (method, path, body) in [
+            ("POST", "/locks/deploy", lease("deployer")),
+            ("POST", "/locks/deploy", lease("other")),
+            ("POST", "/locks/deploy", lease("")),
+            ("GET", "/locks/deploy", None),
+            ("POST", "/locks/deploy/renew", lease("deployer")),
+            ("POST", "/locks/deploy/renew", lease("other")),
+            ("DELETE", "/locks/deploy", Some(json!({"owner": "other"}))),
+            ("POST", "/locks/released", lease("deployer")),
+            ("DELETE", "/locks/released", Some(json!({"owner": "deployer"}))),
+            ("GET", "/locks/released", None),
+        ] {
+            let reply = self.http().ask(method, path, body.as_ref());
+            let owner = body.map(|body| format!(" as {}", body["owner"])).unwrap_or_default();
+            let fields = serde_json::from_slice(&reply.body).unwrap_or_default();
+            self.observed.extend(shape(&format!("route {method} {path}{owner} {} ", reply.status), &fields));
+        }
+    }
+
+    fn use_other_routes(&mut self) {
+        let id = &self.database.runs_of("fails")[0].id;
+        let get = "/ /jobs/fails /runs /runs/{id} /timeline /live /sign-in /healthz /readyz /metrics /openapi.json";
+        for (method, paths) in [("GET", get), ("POST", "/sign-in /sign-out /actions/trigger")] {
+            for path in paths.split(' ') {
+                // Only the status line is read, because /live never ends.
+                let mut connection = self.http().connect();
+                connection.send(method, &path.replace("{id}", id), &[], b"");
+                let line = connection.line().unwrap();
+                self.observed.insert(format!("route {method} {path} {}", line.split(' ').nth(1).unwrap()));
+            }
+        }
+    }
+
+    fn read_metrics(&mut self) {
+        let mut text = String::new();
+        eventually("the metrics include those from the database", PATIENCE, || {
+            text = String::from_utf8(self.http().ask("GET", "/metrics", None).body).unwrap();
+            text.contains("\ncronlatch_last_success_timestamp_seconds{")
+        });
+        let varying_labels = regex::Regex::new(r#"\b(job_name|le|version)="[^"]*""#).unwrap();
+        for line in text.lines() {
+            if let Some(name_and_type) = line.strip_prefix("# TYPE ") {
+                self.observed.insert(format!("metric {name_and_type}"));
+            } else if line.starts_with("cronlatch_") {
+                let series = varying_labels.replace_all(line.rsplit_once(' ').unwrap().0, "$1");
+                let (name, labels) = series.trim_end_matches('}').split_once('{').unwrap_or_default();
+                self.observed.extend(labels.split_terminator(',').map(|label| format!("metric {name} label {label}")));
+            }
+        }
+    }
+
+    fn start(&mut self, host: &str, template: &str) {
+        self.daemons.push(self.build.start(self.fleet, host, &render(template, self.fleet, self.url, host)));
+    }
+
+    fn daemon(&self) -> &Daemon {
+        self.daemons.last().unwrap()
+    }
+
+    fn http(&self) -> Door {
+        Door::Unix(self.fleet.folder().join(format!("{MAIN_HOST}.sock")))
+    }
+
+    #[track_caller]
+    fn command(&self, arguments: &str) {
+        self.build.succeed(&self.fleet.config_path(self.daemon().host()), arguments);
+    }
+
+    #[track_caller]
+    fn json(&mut self, arguments: &str) {
+        let answer = self.build.run(&self.fleet.config_path(MAIN_HOST), &format!("{arguments} --json"));
+        self.observed.extend(shape(&format!("json `{arguments}` "), &Value::from(answer.objects())));
+    }
+
+    #[track_caller]
+    fn events(&mut self, job: &str, names: &[&str]) {
+        for name in names {
+            let event = self.daemon().wait_for_event(name, |event| event["job"] == job);
+            self.observed.extend(shape(&format!("log {name} "), &event));
+        }
+    }
+
+    #[track_caller]
+    fn trigger(&self, job: &str, state: &str) {
+        // The exit code depends on whether the run has already ended when the command sees it.
+        let answer = self.build.run(&self.fleet.config_path(self.daemon().host()), &format!("trigger {job}"));
+        assert!([0, 1, 75].contains(&answer.code), "{answer:?}");
+        self.wait_for(job, state);
+    }
+
+    #[track_caller]
+    fn wait_for(&self, job: &str, state: &str) {
+        self.database.wait_for_run(job, &format!("is {state}"), |run| run.state == state);
+    }
+}
