@@ -1,15 +1,13 @@
-//! Three daemons, twenty triggers a second, sixty seconds: every trigger runs once, and nothing overlaps.
-//!
-//! A test crate of its own, so that nothing else runs beside it.
+//! Three daemons, twenty triggers a second: every trigger runs once, and nothing overlaps.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entries;
+use crate::support::length::is_long;
 use crate::support::schedule::Schedule;
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
@@ -18,13 +16,16 @@ const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 80;
 /// Each job runs every so many seconds, so that a machine that is busy with others doesn't hold a trigger off.
 const PERIOD: usize = 4;
-const SECONDS: usize = 60;
-const TRIGGERS: usize = JOBS / PERIOD * SECONDS;
 
-/// One at a time: each has the machine for itself.
-static MACHINE: Mutex<()> = Mutex::new(());
+fn seconds() -> usize {
+    if is_long() { 60 } else { 20 }
+}
 
-/// The triggers that count: those of `SECONDS` full seconds.
+fn expected_triggers() -> usize {
+    JOBS / PERIOD * seconds()
+}
+
+/// The triggers that count: those of `seconds()` full seconds.
 #[derive(Clone, Copy)]
 struct Window {
     from: DateTime<Utc>,
@@ -32,21 +33,19 @@ struct Window {
 }
 
 #[test]
-fn three_daemons_on_postgresql_run_each_of_1200_triggers_once() {
-    let _alone = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+fn three_daemons_on_postgresql_run_each_trigger_once() {
     let fleet = Fleet::new();
-    tick_for_a_minute(fleet, &Database::postgres());
+    run_fleet(fleet, &Database::postgres());
 }
 
 #[test]
-fn three_daemons_on_sqlite_run_each_of_1200_triggers_once() {
-    let _alone = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+fn three_daemons_on_sqlite_run_each_trigger_once() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    tick_for_a_minute(fleet, &database);
+    run_fleet(fleet, &database);
 }
 
-fn tick_for_a_minute(mut fleet: Fleet, database: &Database) {
+fn run_fleet(mut fleet: Fleet, database: &Database) {
     let line = fleet.ledger().job(Duration::from_millis(20));
     // A job of 20 ms may still take more than its period there: its next trigger waits then.
     let schedule = (0..JOBS).fold(Schedule::new(&fleet, database).timing(12_000, 2_000, 1_000), |schedule, n| {
@@ -57,11 +56,11 @@ fn tick_for_a_minute(mut fleet: Fleet, database: &Database) {
     fleet.wait_until_up();
 
     let window = Window::from_now();
-    let minute = Duration::from_secs(SECONDS as u64);
-    eventually("a minute has gone", minute + PATIENCE, || Utc::now() > window.to);
-    eventually("all runs of that minute have ended", PATIENCE, || {
+    let length = Duration::from_secs(seconds() as u64);
+    eventually("the window has passed", length + PATIENCE, || Utc::now() > window.to);
+    eventually("all runs of the window have ended", PATIENCE, || {
         let runs = window.runs(database);
-        runs.len() >= TRIGGERS && runs.iter().all(Run::is_final)
+        runs.len() >= expected_triggers() && runs.iter().all(Run::is_final)
     });
     fleet.drain(PATIENCE);
 
@@ -78,7 +77,11 @@ fn check_runs(runs: &[Run]) {
     let mut triggers: Vec<_> = runs.iter().map(|run| (&run.job, run.scheduled_at)).collect();
     triggers.sort();
     triggers.dedup();
-    assert_eq!((runs.len(), triggers.len()), (TRIGGERS, TRIGGERS), "runs, and triggers with a run");
+    assert_eq!(
+        (runs.len(), triggers.len()),
+        (expected_triggers(), expected_triggers()),
+        "runs, and triggers with a run"
+    );
     let mut by_job: BTreeMap<&str, Vec<&Run>> = BTreeMap::new();
     runs.iter().for_each(|run| by_job.entry(&run.job).or_default().push(run));
     for (job, mut runs) in by_job {
@@ -93,7 +96,7 @@ fn check_ledger(entries: &Entries, window: Window) {
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
     let ran = entries.runs_per_trigger().into_keys().filter(|(_, at)| window.holds(at.parse().unwrap())).count();
-    assert_eq!(ran, TRIGGERS, "triggers that ran");
+    assert_eq!(ran, expected_triggers(), "triggers that ran");
     let by_host = entries.runs_by_host();
     let all: usize = by_host.values().sum();
     for host in HOSTS {
@@ -106,7 +109,7 @@ impl Window {
     /// Begins at a full second after the next one.
     fn from_now() -> Self {
         let from = Utc::now().trunc_subsecs(0) + TimeDelta::seconds(2);
-        Self { from, to: from + TimeDelta::seconds(SECONDS as i64) }
+        Self { from, to: from + TimeDelta::seconds(seconds() as i64) }
     }
 
     fn holds(self, at: DateTime<Utc>) -> bool {

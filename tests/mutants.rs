@@ -1,6 +1,6 @@
 //! Rules of the product, broken on purpose, one at a time: the self-test under faults finds each.
 //!
-//! With `tests/run --long --test mutants`, which builds the program once for each of them. The short form sees to it that
+//! With `tests/run --long mutants::`, which builds the program once for each of them. The short form sees to it that
 //! they still are what the sources say.
 //!
 //! Two rules are not here, for what they guard has a second guard, and nothing can be seen from outside where one of the two is

@@ -3,6 +3,8 @@
 
 use cronlatch_protocol::{Findings, Mutant, Protocol};
 
+use crate::support::length::is_long;
+
 /// What a model must be able to reach, or it would promise by doing nothing.
 const REACHED: [&str; 2] = ["a lost run is run again", "all triggers are done"];
 
@@ -17,7 +19,7 @@ fn assert_holds(protocol: Protocol) {
 #[test]
 fn the_promises_hold_whatever_waits_and_whatever_fails() {
     // Two faults at once take minutes.
-    let faults = if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { 2 } else { 1 };
+    let faults = if is_long() { 2 } else { 1 };
     assert_holds(Protocol { faults, ..Protocol::default() });
 }
 

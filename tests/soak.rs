@@ -1,6 +1,6 @@
 //! Three hosts, 200 jobs, three quarters of an hour with mild faults: nothing grows.
 //!
-//! `tests/run --long --test soak -- --nocapture`; `CRONLATCH_TEST_SOAK=5` for five minutes, of which each is a round.
+//! `tests/run --long --nocapture soak::`; `CRONLATCH_TEST_SOAK=5` for five minutes, of which each is a round.
 #![allow(clippy::print_stderr)]
 
 use std::time::{Duration, Instant};

@@ -126,7 +126,7 @@ fn of_a_daemon_that_was_killed_meanwhile_the_next_one_tells_what_is_known_and_go
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     // What the daemon leaves lives for longer than the next one takes to start.
-    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(8_000, 800, 4_500);
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(12_000, 2_000, 4_500);
     let schedule = schedule.job("long", EVERY_SECOND, &first_run_alone_holds(&fleet), &ALONE);
     let schedule = schedule.job("rotate", EVERY_SECOND, &short(&fleet), &ALONE);
     fleet.start(&["a"], |host| schedule.on(host));

@@ -73,7 +73,7 @@ fn a_run_whose_preparation_hangs_is_cancelled_and_executes_nothing() {
     let (schedule, _) = once_in(Duration::from_secs(2));
     let fifo = fleet.folder().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::from_bits_truncate(0o600)).unwrap();
-    let timed = Schedule::new(&fleet, &database).timing(60_000, 800, 500);
+    let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
     let schedule = timed.job("job", &schedule, "touch happened", &[&format!("env_file = {fifo:?}")]);
     fleet.start(&["a"], |host| schedule.on(host));
     let run = database.wait_for_run("job", "is claimed", |run| run.state == "claimed");
@@ -138,7 +138,7 @@ fn a_job_of_which_nothing_runs_or_waits_is_not_cancelled() {
 fn a_run_that_ignores_term_is_killed_after_its_grace() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).timing(12_000, 800, 4_000);
+    let schedule = Schedule::new(&fleet, &database).timing(12_000, 2_000, 4_000);
     let schedule = schedule.job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "job");

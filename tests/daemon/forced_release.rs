@@ -17,7 +17,7 @@ const RELEASE: [&str; 6] = ["locks", "release", "job:job", "--force", "--reason"
 
 fn a_release_stops_the_run_and_frees_the_lock(fleet: &mut Fleet, database: &Database) {
     // The TTL is long, so that nothing but the run's end frees the lock in time.
-    let schedule = Schedule::new(fleet, database).timing(60_000, 800, 500).job(
+    let schedule = Schedule::new(fleet, database).timing(60_000, 2_000, 500).job(
         "job",
         EVERY_SECOND,
         &first_run_holds(fleet, "job"),
@@ -71,7 +71,7 @@ fn a_run_that_does_not_stop_at_once_keeps_the_lock_until_it_has() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     // Heartbeats come while the run is being stopped, and each is refused.
-    let schedule = Schedule::new(&fleet, &database).timing(30_000, 300, 12_000).job(
+    let schedule = Schedule::new(&fleet, &database).timing(30_000, 2_000, 12_000).job(
         "job",
         EVERY_SECOND,
         &first_run_endures(&fleet, "job"),

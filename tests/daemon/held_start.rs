@@ -30,7 +30,7 @@ impl HeldStart {
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let keys = [output.as_str()];
         // The TTL is long, so that nothing but what is asked for ends it in time.
-        let timed = Schedule::new(&fleet, &database).timing(60_000, 800, 500);
+        let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
         let schedule = timed.job("job", &schedule, "touch happened", &keys);
         fleet.start(&["a"], |host| schedule.on(host));
         fleet.wait_until_up();

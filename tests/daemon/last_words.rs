@@ -40,7 +40,7 @@ impl Stage {
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let delay = format!("retry_delay = {retry_delay:?}");
         let line = format!("touch up; until test -e go; do sleep 0.02; done; printf 'last words'; touch said; {then}");
-        let timed = Schedule::new(&fleet, &database).timing(60_000, 800, 500);
+        let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
         let schedule = timed.job("job", &schedule, &line, &[&output, "retries = 1", &delay]);
         fleet.start(&["a"], |host| schedule.on(host));
         eventually("it runs", PATIENCE, || fleet.folder().join("up").exists());

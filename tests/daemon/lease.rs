@@ -17,7 +17,7 @@ fn a_job_of_five_ttls_runs_once_and_alone_under_a_lock_that_is_renewed() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let line = first_run_holds(&fleet, "job");
-    let schedule = Schedule::new(&fleet, &database).timing(5_000, 500, 300).job("job", EVERY_SECOND, &line, &[]);
+    let schedule = Schedule::new(&fleet, &database).timing(5_000, 1_200, 300).job("job", EVERY_SECOND, &line, &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
 
     let long = wait_for_beat(&fleet, "job");

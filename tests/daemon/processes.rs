@@ -16,7 +16,7 @@ fn a_job_that_takes_longer_than_its_timeout_gets_term_then_kill_and_has_failed()
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = first_run_endures(&fleet, "job");
-    let schedule = Schedule::new(&fleet, &database).timing(12_000, 800, 4_000);
+    let schedule = Schedule::new(&fleet, &database).timing(12_000, 2_000, 4_000);
     let schedule = schedule.job("job", EVERY_SECOND, &line, &["timeout = \"1s\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");

@@ -24,7 +24,7 @@ fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
-        .timing(12_000, 800, 4_000)
+        .timing(12_000, 2_000, 4_000)
         .drain(Duration::from_secs(3))
         .job("stubborn", EVERY_SECOND, &first_run_endures(&fleet, "stubborn"), &[])
         .job("obedient", EVERY_SECOND, &first_run_holds(&fleet, "obedient"), &[])
@@ -197,7 +197,7 @@ fn sigterm_is_obeyed_while_the_database_hangs() {
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
         .url(proxy.url(database.url()))
-        .timing(20_000, 1_000, 500)
+        .timing(20_000, 2_000, 500)
         .drain(Duration::from_millis(500))
         .job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));

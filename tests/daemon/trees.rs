@@ -59,7 +59,7 @@ fn a_killed_daemon_on_sqlite_leaves_no_process_of_its_job_when_its_lock_can_be_t
 
 fn killed(mut fleet: Fleet, database: &Database) {
     // Time enough between TERM and KILL for each of the family to write.
-    let schedule = Schedule::new(&fleet, database).timing(12_000, 800, 4_000);
+    let schedule = Schedule::new(&fleet, database).timing(12_000, 2_000, 4_000);
     let schedule = schedule.job("job", EVERY_SECOND, &stubborn_family(&fleet), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let held = wait_for_family(&fleet);

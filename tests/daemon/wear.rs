@@ -9,6 +9,7 @@ use crate::daemon::accounting::odd_runs;
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
+use crate::support::length::is_long;
 use crate::support::machine::belongings;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
@@ -54,7 +55,7 @@ fn two_thousand_runs_leave_no_zombie_no_descriptor_and_no_memory() {
 
 #[test]
 fn a_term_at_any_instant_lets_no_job_start_after_the_end_and_leaves_no_lock_held() {
-    let rounds = if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { 500 } else { 12 };
+    let rounds = if is_long() { 500 } else { 12 };
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = short(&fleet);

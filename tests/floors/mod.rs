@@ -71,7 +71,7 @@ fn violations(name: &str, text: &str) -> Vec<String> {
     if let Some(room) = source.room()
         && height(room).is_none()
     {
-        wrong.push(format!("src/{name}: room `{room}` has no floor: give it one in tests/floors.rs"));
+        wrong.push(format!("src/{name}: room `{room}` has no floor: give it one in tests/floors/mod.rs"));
     }
     let makes_clap_commands = source.mentions.iter().any(|mention| mention.path == ["clap", "Command"]);
     for mention in &source.mentions {

@@ -1,4 +1,4 @@
-//! A hundred thousand requests with faults of all kinds, each from a seed, from several clients at once.
+//! Many requests with faults of all kinds, each from a seed, from several clients at once.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -7,10 +7,10 @@ use fastrand::Rng;
 
 use crate::http::stage::Stage;
 use crate::support::client::{Connection, Door};
+use crate::support::length::is_long;
 use crate::support::wait::{PATIENCE, eventually};
 
 const CLIENTS: u64 = 4;
-const REQUESTS: usize = 100_000;
 
 /// Requests that each client leaves half said while it goes on. All together they are fewer than are worked at at once.
 const HALF_SAID: usize = 8;
@@ -19,7 +19,8 @@ const HALF_SAID: usize = 8;
 const GROWTH_KIB: u64 = 16 * 1024;
 
 #[test]
-fn a_hundred_thousand_malformed_requests_leave_it_serving() {
+fn malformed_requests_leave_it_serving() {
+    let requests = if is_long() { 100_000 } else { 20_000 };
     let mut stage = Stage::sqlite();
     let pid = stage.fleet["web-1"].pid();
     let cycle = |stage: &Stage| {
@@ -30,11 +31,11 @@ fn a_hundred_thousand_malformed_requests_leave_it_serving() {
     cycle(&stage);
     let descriptors = || fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count();
     let at_first = descriptors();
-    assault(&stage.door, 0, REQUESTS / 20);
+    assault(&stage.door, 0, 5_000);
     let resident_before = resident_kib(pid);
-    let answered = assault(&stage.door, 1, REQUESTS);
+    let answered = assault(&stage.door, 1, requests);
 
-    assert!(answered > REQUESTS / 2, "only {answered} of {REQUESTS} were answered at all");
+    assert!(answered > requests / 2, "only {answered} of {requests} were answered at all");
     assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200);
     assert_eq!(stage.door.ask("GET", "/readyz", None).status, 200);
     cycle(&stage);

@@ -1,8 +1,8 @@
 //! How answers grow with the history: each listing, from the start of its process, each claim and what daemons ask again and
 //! again take 50 ms at most with a million runs in the tables.
 //!
-//! With `cargo build --release` and `CRONLATCH_TEST_BINARY=$PWD/target/release/cronlatch tests/run --long --test
-//! million -- --nocapture`, which prints a table. `CRONLATCH_TEST_RUNS=50000000` makes as many runs instead; so many take 30 GB
+//! With `cargo build --release` and `CRONLATCH_TEST_BINARY=$PWD/target/release/cronlatch tests/run --long --nocapture
+//! million::`, which prints a table. `CRONLATCH_TEST_RUNS=50000000` makes as many runs instead; so many take 30 GB
 //! and half an hour. `CRONLATCH_TEST_HISTORY=postgres://...` measures a database that was filled so before, and kept. The short
 //! form makes a hundredth of a million, and the time of a debug build is only looked at roughly.
 #![allow(clippy::print_stdout)]
@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use crate::support::client::Door;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
+use crate::support::length::is_long;
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
@@ -40,7 +41,7 @@ fn answers_from_a_million_runs_on_sqlite_come_at_once() {
 fn runs() -> u32 {
     match std::env::var("CRONLATCH_TEST_RUNS") {
         Ok(runs) => runs.parse().expect("CRONLATCH_TEST_RUNS is a number"),
-        Err(_) if std::env::var_os("CRONLATCH_TEST_LONG").is_some() => 1_000_000,
+        Err(_) if is_long() => 1_000_000,
         Err(_) => 10_000,
     }
 }

@@ -5,12 +5,13 @@ use std::fs;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::selftest::corner::{Corner, kept};
+use crate::support::length::is_long;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
 /// Longer with `tests/run --long`.
 fn lasts() -> &'static str {
-    if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { "15m" } else { "45s" }
+    if is_long() { "15m" } else { "45s" }
 }
 
 #[track_caller]

@@ -1,4 +1,4 @@
-//! A thousand triggers, claimed by all hosts at once: each is run by exactly one.
+//! Many triggers, claimed by all hosts at once: each is run by exactly one.
 
 use std::collections::BTreeSet;
 
@@ -8,31 +8,34 @@ use cronlatch::trigger::RunId;
 
 use super::database::TestDb;
 use super::fixtures::*;
+use crate::support::length::is_long;
 
 on_both_databases!(
-    each_of_a_thousand_triggers_is_won_by_one_of_2_claimants,
-    each_of_a_thousand_triggers_is_won_by_one_of_10_claimants,
-    each_of_a_thousand_triggers_is_won_by_one_of_50_claimants,
+    each_trigger_is_won_by_one_of_2_claimants,
+    each_trigger_is_won_by_one_of_10_claimants,
+    each_trigger_is_won_by_one_of_50_claimants,
 );
 
-const TRIGGERS: usize = 1000;
+fn triggers() -> usize {
+    if is_long() { 1_000 } else { 150 }
+}
 
 /// So many hosts as are opened for 50 claimants; the claimants of one host share its connections.
 const HOSTS: usize = 10;
 
-async fn each_of_a_thousand_triggers_is_won_by_one_of_2_claimants(db: &TestDb) {
+async fn each_trigger_is_won_by_one_of_2_claimants(db: &TestDb) {
     let stores = warm_stores(db, 2).await;
-    each_is_won_once(db, &stores, 2, TRIGGERS).await;
+    each_is_won_once(db, &stores, 2, triggers()).await;
 }
 
-async fn each_of_a_thousand_triggers_is_won_by_one_of_10_claimants(db: &TestDb) {
+async fn each_trigger_is_won_by_one_of_10_claimants(db: &TestDb) {
     let stores = warm_stores(db, HOSTS).await;
-    each_is_won_once(db, &stores, 10, TRIGGERS).await;
+    each_is_won_once(db, &stores, 10, triggers()).await;
 }
 
-async fn each_of_a_thousand_triggers_is_won_by_one_of_50_claimants(db: &TestDb) {
+async fn each_trigger_is_won_by_one_of_50_claimants(db: &TestDb) {
     let stores = warm_stores(db, HOSTS).await;
-    each_is_won_once(db, &stores, 50, TRIGGERS).await;
+    each_is_won_once(db, &stores, 50, triggers()).await;
 }
 
 /// Lets the claimants, spread over the stores, claim as many triggers at once, and looks at who

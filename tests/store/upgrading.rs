@@ -12,6 +12,7 @@ use siphasher::sip::SipHasher13;
 
 use super::database::{RELEASED, TestDb, text};
 use super::fixtures::*;
+use crate::support::length::is_long;
 
 on_both_databases!(
     what_was_accounted_for_is_carried_over,
@@ -163,7 +164,7 @@ async fn a_migration_whose_turn_it_is_has_the_time_that_a_large_history_takes(db
     let old = db.of_version(2).await;
     let slowly = match old {
         TestDb::Postgres(_) => {
-            let seconds = if std::env::var_os("CRONLATCH_TEST_LONG").is_some() { 62 } else { 1 };
+            let seconds = if is_long() { 62 } else { 1 };
             format!(
                 "CREATE FUNCTION slow() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep({seconds}); END $$; \
                  CREATE EVENT TRIGGER slow ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION slow()"

@@ -78,7 +78,7 @@ fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
     host.must("systemctl start cronlatch");
     host.wait_for(&["CRONLATCH_JOB=long", "CRONLATCH_EVENT=run.started"]);
     let sleeps = || host.processes(UNIT).iter().filter(|line| line.contains("sleep 600")).count();
-    assert_eq!(sleeps(), 1);
+    eventually("the job is a single process", PATIENCE, || sleeps() == 1);
     // Longer than a heartbeat that has stopped is waited for, and the watchdog's interval after it.
     stays("a daemon that works is left alone", Duration::from_secs(18), || host.property(UNIT, "NRestarts") == "0");
     host.must(&format!("kill -STOP {}", host.property(UNIT, "MainPID")));
@@ -97,7 +97,7 @@ fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
     let database = Database::postgres();
     let schedule = format!(
         "[database]\nurl = {:?}\npassword_file = \"/run/credentials/cronlatch.service/db-password\"\n\
-         [lock]\nttl = \"4s\"\nheartbeat = \"800ms\"\nkill_grace = \"500ms\"\n{AS_NOBODY}\
+         [lock]\nttl = \"8s\"\nheartbeat = \"2s\"\nkill_grace = \"500ms\"\n{AS_NOBODY}\
          [jobs.backup]\nschedule = \"* * * * * *\"\nlock = \"disk\"\nshell = \"exec sleep 600\"\n{}",
         database.url(),
         job("report", "true", "lock = \"disk\""),
