@@ -3,7 +3,7 @@
 //! A narrow port, one trait per subject ([`Locks`], [`Forcing`], [`Holds`], [`Runs`], [`Requests`], [`Starts`], [`Notices`], [`Silences`], [`Jobs`], [`Hosts`], [`Drains`],
 //! [`Reports`], [`Timelines`], [`Schema`], [`Checkup`], [`Restores`]), and two
 //! adapters with the same behaviour: PostgreSQL for several hosts, SQLite for several daemons on
-//! one machine. One conformance suite (`tests/store.rs`) runs every case against both.
+//! one machine. One conformance suite (`tests/store`) runs every case against both.
 //!
 //! What it does *not* guarantee: that a holder stops in time (floor 4 and 5), and anything at all
 //! once the database forgets commits (asynchronous failover, `synchronous_commit = off`).
