@@ -173,6 +173,14 @@ fn named(path: &Path, error: &io::Error) -> io::Error {
 mod tests {
     use super::*;
 
+    /// `tests/compat` checks the state inside; the envelope is private to this module.
+    #[test]
+    fn the_released_handover_envelope_is_readable() {
+        let released = include_str!("../../tests/compat/238661b/handover.json");
+        let envelope: Will<serde_json::Value> = serde_json::from_str(released).unwrap();
+        assert!(envelope.told.is_object() && !envelope.descriptors.is_empty());
+    }
+
     #[test]
     fn what_another_process_was_left_is_not_this_ones() {
         let own = std::process::id();

@@ -78,7 +78,7 @@ impl<'a> Scenario<'a> {
         // Both run slots are taken, so the handover state also has a trigger that waits for one.
         let full_since = Utc::now();
         eventually("another tick is due", PATIENCE, || Utc::now() > full_since + TimeDelta::seconds(3));
-        let due = Utc::now() + TimeDelta::seconds(8);
+        let due = Utc::now() + TimeDelta::seconds(12);
         self.command(&format!("trigger misses --at {}", due.to_rfc3339_opts(SecondsFormat::Secs, true)));
         self.daemon().signal(Signal::USR2);
         assert!(self.daemons[0].wait_exit(PATIENCE).success());
@@ -101,6 +101,12 @@ impl<'a> Scenario<'a> {
         self.events("fails", &["run.failed", "notice.sent"]);
         self.events("holds", &["run.cancelled"]);
         self.events("crashes", &["run.lost"]);
+        for process in ["job", "on_failure"] {
+            let environment = fs::read_to_string(self.fleet.folder().join(format!("{process}.env"))).unwrap();
+            let names =
+                environment.lines().filter_map(|line| Some(line.strip_prefix("CRONLATCH_")?.split_once('=')?.0));
+            self.observed.extend(names.map(|name| format!("environment of {process} CRONLATCH_{name}")));
+        }
         let notification = fs::read(self.fleet.folder().join("notification.json")).unwrap();
         self.observed.extend(shape("on_failure ", &serde_json::from_slice(&notification).unwrap()));
         eventually("missed triggers are recorded", PATIENCE, || !self.database.missed_ranges("ticks").is_empty());

@@ -93,7 +93,7 @@ fn a_daemon_continues_on_the_postgres_database_and_records_the_offline_runs() {
 
 fn assert_continues(Restored { fleet, database, config }: &mut Restored) {
     let highest_token = database.runs().iter().filter_map(|run| run.token).max();
-    // Whatever today's date is, the HTTP lock is still held and the runs' leases have expired.
+    // However long ago the fixture was recorded, the HTTP lock is still held and the runs' leases have expired.
     database.execute(
         "UPDATE distributed_locks SET expires_at = \
          CASE resource WHEN 'deploy' THEN '2099-01-01T00:00:00.000Z' ELSE renewed_at END WHERE released_at IS NULL",

@@ -3266,85 +3266,85 @@ ALTER TABLE public.trigger_ranges ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTI
 -- Data for Name: cronlatch_schema; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.cronlatch_schema VALUES (1, 4, 2, NULL, '2026-12-25 01:57:44.606896+00');
+INSERT INTO public.cronlatch_schema VALUES (1, 4, 2, NULL, '2026-12-25 02:21:37.427847+00');
 
 
 --
 -- Data for Name: database_identity; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.database_identity VALUES (1, '58cef940-53d6-4030-be5c-8fc27b923df5');
+INSERT INTO public.database_identity VALUES (1, 'd13bb5c6-ce23-4b20-b2c8-149fe70d5b4e');
 
 
 --
 -- Data for Name: distributed_locks; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (10, 'doctor@web-2', 'web-2/01a2aaeb-837d-76f4-8983-a0f187117337/1cdcee62-4405-48a1-8a6d-e4c7424c3a1f', 30, '2026-12-25 01:58:11.069856+00', '2026-12-25 01:58:11.069856+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:11.070442+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (7, 'job:fails', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/e0a15aae-7924-4597-8b76-4e13f09aa2a8', 13, '2026-12-25 01:58:04.031826+00', '2026-12-25 01:58:04.031826+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:04.037267+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (1, 'job:ticks', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/b7304278-3b20-4e62-85db-dd2cdb79991d', 23, '2026-12-25 01:58:09.902993+00', '2026-12-25 01:58:09.902993+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:10.005127+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (2, 'crashed', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/b9011f9d-009a-4a79-a095-2ae1014ebd16', 4, '2026-12-25 01:58:01.898422+00', '2026-12-25 01:58:01.898422+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:01.913614+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (4, 'job:offline@web-2', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/9db6aff7-c6f1-4112-94a2-d463c2a7edd1', 22, '2026-12-25 01:58:09.902894+00', '2026-12-25 01:58:09.902894+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:10.00654+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (9, 'job:retries', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/732df090-5d2b-4f72-abb5-de2a422f0180', 24, '2026-12-25 01:58:10.18907+00', '2026-12-25 01:58:10.18907+00', '2026-12-25 02:00:10.18907+00', NULL);
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (11, 'manual', 'web-2/01a2aaeb-8398-73e7-84ad-c93668bafcbc/ceb07dce-0541-4352-b268-55a747eb58ad', 31, '2026-12-25 01:58:11.110217+00', '2026-12-25 01:58:11.110217+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:11.140814+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (3, 'job:writes-file', 'web-1/01a2aaeb-1bb3-72a8-8d94-d017299e2135/bddfcaff-13dd-4970-a3f6-676680e3a7eb', 3, '2026-12-25 01:57:47.710346+00', '2026-12-25 01:57:51.712313+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:03.239174+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (5, 'job:succeeds', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/dbbdcdd8-c8dc-4507-9b7a-db8b28584712', 9, '2026-12-25 01:58:03.490772+00', '2026-12-25 01:58:03.490772+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:03.496727+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (12, 'deploy', 'deployer', 32, '2026-12-25 01:58:11.329723+00', '2026-12-25 01:58:11.356541+00', '2026-12-25 02:58:11.356541+00', NULL);
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (6, 'job:follows', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/76f30890-cc6f-4949-aff6-0471110294b5', 10, '2026-12-25 01:58:03.499428+00', '2026-12-25 01:58:03.499428+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:03.503585+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (13, 'released', 'deployer', 33, '2026-12-25 01:58:11.370656+00', '2026-12-25 01:58:11.370656+00', '1970-01-01 00:00:00+00', '2026-12-25 01:58:11.373874+00');
-INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (8, 'shared', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810/efef312a-76fb-482c-adb8-7edfd974d07a', 21, '2026-12-25 01:58:07.994257+00', '2026-12-25 01:58:07.994257+00', '2026-12-25 02:00:07.994257+00', NULL);
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (5, 'job:follows', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/e3d4302c-b3ae-405d-852b-c8f10b6a785d', 11, '2026-12-25 02:22:00.016022+00', '2026-12-25 02:22:00.016022+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:00.022483+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (7, 'job:fails', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/8721ad22-02df-44ee-b096-4b37c3517d12', 12, '2026-12-25 02:22:00.539036+00', '2026-12-25 02:22:00.539036+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:00.545192+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (10, 'doctor@web-2', 'web-2/01a2ab01-6e9e-739f-8693-ae0f0ad0bad0/74207623-6f42-4202-805e-8bee9ca8b8ed', 29, '2026-12-25 02:22:07.518615+00', '2026-12-25 02:22:07.518615+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:07.519324+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (1, 'job:ticks', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/61626a76-4a81-4c20-98f3-fc528aadc787', 22, '2026-12-25 02:22:05.904923+00', '2026-12-25 02:22:05.904923+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:06.006745+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (9, 'job:retries', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/b02c5aaf-b21c-44f4-b2f2-3ae25c59dda0', 23, '2026-12-25 02:22:06.661429+00', '2026-12-25 02:22:06.661429+00', '2026-12-25 02:24:06.661429+00', NULL);
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (2, 'crashed', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/c45bd944-70fb-4fff-bd9c-278462c7e351', 5, '2026-12-25 02:21:58.385234+00', '2026-12-25 02:21:58.385234+00', '1970-01-01 00:00:00+00', '2026-12-25 02:21:58.398571+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (11, 'manual', 'web-2/01a2ab01-6ebb-7207-8d65-f64dc3508046/f5a7f5d4-56c1-46f8-8544-153f25cb436d', 30, '2026-12-25 02:22:07.562603+00', '2026-12-25 02:22:07.562603+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:07.58887+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (3, 'job:writes-file', 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1/0dcff2df-48ec-44d7-b979-bd51361f5d33', 4, '2026-12-25 02:21:40.154001+00', '2026-12-25 02:21:44.155573+00', '1970-01-01 00:00:00+00', '2026-12-25 02:21:59.537836+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (12, 'deploy', 'deployer', 31, '2026-12-25 02:22:07.789098+00', '2026-12-25 02:22:07.814965+00', '2026-12-25 03:22:07.814965+00', NULL);
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (13, 'released', 'deployer', 32, '2026-12-25 02:22:07.828667+00', '2026-12-25 02:22:07.828667+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:07.830756+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (4, 'job:succeeds', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/3afa9de4-ca69-45a6-aecc-04853c7c0361', 10, '2026-12-25 02:21:59.997864+00', '2026-12-25 02:21:59.997864+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:00.012781+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (6, 'job:offline@web-2', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/9fff04fe-0b08-4396-b8c2-80cb937861cc', 33, '2026-12-25 02:22:07.902583+00', '2026-12-25 02:22:07.902583+00', '1970-01-01 00:00:00+00', '2026-12-25 02:22:08.006941+00');
+INSERT INTO public.distributed_locks OVERRIDING SYSTEM VALUE VALUES (8, 'shared', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4/b2aa22a5-3064-474c-aef1-d1550a84ba35', 20, '2026-12-25 02:22:04.477166+00', '2026-12-25 02:22:04.477166+00', '2026-12-25 02:24:04.477166+00', NULL);
 
 
 --
 -- Data for Name: forced_releases; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.forced_releases VALUES (18, 'shared', 17, 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '01a2aaeb-6f80-720e-a7ae-98cf91b36ca6', 'root@localhost', '2026-12-25 01:58:07.019979+00', 'stuck');
+INSERT INTO public.forced_releases VALUES (17, 'shared', 16, 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', '01a2ab01-5b2c-76c5-9aba-ac02af6481d2', 'root@localhost', '2026-12-25 02:22:03.604806+00', 'stuck');
 
 
 --
 -- Data for Name: holds; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (1, 'manual', 'web-2/01a2aaeb-8398-73e7-84ad-c93668bafcbc', 31, '2026-12-25 01:58:11.110217+00', '2026-12-25 01:58:11.140814+00', 'released', 'web-2', 'root', 'true', NULL);
-INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (2, 'deploy', 'deployer', 32, '2026-12-25 01:58:11.329723+00', NULL, NULL, 'web-2', 'http', 'deployer', NULL);
-INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (3, 'released', 'deployer', 33, '2026-12-25 01:58:11.370656+00', '2026-12-25 01:58:11.373874+00', 'released', 'web-2', 'http', 'deployer', NULL);
+INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (1, 'manual', 'web-2/01a2ab01-6ebb-7207-8d65-f64dc3508046', 30, '2026-12-25 02:22:07.562603+00', '2026-12-25 02:22:07.58887+00', 'released', 'web-2', 'root', 'true', NULL);
+INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (2, 'deploy', 'deployer', 31, '2026-12-25 02:22:07.789098+00', NULL, NULL, 'web-2', 'http', 'deployer', NULL);
+INSERT INTO public.holds OVERRIDING SYSTEM VALUE VALUES (3, 'released', 'deployer', 32, '2026-12-25 02:22:07.828667+00', '2026-12-25 02:22:07.830756+00', 'released', 'web-2', 'http', 'deployer', NULL);
 
 
 --
 -- Data for Name: host_drains; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.host_drains OVERRIDING SYSTEM VALUE VALUES (1, 'web-3', 'root@localhost', 'maintenance', '2026-12-25 01:58:11.666081+00', NULL);
+INSERT INTO public.host_drains OVERRIDING SYSTEM VALUE VALUES (1, 'web-3', 'root@localhost', 'maintenance', '2026-12-25 02:22:08.159961+00', NULL);
 
 
 --
 -- Data for Name: hosts; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.hosts VALUES ('01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'web-1', '0.1.0', '["web"]', '0a6fb981c1bc72cf', 0, false, 12000, '2026-12-25 01:57:44.633697+00', '2026-12-25 01:57:48.639964+00', 3);
-INSERT INTO public.hosts VALUES ('01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2', '0.1.0', '["web"]', '0a6fb981c1bc72cf', 0, false, 12000, '2026-12-25 01:58:01.883826+00', '2026-12-25 01:58:09.917976+00', 23);
-INSERT INTO public.hosts VALUES ('01a2aaeb-857e-719c-93c0-594dc05d9cb6', 'web-3', '0.1.0', '["web"]', '4f3a5d06510ffbc9', 0, false, 12000, '2026-12-25 01:58:11.617564+00', '2026-12-25 01:58:11.623766+00', 33);
+INSERT INTO public.hosts VALUES ('01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'web-1', '0.1.0', '["web"]', 'adb1cc1891692b1d', -1, false, 12000, '2026-12-25 02:21:37.459827+00', '2026-12-25 02:21:41.476856+00', 4);
+INSERT INTO public.hosts VALUES ('01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2', '0.1.0', '["web"]', 'adb1cc1891692b1d', 0, false, 12000, '2026-12-25 02:21:58.355276+00', '2026-12-25 02:22:06.394292+00', 22);
+INSERT INTO public.hosts VALUES ('01a2ab01-70c3-7645-ad28-7ee65dfab42c', 'web-3', '0.1.0', '["web"]', 'add639f1b135b7ec', 0, false, 12000, '2026-12-25 02:22:08.108774+00', '2026-12-25 02:22:08.129573+00', 33);
 
 
 --
 -- Data for Name: job_progress; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.job_progress VALUES ('blocked', '', 'cf5e141cb4d0818d', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'cf5e141cb4d0818d', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('crashes', '', 'a791edf29000cd27', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'a791edf29000cd27', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('follows', '', '0492b5ad71070cf7', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["by_hand","true"]]', '0492b5ad71070cf7', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('holds', '', 'c46f104346358b4e', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'c46f104346358b4e', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('misses', '', '53c5291bd56385eb', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '53c5291bd56385eb', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('overdue', '', 'f47faa31c84ee838', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'f47faa31c84ee838', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('retries', '', '94175f44d006f547', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '94175f44d006f547', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('skips', '', 'f906407c9f72bf59', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'f906407c9f72bf59', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('succeeds', '', '4a049ad919432ca7', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '4a049ad919432ca7', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('waits', '', 'baca122a375fd685', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'baca122a375fd685', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('writes-file', '', '587c20e4a8fd7fdf', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:57:44.619726+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '587c20e4a8fd7fdf', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('offline', 'web-2', '3e8a2d423610df78', '2026-12-25 01:58:01.872398+00', '2026-12-25 01:58:01.872398+00', NULL, '[["every_s","2"],["offset_s","0"]]', '3e8a2d423610df78', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('ticks', '', '2f9dd2e3b737be4e', '2026-12-25 01:58:02+00', '2026-12-25 01:57:44.619726+00', NULL, '[["every_s","2"],["offset_s","0"]]', '2f9dd2e3b737be4e', NULL, NULL);
-INSERT INTO public.job_progress VALUES ('fails', '', '53c1bcc32a086c7a', '2026-12-25 01:57:44.619726+00', '2026-12-25 01:58:11.604505+00', '2026-12-25 01:58:11.604505+00', '[["at","2099-01-01T00:00:00Z"]]', '53c1bcc32a086c7a', '[["at","2099-01-01T00:00:00Z"]]', NULL);
+INSERT INTO public.job_progress VALUES ('blocked', '', 'cf5e141cb4d0818d', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'cf5e141cb4d0818d', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('crashes', '', 'a791edf29000cd27', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'a791edf29000cd27', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('follows', '', '0492b5ad71070cf7', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["by_hand","true"]]', '0492b5ad71070cf7', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('holds', '', 'c46f104346358b4e', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'c46f104346358b4e', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('misses', '', '53c5291bd56385eb', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '53c5291bd56385eb', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('overdue', '', 'f47faa31c84ee838', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'f47faa31c84ee838', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('retries', '', '94175f44d006f547', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '94175f44d006f547', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('skips', '', 'f906407c9f72bf59', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'f906407c9f72bf59', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('succeeds', '', 'ba9ef0896a07285f', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'ba9ef0896a07285f', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('waits', '', 'baca122a375fd685', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', 'baca122a375fd685', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('writes-file', '', '0820f41cb6f69691', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:21:37.443542+00', NULL, '[["at","2099-01-01T00:00:00Z"]]', '0820f41cb6f69691', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('offline', 'web-2', '3e8a2d423610df78', '2026-12-25 02:21:58.342233+00', '2026-12-25 02:21:58.342233+00', NULL, '[["every_s","2"],["offset_s","0"]]', '3e8a2d423610df78', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('ticks', '', '2f9dd2e3b737be4e', '2026-12-25 02:21:59+00', '2026-12-25 02:21:37.443542+00', NULL, '[["every_s","2"],["offset_s","0"]]', '2f9dd2e3b737be4e', NULL, NULL);
+INSERT INTO public.job_progress VALUES ('fails', '', 'e67447fa43f8f8c8', '2026-12-25 02:21:37.443542+00', '2026-12-25 02:22:08.093238+00', '2026-12-25 02:22:08.093238+00', '[["at","2099-01-01T00:00:00Z"]]', 'e67447fa43f8f8c8', '[["at","2099-01-01T00:00:00Z"]]', NULL);
 
 
 --
@@ -3355,24 +3355,24 @@ INSERT INTO public.jobs VALUES ('crashes', 'a791edf29000cd27', false, NULL, NULL
 INSERT INTO public.jobs VALUES ('misses', '53c5291bd56385eb', false, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
 INSERT INTO public.jobs VALUES ('overdue', 'f47faa31c84ee838', false, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
 INSERT INTO public.jobs VALUES ('waits', 'baca122a375fd685', false, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.jobs VALUES ('writes-file', '587c20e4a8fd7fdf', false, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.jobs VALUES ('blocked', 'cf5e141cb4d0818d', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:57:47.15595+00', '2026-12-25 01:57:47.15595+00');
-INSERT INTO public.jobs VALUES ('succeeds', '4a049ad919432ca7', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:03.484378+00', '2026-12-25 01:58:03.484378+00');
-INSERT INTO public.jobs VALUES ('follows', '0492b5ad71070cf7', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:03.484378+00', '2026-12-25 01:58:03.484378+00');
-INSERT INTO public.jobs VALUES ('holds', 'c46f104346358b4e', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:05.947457+00', NULL);
-INSERT INTO public.jobs VALUES ('offline', '3e8a2d423610df78', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:10+00', '2026-12-25 01:58:10+00');
-INSERT INTO public.jobs VALUES ('retries', '94175f44d006f547', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:10.180982+00', NULL);
-INSERT INTO public.jobs VALUES ('skips', 'f906407c9f72bf59', false, 'root@localhost', NULL, '2026-12-25 01:58:10.73874+00', '2026-12-25 01:58:10.780789+00', NULL, NULL, NULL);
-INSERT INTO public.jobs VALUES ('ticks', '2f9dd2e3b737be4e', true, 'root@localhost', 'maintenance', '2026-12-25 01:58:10.82584+00', NULL, NULL, '2026-12-25 01:58:10+00', '2026-12-25 01:58:10+00');
-INSERT INTO public.jobs VALUES ('fails', '53c1bcc32a086c7a', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:58:04.024723+00', NULL);
+INSERT INTO public.jobs VALUES ('writes-file', '0820f41cb6f69691', false, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.jobs VALUES ('blocked', 'cf5e141cb4d0818d', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:21:39.592197+00', '2026-12-25 02:21:39.592197+00');
+INSERT INTO public.jobs VALUES ('succeeds', 'ba9ef0896a07285f', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:21:59.98843+00', '2026-12-25 02:21:59.98843+00');
+INSERT INTO public.jobs VALUES ('follows', '0492b5ad71070cf7', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:21:59.98843+00', '2026-12-25 02:21:59.98843+00');
+INSERT INTO public.jobs VALUES ('holds', 'c46f104346358b4e', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:22:02.536579+00', NULL);
+INSERT INTO public.jobs VALUES ('retries', '94175f44d006f547', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:22:06.655739+00', NULL);
+INSERT INTO public.jobs VALUES ('skips', 'f906407c9f72bf59', false, 'root@localhost', NULL, '2026-12-25 02:22:07.207139+00', '2026-12-25 02:22:07.24561+00', NULL, NULL, NULL);
+INSERT INTO public.jobs VALUES ('ticks', '2f9dd2e3b737be4e', true, 'root@localhost', 'maintenance', '2026-12-25 02:22:07.285719+00', NULL, NULL, '2026-12-25 02:22:06+00', '2026-12-25 02:22:06+00');
+INSERT INTO public.jobs VALUES ('offline', '3e8a2d423610df78', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:22:08+00', '2026-12-25 02:22:08+00');
+INSERT INTO public.jobs VALUES ('fails', 'e67447fa43f8f8c8', false, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:22:00.531562+00', NULL);
 
 
 --
 -- Data for Name: notices; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.notices VALUES ('crashes', '', '2026-12-25 01:58:03.236741+00', true, NULL, NULL);
-INSERT INTO public.notices VALUES ('fails', '', '2026-12-25 01:58:04.040061+00', true, NULL, NULL);
+INSERT INTO public.notices VALUES ('crashes', '', '2026-12-25 02:21:59.53469+00', true, NULL, NULL);
+INSERT INTO public.notices VALUES ('fails', '', '2026-12-25 02:22:00.547288+00', true, NULL, NULL);
 
 
 --
@@ -3385,30 +3385,30 @@ INSERT INTO public.notices VALUES ('fails', '', '2026-12-25 01:58:04.040061+00',
 -- Data for Name: pauses; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.pauses VALUES ('skips', '2026-12-25 01:58:10.73874+00', '2026-12-25 01:58:10.780789+00', 'root@localhost', NULL);
-INSERT INTO public.pauses VALUES ('ticks', '2026-12-25 01:58:10.82584+00', NULL, 'root@localhost', 'maintenance');
+INSERT INTO public.pauses VALUES ('skips', '2026-12-25 02:22:07.207139+00', '2026-12-25 02:22:07.24561+00', 'root@localhost', NULL);
+INSERT INTO public.pauses VALUES ('ticks', '2026-12-25 02:22:07.285719+00', NULL, 'root@localhost', 'maintenance');
 
 
 --
 -- Data for Name: requests; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.requests VALUES ('01a2aaeb-21d5-72d4-9a67-a14c0836e992', 'start', 'crashes', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:57:46.070409+00', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', '2026-12-25 01:57:46.081226+00', '2026-12-25 01:57:46.081226+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-2612-7458-b927-aa30082f9c0e', 'start', 'blocked', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:57:47.15595+00', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', '2026-12-25 01:57:47.194135+00', '2026-12-25 01:57:47.194135+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-2835-712a-bf3e-c067b3b15ff2', 'start', 'writes-file', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:57:47.702023+00', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', '2026-12-25 01:57:47.712843+00', '2026-12-25 01:57:47.712843+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-3840-7443-b203-ddb87b364adb', 'start', 'misses', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:57:51.809727+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:02.947502+00', '2026-12-25 01:58:02.947502+00', 'missed', NULL, NULL, false, false, NULL, NULL, '2026-12-25 01:57:59+00');
-INSERT INTO public.requests VALUES ('01a2aaeb-5fca-70f2-bf5c-42dfbc53dd46', 'start', 'succeeds', NULL, NULL, '{"mode":"full"}', 'root@localhost', '2026-12-25 01:58:01.931103+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:02.957795+00', '2026-12-25 01:58:02.957795+00', 'claimed', 'release', NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-65db-7066-ab3a-0e1d9ab6bcf3', 'start', 'succeeds', NULL, NULL, '{"mode":"full"}', 'root@localhost', '2026-12-25 01:58:03.484378+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:03.494183+00', '2026-12-25 01:58:03.494183+00', 'claimed', NULL, NULL, false, false, '01a2aaeb-63c4-767b-a689-2cfb19140948', '2026-12-25 01:58:01.931103+00', NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-67f7-725f-9831-c42d06dfd0da', 'start', 'fails', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:04.024723+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:04.0343+00', '2026-12-25 01:58:04.0343+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-6a1d-7563-aff1-e0b49797249a', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:04.57455+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:04.58451+00', '2026-12-25 01:58:04.58451+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-6e4b-7461-a774-aba2348dcf3a', 'cancel', 'holds', '01a2aaeb-6a24-7758-a560-9aafcbfeed8b', NULL, '{}', 'root@localhost', '2026-12-25 01:58:05.646993+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:05.69066+00', '2026-12-25 01:58:05.69066+00', 'told', 'stuck', NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-6f7a-7346-8547-4b71affbb9e3', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:05.947457+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:05.956392+00', '2026-12-25 01:58:05.956392+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-739b-7632-9f3e-a04da515b8a4', 'cancel', 'holds', '01a2aaeb-6f80-720e-a7ae-98cf91b36ca6', NULL, '{}', 'root@localhost', '2026-12-25 01:58:07.019979+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:07.062555+00', '2026-12-25 01:58:07.062555+00', 'told', 'stuck', NULL, false, true, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-776e-741c-84ab-ba144a7770c2', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:07.984113+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:07.997681+00', '2026-12-25 01:58:07.997681+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-7ba7-71ae-be54-55d7d8ae0b9c', 'start', 'skips', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:09.065018+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:09.110925+00', '2026-12-25 01:58:09.110925+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-7dd9-750d-b826-3e13d787d33f', 'start', 'waits', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:09.626967+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:09.637346+00', '2026-12-25 01:58:09.637346+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-8003-7709-8d85-ca392c477a88', 'start', 'retries', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:10.180982+00', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '2026-12-25 01:58:10.192322+00', '2026-12-25 01:58:10.192322+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
-INSERT INTO public.requests VALUES ('01a2aaeb-82b2-7195-adc8-ddde0d7078a8', 'start', 'succeeds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 01:58:10.868349+00', NULL, NULL, NULL, NULL, NULL, NULL, false, false, NULL, NULL, '2098-01-01 00:00:00+00');
+INSERT INTO public.requests VALUES ('01a2ab00-fba8-77e7-ab06-bc60af15e35f', 'start', 'crashes', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:21:38.089776+00', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', '2026-12-25 02:21:38.532181+00', '2026-12-25 02:21:38.532181+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-0186-7120-befb-5abc299bcc16', 'start', 'blocked', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:21:39.592197+00', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', '2026-12-25 02:21:39.604644+00', '2026-12-25 02:21:39.604645+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-03b0-75ba-9cc7-496c8311f80d', 'start', 'writes-file', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:21:40.145258+00', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', '2026-12-25 02:21:40.157594+00', '2026-12-25 02:21:40.157594+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-13c4-716c-b17f-cb896df8a96b', 'start', 'misses', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:21:44.261386+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:21:59.417417+00', '2026-12-25 02:21:59.417417+00', 'missed', NULL, NULL, false, false, NULL, NULL, '2026-12-25 02:21:56+00');
+INSERT INTO public.requests VALUES ('01a2ab01-4b0d-741d-bb81-6bff0eb896cf', 'start', 'succeeds', NULL, NULL, '{"mode":"full"}', 'root@localhost', '2026-12-25 02:21:58.414511+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:21:59.429025+00', '2026-12-25 02:21:59.429025+00', 'claimed', 'release', NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-5133-74f0-b2dc-a2a0c3c96919', 'start', 'succeeds', NULL, NULL, '{"mode":"full"}', 'root@localhost', '2026-12-25 02:21:59.98843+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:00.002181+00', '2026-12-25 02:22:00.002181+00', 'claimed', NULL, NULL, false, false, '01a2ab01-4efa-720a-adc9-baba08a163de', '2026-12-25 02:21:58.414511+00', NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-5352-74be-9040-253db8c37ec1', 'start', 'fails', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:00.531562+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:00.542037+00', '2026-12-25 02:22:00.542037+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-5570-7445-b0a5-44f06e78dfca', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:01.07363+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:01.084318+00', '2026-12-25 02:22:01.084318+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-59f8-7425-9161-f7d7e2a4fe28', 'cancel', 'holds', '01a2ab01-5577-7667-9640-12ec62411970', NULL, '{}', 'root@localhost', '2026-12-25 02:22:02.235901+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:02.243522+00', '2026-12-25 02:22:02.243522+00', 'told', 'stuck', NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-5b27-7149-b07b-a8ff6eafaa17', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:02.536579+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:02.546527+00', '2026-12-25 02:22:02.546527+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-5f45-7199-ab18-a040a32d4e4b', 'cancel', 'holds', '01a2ab01-5b2c-76c5-9aba-ac02af6481d2', NULL, '{}', 'root@localhost', '2026-12-25 02:22:03.604806+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:03.650314+00', '2026-12-25 02:22:03.650314+00', 'told', 'stuck', NULL, false, true, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-62b3-7611-9e75-08441017eeaa', 'start', 'holds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:04.469058+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:04.480094+00', '2026-12-25 02:22:04.480094+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-66e6-74b7-96d4-1c87882e08fe', 'start', 'skips', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:05.543612+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:05.587507+00', '2026-12-25 02:22:05.587507+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-6913-7310-8742-e7b12db6be8a', 'start', 'waits', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:06.10096+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:06.109423+00', '2026-12-25 02:22:06.109423+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-6b3e-775d-a0b4-f19fbc28dd63', 'start', 'retries', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:06.655739+00', '01a2ab01-4aaf-71aa-8099-e29032d907f4', '2026-12-25 02:22:06.66532+00', '2026-12-25 02:22:06.66532+00', 'claimed', NULL, NULL, false, false, NULL, NULL, NULL);
+INSERT INTO public.requests VALUES ('01a2ab01-6ddb-7254-b88c-415ebf47d5e2', 'start', 'succeeds', NULL, NULL, '{}', 'root@localhost', '2026-12-25 02:22:07.324411+00', NULL, NULL, NULL, NULL, NULL, NULL, false, false, NULL, NULL, '2098-01-01 00:00:00+00');
 
 
 --
@@ -3421,93 +3421,93 @@ INSERT INTO public.requests VALUES ('01a2aaeb-82b2-7195-adc8-ddde0d7078a8', 'sta
 -- Data for Name: runs; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.runs VALUES ('01a2aaeb-212c-70bb-a839-8a585222a987', 'ticks', '2026-12-25 01:57:46+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:57:45.902776+00', NULL, 'web-1', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'web-1/01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'job:ticks', 1, '2026-12-25 01:57:45.906086+00', '2026-12-25 01:57:46.000703+00', '2026-12-25 01:57:46.003892+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:02:46+00', 0, 0, 21844, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-65e1-74a8-a23e-745773f68715', 'succeeds', '2026-12-25 01:58:03.484378+00', '', '01a2aaeb-65db-7066-ab3a-0e1d9ab6bcf3', 1, 'manual', 'succeeded', '2026-12-25 01:58:03.489572+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:succeeds', 9, '2026-12-25 01:58:03.490772+00', '2026-12-25 01:58:03.496439+00', '2026-12-25 01:58:03.498667+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:03.489572+00', 0, 0, 22304, 'größe ''full''
+INSERT INTO public.runs VALUES ('01a2ab00-faec-7028-9a9d-d6d0a0747512', 'ticks', '2026-12-25 02:21:38+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:21:37.905039+00', NULL, 'web-1', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'job:ticks', 1, '2026-12-25 02:21:37.913085+00', '2026-12-25 02:21:38.002246+00', '2026-12-25 02:21:38.006218+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:26:38+00', 0, 1, 22204, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-58a9-73c0-b7db-3d6e5b8921d0', 'offline', '2026-12-25 02:22:02+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:01.898697+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:offline@web-2', 15, '2026-12-25 02:22:01.901958+00', '2026-12-25 02:22:02.004128+00', '2026-12-25 02:22:02.007868+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:02+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-02bb-7188-a230-f16a4d2250ae', 'ticks', '2026-12-25 02:21:40+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:21:39.902088+00', NULL, 'web-1', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'job:ticks', 3, '2026-12-25 02:21:39.906706+00', '2026-12-25 02:21:40.001961+00', '2026-12-25 02:21:40.005885+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:26:40+00', 0, 1, 22204, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-50d9-7441-9ed6-af6d2b579f2f', 'offline', '2026-12-25 02:22:00+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:21:59.90178+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:offline@web-2', 8, '2026-12-25 02:21:59.905657+00', '2026-12-25 02:22:00.003948+00', '2026-12-25 02:22:00.009744+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:00+00', 0, 1, 21600, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-018e-7650-8e93-f78123d09b3a', 'blocked', '2026-12-25 02:21:39.592197+00', '', '01a2ab01-0186-7120-befb-5abc299bcc16', 1, 'manual', 'succeeded', '2026-12-25 02:21:39.599023+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'crashed', 5, '2026-12-25 02:21:58.385234+00', '2026-12-25 02:21:58.392678+00', '2026-12-25 02:21:58.397126+00', 0, NULL, NULL, '01a2ab00-fd5c-70f0-a6e7-097dd6765050', 300000, '2026-12-25 02:26:58.385234+00', 0, 1, 21600, NULL, NULL, 0, 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'crashed', '2026-12-25 02:21:38.526344+00', 6925, 2, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-4ef7-75e1-b237-1740d8b239d3', 'misses', '2026-12-25 02:21:56+00', '', '01a2ab01-13c4-716c-b17f-cb896df8a96b', 1, 'manual', 'missed', '2026-12-25 02:21:59.417417+00', NULL, NULL, NULL, NULL, 'job:misses', NULL, NULL, NULL, '2026-12-25 02:21:59.417417+00', NULL, NULL, 'start_deadline', NULL, 1000, '2026-12-25 02:21:59.417417+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-513a-76ce-ad24-3e19dc0ac926', 'succeeds', '2026-12-25 02:21:59.98843+00', '', '01a2ab01-5133-74f0-b2dc-a2a0c3c96919', 1, 'manual', 'succeeded', '2026-12-25 02:21:59.996027+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:succeeds', 10, '2026-12-25 02:21:59.997864+00', '2026-12-25 02:22:00.003751+00', '2026-12-25 02:22:00.01078+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:26:59.996027+00', 0, 2, 21984, 'größe ''full''
 ', NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-2634-7346-ad4c-f89b513c94c3', 'blocked', '2026-12-25 01:57:47.15595+00', '', '01a2aaeb-2612-7458-b927-aa30082f9c0e', 1, 'manual', 'succeeded', '2026-12-25 01:57:47.189539+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'crashed', 4, '2026-12-25 01:58:01.898422+00', '2026-12-25 01:58:01.902407+00', '2026-12-25 01:58:01.907865+00', 0, NULL, NULL, '01a2aaeb-21dc-717c-91db-76a8fa6f1a27', 300000, '2026-12-25 02:03:01.898422+00', 0, 0, 22048, NULL, NULL, 0, 'web-1/01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'crashed', '2026-12-25 01:57:46.07813+00', 6887, 2, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-5fac-7102-bd36-31386de2df35', 'ticks', '2026-12-25 01:58:02+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:01.903661+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:ticks', 5, '2026-12-25 01:58:01.908147+00', '2026-12-25 01:58:02.004503+00', '2026-12-25 01:58:02.007084+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:02+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-5fad-73c8-b332-6201d0119926', 'offline', '2026-12-25 01:58:02+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:01.912664+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:offline@web-2', 6, '2026-12-25 01:58:01.919273+00', '2026-12-25 01:58:02.005089+00', '2026-12-25 01:58:02.008347+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:02+00', 0, 0, 22048, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-63c1-7783-95ce-ba84eb8e498e', 'misses', '2026-12-25 01:57:59+00', '', '01a2aaeb-3840-7443-b203-ddb87b364adb', 1, 'manual', 'missed', '2026-12-25 01:58:02.947502+00', NULL, NULL, NULL, NULL, 'job:misses', NULL, NULL, NULL, '2026-12-25 01:58:02.947502+00', NULL, NULL, 'start_deadline', NULL, 1000, '2026-12-25 01:58:02.947502+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-65e6-7411-8a76-1ad638395448', 'follows', '2026-12-25 01:58:03.484378+00', '', '01a2aaeb-65e1-74a8-a23e-745773f68715', 1, 'after', 'succeeded', '2026-12-25 01:58:03.495549+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:follows', 10, '2026-12-25 01:58:03.499428+00', '2026-12-25 01:58:03.504806+00', '2026-12-25 01:58:03.506323+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:03.495549+00', 0, 0, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-63c4-767b-a689-2cfb19140948', 'succeeds', '2026-12-25 01:58:01.931103+00', '', '01a2aaeb-5fca-70f2-bf5c-42dfbc53dd46', 1, 'manual', 'succeeded', '2026-12-25 01:58:02.949276+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:succeeds', 7, '2026-12-25 01:58:02.95092+00', '2026-12-25 01:58:02.960386+00', '2026-12-25 01:58:02.963223+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:02.949276+00', 0, 1, 22304, 'größe ''full''
+INSERT INTO public.runs VALUES ('01a2ab01-4efa-720a-adc9-baba08a163de', 'succeeds', '2026-12-25 02:21:58.414511+00', '', '01a2ab01-4b0d-741d-bb81-6bff0eb896cf', 1, 'manual', 'succeeded', '2026-12-25 02:21:59.420642+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:succeeds', 6, '2026-12-25 02:21:59.423412+00', '2026-12-25 02:21:59.430385+00', '2026-12-25 02:21:59.436875+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:26:59.420642+00', 0, 2, 21984, 'größe ''full''
 ', NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-63cf-7053-b473-e5f89a006cd8', 'follows', '2026-12-25 01:58:01.931103+00', '', '01a2aaeb-63c4-767b-a689-2cfb19140948', 1, 'after', 'succeeded', '2026-12-25 01:58:02.96105+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:follows', 8, '2026-12-25 01:58:02.967171+00', '2026-12-25 01:58:02.973183+00', '2026-12-25 01:58:02.975146+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:02.96105+00', 0, 0, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-21dc-717c-91db-76a8fa6f1a27', 'crashes', '2026-12-25 01:57:46.070409+00', '', '01a2aaeb-21d5-72d4-9a67-a14c0836e992', 1, 'manual', 'lost', '2026-12-25 01:57:46.076565+00', NULL, 'web-1', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'web-1/01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'crashed', 2, '2026-12-25 01:57:46.07813+00', '2026-12-25 01:57:46.080103+00', '2026-12-25 01:58:03.236741+00', NULL, NULL, 'lease_expired', NULL, 300000, '2026-12-25 02:02:46.076565+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-283b-7228-8f41-f36530a0c753', 'writes-file', '2026-12-25 01:57:47.702023+00', '', '01a2aaeb-2835-712a-bf3e-c067b3b15ff2', 1, 'manual', 'lost', '2026-12-25 01:57:47.708927+00', NULL, 'web-1', '01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'web-1/01a2aaeb-1bb3-72a8-8d94-d017299e2135', 'job:writes-file', 3, '2026-12-25 01:57:47.710346+00', '2026-12-25 01:57:47.714767+00', '2026-12-25 01:58:03.239174+00', NULL, NULL, 'lease_expired', NULL, 300000, '2026-12-25 02:02:47.708927+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, '2026-12-25 01:57:59.712313+00');
-INSERT INTO public.runs VALUES ('01a2aaeb-6a24-7758-a560-9aafcbfeed8b', 'holds', '2026-12-25 01:58:04.57455+00', '', '01a2aaeb-6a1d-7563-aff1-e0b49797249a', 1, 'manual', 'cancelled', '2026-12-25 01:58:04.580977+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'shared', 14, '2026-12-25 01:58:04.581887+00', '2026-12-25 01:58:04.587813+00', '2026-12-25 01:58:05.695817+00', NULL, 15, 'cancelled by root@localhost: stuck', NULL, 300000, '2026-12-25 02:03:04.580977+00', 0, 2, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-6778-7470-a7b0-1402f1e7821b', 'offline', '2026-12-25 01:58:04+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:03.89781+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:offline@web-2', 12, '2026-12-25 01:58:03.90051+00', '2026-12-25 01:58:04.004954+00', '2026-12-25 01:58:04.00986+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:04+00', 0, 0, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-6778-7470-a7b0-14018b81f623', 'ticks', '2026-12-25 01:58:04+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:03.89781+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:ticks', 11, '2026-12-25 01:58:03.898951+00', '2026-12-25 01:58:04.004411+00', '2026-12-25 01:58:04.009032+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:04+00', 0, 0, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-67fd-7196-8c89-3d1362de59f2', 'fails', '2026-12-25 01:58:04.024723+00', '', '01a2aaeb-67f7-725f-9831-c42d06dfd0da', 1, 'manual', 'failed', '2026-12-25 01:58:04.030298+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:fails', 13, '2026-12-25 01:58:04.031826+00', '2026-12-25 01:58:04.037693+00', '2026-12-25 01:58:04.040061+00', 3, NULL, NULL, NULL, 300000, '2026-12-25 02:03:04.030298+00', 0, 1, 22304, 'broken
+INSERT INTO public.runs VALUES ('01a2ab01-4f0a-7286-b031-a1696bbb7635', 'follows', '2026-12-25 02:21:58.414511+00', '', '01a2ab01-4efa-720a-adc9-baba08a163de', 1, 'after', 'succeeded', '2026-12-25 02:21:59.441514+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:follows', 7, '2026-12-25 02:21:59.456061+00', '2026-12-25 02:21:59.462816+00', '2026-12-25 02:21:59.465204+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:26:59.441514+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab00-fd5c-70f0-a6e7-097dd6765050', 'crashes', '2026-12-25 02:21:38.089776+00', '', '01a2ab00-fba8-77e7-ab06-bc60af15e35f', 1, 'manual', 'lost', '2026-12-25 02:21:38.524957+00', NULL, 'web-1', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'crashed', 2, '2026-12-25 02:21:38.526344+00', '2026-12-25 02:21:38.530166+00', '2026-12-25 02:21:59.53469+00', NULL, NULL, 'lease_expired', NULL, 300000, '2026-12-25 02:26:38.524957+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-03b7-754f-a912-193d07b6694f', 'writes-file', '2026-12-25 02:21:40.145258+00', '', '01a2ab01-03b0-75ba-9cc7-496c8311f80d', 1, 'manual', 'lost', '2026-12-25 02:21:40.152269+00', NULL, 'web-1', '01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'web-1/01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'job:writes-file', 4, '2026-12-25 02:21:40.154001+00', '2026-12-25 02:21:40.160585+00', '2026-12-25 02:21:59.537836+00', NULL, NULL, 'lease_expired', NULL, 300000, '2026-12-25 02:26:40.152269+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, '2026-12-25 02:21:52.155573+00');
+INSERT INTO public.runs VALUES ('01a2ab01-58a9-73c0-b7db-3d6de76b1c96', 'ticks', '2026-12-25 02:22:02+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:01.898612+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:ticks', 14, '2026-12-25 02:22:01.899807+00', '2026-12-25 02:22:02.004834+00', '2026-12-25 02:22:02.008593+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:02+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-50d9-7441-9ed6-af6ee0c68d8d', 'ticks', '2026-12-25 02:22:00+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:21:59.906269+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:ticks', 9, '2026-12-25 02:21:59.908633+00', '2026-12-25 02:22:00.004358+00', '2026-12-25 02:22:00.011731+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:00+00', 0, 0, 21600, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-5147-7062-a173-474e45b7c2ad', 'follows', '2026-12-25 02:21:59.98843+00', '', '01a2ab01-513a-76ce-ad24-3e19dc0ac926', 1, 'after', 'succeeded', '2026-12-25 02:22:00.010414+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:follows', 11, '2026-12-25 02:22:00.016022+00', '2026-12-25 02:22:00.021664+00', '2026-12-25 02:22:00.024088+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:00.010414+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-5359-73ad-9163-f03d71c2c61d', 'fails', '2026-12-25 02:22:00.531562+00', '', '01a2ab01-5352-74be-9040-253db8c37ec1', 1, 'manual', 'failed', '2026-12-25 02:22:00.538111+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:fails', 12, '2026-12-25 02:22:00.539036+00', '2026-12-25 02:22:00.544808+00', '2026-12-25 02:22:00.547288+00', 3, NULL, NULL, NULL, 300000, '2026-12-25 02:27:00.538111+00', 0, 1, 21984, 'broken
 ', NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-6f80-720e-a7ae-98cf91b36ca6', 'holds', '2026-12-25 01:58:05.947457+00', '', '01a2aaeb-6f7a-7346-8547-4b71affbb9e3', 1, 'manual', 'cancelled', '2026-12-25 01:58:05.952824+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'shared', 17, '2026-12-25 01:58:05.953739+00', '2026-12-25 01:58:05.955602+00', '2026-12-25 01:58:07.063005+00', NULL, 15, 'its lock was released by force by root@localhost: stuck', NULL, 300000, '2026-12-25 02:03:05.952824+00', 0, 2, 24060, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-7778-734d-9821-10fbf5ba83f4', 'holds', '2026-12-25 01:58:07.984113+00', '', '01a2aaeb-776e-741c-84ab-ba144a7770c2', 1, 'manual', 'running', '2026-12-25 01:58:07.993545+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'shared', 21, '2026-12-25 01:58:07.994257+00', '2026-12-25 01:58:07.996543+00', NULL, NULL, NULL, NULL, NULL, 300000, '2026-12-25 02:03:07.993545+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-6f48-7382-86ec-356d46159f87', 'offline', '2026-12-25 01:58:06+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:05.897885+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:offline@web-2', 15, '2026-12-25 01:58:05.899024+00', '2026-12-25 01:58:06.000446+00', '2026-12-25 01:58:06.003896+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:06+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-6f48-7382-86ec-356c4295d89c', 'ticks', '2026-12-25 01:58:06+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:05.897897+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:ticks', 16, '2026-12-25 01:58:05.89902+00', '2026-12-25 01:58:06.000446+00', '2026-12-25 01:58:06.004937+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:06+00', 0, 1, 22048, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-7de0-74df-b0ab-d86b81b400ff', 'waits', '2026-12-25 01:58:09.626967+00', '', '01a2aaeb-7dd9-750d-b826-3e13d787d33f', 1, 'manual', 'waiting', '2026-12-25 01:58:09.633233+00', '2026-12-25 02:58:09.63429+00', NULL, NULL, NULL, 'shared', NULL, NULL, NULL, NULL, NULL, NULL, 'lock_held', '01a2aaeb-7778-734d-9821-10fbf5ba83f4', 300000, '2026-12-25 02:03:09.633233+00', 0, NULL, NULL, NULL, NULL, 0, 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'shared', '2026-12-25 01:58:07.994257+00', 118360, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-771c-7344-bbd7-4e6bff784858', 'ticks', '2026-12-25 01:58:08+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:07.905388+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:ticks', 20, '2026-12-25 01:58:07.905978+00', '2026-12-25 01:58:08.000917+00', '2026-12-25 01:58:08.003512+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:08+00', 0, 0, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-771c-7344-bbd7-4e6a16f1987d', 'offline', '2026-12-25 01:58:08+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:07.901618+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:offline@web-2', 19, '2026-12-25 01:58:07.903924+00', '2026-12-25 01:58:08.000285+00', '2026-12-25 01:58:08.003513+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:08+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-7bce-729d-86df-f7789b1e6b61', 'skips', '2026-12-25 01:58:09.065018+00', '', '01a2aaeb-7ba7-71ae-be54-55d7d8ae0b9c', 1, 'manual', 'skipped', '2026-12-25 01:58:09.103887+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', NULL, 'shared', NULL, NULL, NULL, '2026-12-25 01:58:09.105722+00', NULL, NULL, 'lock_held', '01a2aaeb-7778-734d-9821-10fbf5ba83f4', 300000, '2026-12-25 02:03:09.103887+00', 0, NULL, NULL, NULL, NULL, 0, 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'shared', '2026-12-25 01:58:07.994257+00', 118889, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-7eed-73c7-b613-a5e47a5eed9f', 'offline', '2026-12-25 01:58:10+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:09.902272+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:offline@web-2', 22, '2026-12-25 01:58:09.902894+00', '2026-12-25 01:58:10.00095+00', '2026-12-25 01:58:10.003687+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:10+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-7eed-73c7-b613-a5e53775ff54', 'ticks', '2026-12-25 01:58:10+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 01:58:09.902272+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:ticks', 23, '2026-12-25 01:58:09.902993+00', '2026-12-25 01:58:10.000354+00', '2026-12-25 01:58:10.00324+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:03:10+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-800a-71a7-b17c-361bd1d4a354', 'retries', '2026-12-25 01:58:10.180982+00', '', '01a2aaeb-8003-7709-8d85-ca392c477a88', 1, 'manual', 'failed', '2026-12-25 01:58:10.188595+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:retries', 24, '2026-12-25 01:58:10.18907+00', '2026-12-25 01:58:10.191116+00', '2026-12-25 01:58:10.194557+00', 1, NULL, NULL, NULL, 300000, '2026-12-25 02:03:10.188595+00', 0, 1, 22304, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
-INSERT INTO public.runs VALUES ('01a2aaeb-8012-7332-b6ab-ba4ea56c1fdf', 'retries', '2026-12-25 01:58:10.180982+00', '', '01a2aaeb-8003-7709-8d85-ca392c477a88', 2, 'retry', 'claimed', '2026-12-25 01:58:10.196656+00', NULL, 'web-2', '01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'web-2/01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', 'job:retries', 24, '2026-12-25 01:58:10.196656+00', NULL, NULL, NULL, NULL, NULL, NULL, 300000, '2026-12-25 02:11:15.210656+00', 0, NULL, NULL, NULL, '2026-12-25 02:06:15.210656+00', 1, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-5577-7667-9640-12ec62411970', 'holds', '2026-12-25 02:22:01.07363+00', '', '01a2ab01-5570-7445-b0a5-44f06e78dfca', 1, 'manual', 'cancelled', '2026-12-25 02:22:01.080305+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'shared', 13, '2026-12-25 02:22:01.0812+00', '2026-12-25 02:22:01.087208+00', '2026-12-25 02:22:02.248281+00', NULL, 15, 'cancelled by root@localhost: stuck', NULL, 300000, '2026-12-25 02:27:01.080305+00', 0, 2, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-670f-7719-a1df-dd038807ef3e', 'skips', '2026-12-25 02:22:05.543612+00', '', '01a2ab01-66e6-74b7-96d4-1c87882e08fe', 1, 'manual', 'skipped', '2026-12-25 02:22:05.583953+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', NULL, 'shared', NULL, NULL, NULL, '2026-12-25 02:22:05.584915+00', NULL, NULL, 'lock_held', '01a2ab01-62bb-7181-9285-4e76b9f2de3e', 300000, '2026-12-25 02:27:05.583953+00', 0, NULL, NULL, NULL, NULL, 0, 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'shared', '2026-12-25 02:22:04.477166+00', 118893, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-5b2c-76c5-9aba-ac02af6481d2', 'holds', '2026-12-25 02:22:02.536579+00', '', '01a2ab01-5b27-7149-b07b-a8ff6eafaa17', 1, 'manual', 'cancelled', '2026-12-25 02:22:02.541609+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'shared', 16, '2026-12-25 02:22:02.543488+00', '2026-12-25 02:22:02.545596+00', '2026-12-25 02:22:03.651469+00', NULL, 15, 'its lock was released by force by root@localhost: stuck', NULL, 300000, '2026-12-25 02:27:02.541609+00', 0, 2, 23456, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-607c-7727-895d-f0e5b586709e', 'offline', '2026-12-25 02:22:04+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:03.904227+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:offline@web-2', 18, '2026-12-25 02:22:03.906493+00', '2026-12-25 02:22:04.000451+00', '2026-12-25 02:22:04.004007+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:04+00', 0, 1, 23456, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-607c-7727-895d-f0e463536b1a', 'ticks', '2026-12-25 02:22:04+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:03.907008+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:ticks', 19, '2026-12-25 02:22:03.907942+00', '2026-12-25 02:22:04.000452+00', '2026-12-25 02:22:04.003652+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:04+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-62bb-7181-9285-4e76b9f2de3e', 'holds', '2026-12-25 02:22:04.469058+00', '', '01a2ab01-62b3-7611-9e75-08441017eeaa', 1, 'manual', 'running', '2026-12-25 02:22:04.476555+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'shared', 20, '2026-12-25 02:22:04.477166+00', '2026-12-25 02:22:04.479112+00', NULL, NULL, NULL, NULL, NULL, 300000, '2026-12-25 02:27:04.476555+00', 0, NULL, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-691a-737b-8976-1b63ccd118cc', 'waits', '2026-12-25 02:22:06.10096+00', '', '01a2ab01-6913-7310-8742-e7b12db6be8a', 1, 'manual', 'waiting', '2026-12-25 02:22:06.106919+00', '2026-12-25 03:22:06.107682+00', NULL, NULL, NULL, 'shared', NULL, NULL, NULL, NULL, NULL, NULL, 'lock_held', '01a2ab01-62bb-7181-9285-4e76b9f2de3e', 300000, '2026-12-25 02:27:06.106919+00', 0, NULL, NULL, NULL, NULL, 0, 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'shared', '2026-12-25 02:22:04.477166+00', 118370, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-684c-765c-830b-1577bdf8ec63', 'ticks', '2026-12-25 02:22:06+00', '', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:05.904536+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:ticks', 22, '2026-12-25 02:22:05.904923+00', '2026-12-25 02:22:06.000405+00', '2026-12-25 02:22:06.004229+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:06+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-684c-765c-830b-1578ba3f23ae', 'offline', '2026-12-25 02:22:06+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:05.902732+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:offline@web-2', 21, '2026-12-25 02:22:05.903931+00', '2026-12-25 02:22:06.000513+00', '2026-12-25 02:22:06.004565+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:06+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-6b44-7074-829c-3828ed1b5f68', 'retries', '2026-12-25 02:22:06.655739+00', '', '01a2ab01-6b3e-775d-a0b4-f19fbc28dd63', 1, 'manual', 'failed', '2026-12-25 02:22:06.660976+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:retries', 23, '2026-12-25 02:22:06.661429+00', '2026-12-25 02:22:06.66472+00', '2026-12-25 02:22:06.666828+00', 1, NULL, NULL, NULL, 300000, '2026-12-25 02:27:06.660976+00', 0, 0, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-6b4b-778b-a17c-4e328f75ca53', 'retries', '2026-12-25 02:22:06.655739+00', '', '01a2ab01-6b3e-775d-a0b4-f19fbc28dd63', 2, 'retry', 'claimed', '2026-12-25 02:22:06.668241+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:retries', 23, '2026-12-25 02:22:06.668241+00', NULL, NULL, NULL, NULL, NULL, NULL, 300000, '2026-12-25 02:37:06.668241+00', 0, NULL, NULL, NULL, '2026-12-25 02:32:06.668241+00', 1, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO public.runs VALUES ('01a2ab01-701d-71ce-b091-20231846b820', 'offline', '2026-12-25 02:22:08+00', 'web-2', 'schedule', 1, 'schedule', 'succeeded', '2026-12-25 02:22:07.901974+00', NULL, 'web-2', '01a2ab01-4aaf-71aa-8099-e29032d907f4', 'web-2/01a2ab01-4aaf-71aa-8099-e29032d907f4', 'job:offline@web-2', 33, '2026-12-25 02:22:07.902583+00', '2026-12-25 02:22:08.000361+00', '2026-12-25 02:22:08.00349+00', 0, NULL, NULL, NULL, 300000, '2026-12-25 02:27:08+00', 0, 1, 21984, NULL, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL);
 
 
 --
 -- Data for Name: scheduled_jobs; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.scheduled_jobs VALUES ('blocked', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'cf5e141cb4d0818d');
-INSERT INTO public.scheduled_jobs VALUES ('crashes', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'a791edf29000cd27');
-INSERT INTO public.scheduled_jobs VALUES ('fails', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'a401838dc5ad3073');
-INSERT INTO public.scheduled_jobs VALUES ('follows', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '0492b5ad71070cf7');
-INSERT INTO public.scheduled_jobs VALUES ('holds', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'c46f104346358b4e');
-INSERT INTO public.scheduled_jobs VALUES ('misses', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '53c5291bd56385eb');
-INSERT INTO public.scheduled_jobs VALUES ('offline', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '3e8a2d423610df78');
-INSERT INTO public.scheduled_jobs VALUES ('overdue', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'f47faa31c84ee838');
-INSERT INTO public.scheduled_jobs VALUES ('retries', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '94175f44d006f547');
-INSERT INTO public.scheduled_jobs VALUES ('skips', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'f906407c9f72bf59');
-INSERT INTO public.scheduled_jobs VALUES ('succeeds', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '4a049ad919432ca7');
-INSERT INTO public.scheduled_jobs VALUES ('ticks', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '2f9dd2e3b737be4e');
-INSERT INTO public.scheduled_jobs VALUES ('waits', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', 'baca122a375fd685');
-INSERT INTO public.scheduled_jobs VALUES ('writes-file', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '587c20e4a8fd7fdf');
-INSERT INTO public.scheduled_jobs VALUES ('blocked', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'cf5e141cb4d0818d');
-INSERT INTO public.scheduled_jobs VALUES ('crashes', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'a791edf29000cd27');
-INSERT INTO public.scheduled_jobs VALUES ('fails', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '53c1bcc32a086c7a');
-INSERT INTO public.scheduled_jobs VALUES ('follows', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '0492b5ad71070cf7');
-INSERT INTO public.scheduled_jobs VALUES ('holds', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'c46f104346358b4e');
-INSERT INTO public.scheduled_jobs VALUES ('misses', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '53c5291bd56385eb');
-INSERT INTO public.scheduled_jobs VALUES ('offline', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '3e8a2d423610df78');
-INSERT INTO public.scheduled_jobs VALUES ('overdue', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'f47faa31c84ee838');
-INSERT INTO public.scheduled_jobs VALUES ('retries', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '94175f44d006f547');
-INSERT INTO public.scheduled_jobs VALUES ('skips', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'f906407c9f72bf59');
-INSERT INTO public.scheduled_jobs VALUES ('succeeds', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '4a049ad919432ca7');
-INSERT INTO public.scheduled_jobs VALUES ('ticks', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '2f9dd2e3b737be4e');
-INSERT INTO public.scheduled_jobs VALUES ('waits', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', 'baca122a375fd685');
-INSERT INTO public.scheduled_jobs VALUES ('writes-file', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '587c20e4a8fd7fdf');
+INSERT INTO public.scheduled_jobs VALUES ('blocked', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'cf5e141cb4d0818d');
+INSERT INTO public.scheduled_jobs VALUES ('crashes', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'a791edf29000cd27');
+INSERT INTO public.scheduled_jobs VALUES ('fails', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '3d6e7f885e2e5bba');
+INSERT INTO public.scheduled_jobs VALUES ('follows', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '0492b5ad71070cf7');
+INSERT INTO public.scheduled_jobs VALUES ('holds', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'c46f104346358b4e');
+INSERT INTO public.scheduled_jobs VALUES ('misses', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '53c5291bd56385eb');
+INSERT INTO public.scheduled_jobs VALUES ('offline', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '3e8a2d423610df78');
+INSERT INTO public.scheduled_jobs VALUES ('overdue', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'f47faa31c84ee838');
+INSERT INTO public.scheduled_jobs VALUES ('retries', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '94175f44d006f547');
+INSERT INTO public.scheduled_jobs VALUES ('skips', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'f906407c9f72bf59');
+INSERT INTO public.scheduled_jobs VALUES ('succeeds', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'ba9ef0896a07285f');
+INSERT INTO public.scheduled_jobs VALUES ('ticks', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '2f9dd2e3b737be4e');
+INSERT INTO public.scheduled_jobs VALUES ('waits', 'e12b6660-944e-cb6e-293b-cd19a9c43307', 'baca122a375fd685');
+INSERT INTO public.scheduled_jobs VALUES ('writes-file', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '0820f41cb6f69691');
+INSERT INTO public.scheduled_jobs VALUES ('blocked', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'cf5e141cb4d0818d');
+INSERT INTO public.scheduled_jobs VALUES ('crashes', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'a791edf29000cd27');
+INSERT INTO public.scheduled_jobs VALUES ('fails', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'e67447fa43f8f8c8');
+INSERT INTO public.scheduled_jobs VALUES ('follows', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '0492b5ad71070cf7');
+INSERT INTO public.scheduled_jobs VALUES ('holds', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'c46f104346358b4e');
+INSERT INTO public.scheduled_jobs VALUES ('misses', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '53c5291bd56385eb');
+INSERT INTO public.scheduled_jobs VALUES ('offline', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '3e8a2d423610df78');
+INSERT INTO public.scheduled_jobs VALUES ('overdue', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'f47faa31c84ee838');
+INSERT INTO public.scheduled_jobs VALUES ('retries', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '94175f44d006f547');
+INSERT INTO public.scheduled_jobs VALUES ('skips', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'f906407c9f72bf59');
+INSERT INTO public.scheduled_jobs VALUES ('succeeds', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'ba9ef0896a07285f');
+INSERT INTO public.scheduled_jobs VALUES ('ticks', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '2f9dd2e3b737be4e');
+INSERT INTO public.scheduled_jobs VALUES ('waits', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', 'baca122a375fd685');
+INSERT INTO public.scheduled_jobs VALUES ('writes-file', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '0820f41cb6f69691');
 
 
 --
 -- Data for Name: schedules_read; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.schedules_read VALUES ('01a2aaeb-1bb3-72a8-8d94-d017299e2135', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '2026-12-25 01:57:44.619726+00');
-INSERT INTO public.schedules_read VALUES ('01a2aaeb-5f81-7398-b6e5-5b6ebdc80810', '510dcd57-14a2-e037-91e0-8f3f8c9f4409', '2026-12-25 01:58:01.872398+00');
-INSERT INTO public.schedules_read VALUES ('01a2aaeb-857e-719c-93c0-594dc05d9cb6', 'f1f10137-9d1d-9930-157c-a81e3b0d2624', '2026-12-25 01:58:11.604505+00');
+INSERT INTO public.schedules_read VALUES ('01a2ab00-f893-723d-bab5-ebd263f9d7a1', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '2026-12-25 02:21:37.443542+00');
+INSERT INTO public.schedules_read VALUES ('01a2ab01-4aaf-71aa-8099-e29032d907f4', 'e12b6660-944e-cb6e-293b-cd19a9c43307', '2026-12-25 02:21:58.342233+00');
+INSERT INTO public.schedules_read VALUES ('01a2ab01-70c3-7645-ad28-7ee65dfab42c', '6c9910ec-4a78-b59c-ba1d-c0628a393c2a', '2026-12-25 02:22:08.093238+00');
 
 
 --
 -- Data for Name: silences; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.silences VALUES ('overdue', '', 1000, '2026-12-25 01:57:44.630061+00', NULL, '2026-12-25 01:57:44.630061+00', NULL, NULL);
+INSERT INTO public.silences VALUES ('overdue', '', 1000, '2026-12-25 02:21:37.45579+00', NULL, '2026-12-25 02:21:37.45579+00', NULL, NULL);
 
 
 --
 -- Data for Name: trigger_ranges; Type: TABLE DATA; Schema: public; Owner: -
 --
 
-INSERT INTO public.trigger_ranges OVERRIDING SYSTEM VALUE VALUES (1, 'ticks', 'missed', 'superseded', '2026-12-25 01:57:48+00', '2026-12-25 01:58:00+00', 7, '2026-12-25 01:58:07.90857+00', '', NULL, NULL);
+INSERT INTO public.trigger_ranges OVERRIDING SYSTEM VALUE VALUES (1, 'ticks', 'missed', 'superseded', '2026-12-25 02:21:42+00', '2026-12-25 02:21:58+00', 9, '2026-12-25 02:22:04.390512+00', '', NULL, NULL);
 
 
 --
