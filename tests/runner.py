@@ -33,26 +33,28 @@ class Lane:
 UNIT_LANE = Lane("cpu", CORES)
 INTEGRATION_LANES = (
     Lane("cpu", CORES, ("config::", "floors::", "import::", "protocol::", "schedule::")),
-    Lane("database", CORES + 1, ("pooler::", "store::")),
+    Lane("database", 2 * CORES, ("pooler::", "store::")),
     # Process tests that keep a core busy and would starve the heartbeats of other tests.
     Lane(
         "load",
-        CORES,
+        CORES + 1,
         (
             "daemon::output::a_flood",
+            "daemon::output::a_log_that_nobody_reads",
             "daemon::wear::",
+            "fleet::",
             "http::chromium::",
             "http::conformity::",
             "http::exclusion::",
             "http::fuzz::",
-            "million::",
-            "mutants::",
+            "http::margin::",
+            "http::metrics::who_scrapes",
             "shim::",
-            "soak::",
         ),
     ),
-    Lane("chaos", 2 * CORES, ("fleet::", "selftest::")),
-    Lane("waiting", 5 * CORES),
+    Lane("exclusive", 1, ("million::", "mutants::", "soak::")),
+    Lane("chaos", 2 * CORES, ("selftest::",)),
+    Lane("waiting", 6 * CORES),
 )
 
 
@@ -68,7 +70,8 @@ REQUIREMENTS: dict[str, Callable[[], bool]] = {
     "needs root": lambda: os.geteuid() == 0,
     "needs root with namespaces": lambda: root_can("unshare --mount --net --pid --fork true"),
     "needs root with containers": lambda: root_can(
-        "unshare --mount --pid --fork true && test -L /bin && grep -Eq ' - cgroup2 |name=systemd' /proc/self/mountinfo"
+        "unshare --mount --pid --fork true && test -L /bin"
+        " && grep -Eq ' (cgroup2 rw|cgroup rw.*name=systemd)' /proc/mounts"
     ),
     "needs a non-root user": lambda: os.geteuid() != 0,
     "needs a host without journald": lambda: not Path("/run/systemd/journal/socket").exists(),
@@ -154,6 +157,9 @@ def run_lanes(target: str, binary: str, names: list[str], flags: list[str], repo
         names = [name for name in names if not name.startswith(lane.prefixes)]
         if members:
             command = [binary, "--include-ignored", f"--test-threads={lane.threads}", *flags, "--exact", *members]
+            if "CRONLATCH_TEST_LONG" not in os.environ:
+                # A hung test fails its lane. libtest names every test that runs for over a minute.
+                command = ["timeout", "--foreground", "--verbose", "20m", *command]
             run(f"{target}: {lane.name}, {lane.threads} threads", command, report, len(members))
 
 
@@ -190,10 +196,12 @@ def main() -> int:
         target: [name for name in list_tests(binary) if is_selected(f"{target}/{name}")]
         for target, binary in binaries.items()
     }
-    if not any(selected.values()):
-        sys.exit(f"tests/run: no test name contains {' or '.join(options.filters)}; see tests/run --list")
+    full_names = [f"{target}/{name}" for target, names in selected.items() for name in names]
+    for text in options.filters:
+        if not any(text in name for name in full_names):
+            sys.exit(f"tests/run: no test name contains {text!r}; see tests/run --list")
     if options.list:
-        print("\n".join(f"{target}/{name}" for target, names in selected.items() for name in names))
+        print("\n".join(full_names))
         return 0
     if options.long and selected["fuzz"]:
         # Ten million inputs need an optimised build, which is allowed less time per input.
@@ -213,6 +221,8 @@ def main() -> int:
         run("PostgreSQL versions", ["tests/postgres-versions", binaries["integration"], "--exact", *matrix], report)
     if options.long and not options.filters:
         run("benchmarks, untimed", ["cargo", "test", "--locked", "--bench=*"], report)
+    if not report.passed and not report.errors:
+        report.errors.append("FAILED: every selected test is ignored")
     report.show()
     return 1 if report.errors else 0
 

@@ -11,7 +11,7 @@ use crate::daemon::last_words::unexecuted;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
-use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
@@ -70,12 +70,12 @@ fn a_run_that_is_cancelled_before_its_process_is_started_executes_nothing() {
 fn a_run_whose_preparation_hangs_is_cancelled_and_executes_nothing() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let (schedule, _) = once_in(Duration::from_secs(2));
     let fifo = fleet.folder().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::from_bits_truncate(0o600)).unwrap();
     let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
-    let schedule = timed.job("job", &schedule, "touch happened", &[&format!("env_file = {fifo:?}")]);
+    let schedule = timed.job("job", NEVER, "touch happened", &[&format!("env_file = {fifo:?}")]);
     fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
     let run = database.wait_for_run("job", "is claimed", |run| run.state == "claimed");
     unexecuted(&fleet["a"]);
     let asked = Instant::now();
@@ -126,9 +126,9 @@ fn a_job_is_a_name_for_its_only_run_under_way() {
 fn a_job_of_which_nothing_runs_or_waits_is_not_cancelled() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let (schedule, _) = once_in(Duration::from_secs(2));
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, "true", &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
     database.wait_for_run("job", "ends", Run::is_final);
     let said = cronlatch(&fleet.config_path("a"), &["cancel", "job"]);
     assert!(said.code == 1 && said.stderr.contains("no run of job is under way, and none waits"), "{said:?}");

@@ -56,7 +56,7 @@ impl Drop for Cgroup {
 }
 
 #[test]
-#[ignore = "needs root with namespaces"]
+#[ignore = "needs root with containers"]
 fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
     let fleet = Fleet::new();
     let cgroup = Cgroup::new(fleet.folder());

@@ -1,7 +1,6 @@
 //! A run that is claimed, and whose process can't be started yet.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use nix::sys::ptrace;
 use nix::sys::wait::waitpid;
@@ -9,7 +8,7 @@ use nix::unistd::Pid;
 
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
-use crate::support::schedule::{Schedule, once_in};
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::PATIENCE;
 
@@ -25,18 +24,18 @@ impl HeldStart {
     pub fn new() -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
-        let (schedule, _) = once_in(Duration::from_secs(3));
         // The process that writes its files is started before it, by a fork server that stands still.
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let keys = [output.as_str()];
         // The TTL is long, so that nothing but what is asked for ends it in time.
         let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
-        let schedule = timed.job("job", &schedule, "touch happened", &keys);
+        let schedule = timed.job("job", NEVER, "touch happened", &keys);
         fleet.start(&["a"], |host| schedule.on(host));
         fleet.wait_until_up();
         let server = Pid::from_raw(children_of(fleet["a"].pid())[0]);
         ptrace::seize(server, ptrace::Options::empty()).unwrap();
         ptrace::interrupt(server).unwrap();
+        fleet.trigger("a", "job");
         let run = database.wait_for_run("job", "is claimed", |run| run.state == "claimed");
         Self { fleet, database, server, run }
     }

@@ -140,7 +140,7 @@ fn what_takes_longer_than_its_timeout_is_ended() {
     let database = Database::sqlite_in(fleet.folder());
     let keys = ["timeout = \"1s\""];
     let schedule = Schedule::new(&fleet, &database).job("ends", NEVER, "trap 'exit 3' TERM; sleep 60 & wait", &keys);
-    let schedule = schedule.timing(6_000, 1_000, 500).job("stays", NEVER, "trap '' TERM; sleep 60 & wait", &keys);
+    let schedule = schedule.timing(8_000, 2_000, 500).job("stays", NEVER, "trap '' TERM; sleep 60 & wait", &keys);
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
     for job in ["ends", "stays"] {

@@ -10,7 +10,7 @@ use crate::daemon::commands::cronlatch;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive, parent_of};
-use crate::support::schedule::{Schedule, once_in};
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
 
@@ -36,13 +36,13 @@ impl Stage {
     fn new(then: &str, retry_delay: &str) -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
-        let (schedule, _) = once_in(Duration::from_secs(2));
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let delay = format!("retry_delay = {retry_delay:?}");
         let line = format!("touch up; until test -e go; do sleep 0.02; done; printf 'last words'; touch said; {then}");
         let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
-        let schedule = timed.job("job", &schedule, &line, &[&output, "retries = 1", &delay]);
+        let schedule = timed.job("job", NEVER, &line, &[&output, "retries = 1", &delay]);
         fleet.start(&["a"], |host| schedule.on(host));
+        fleet.trigger("a", "job");
         eventually("it runs", PATIENCE, || fleet.folder().join("up").exists());
         let writer = unexecuted(&fleet["a"]);
         let stage = Self { fleet, database, writer };

@@ -26,7 +26,7 @@ fn a_restart_of_the_database_that_is_short_enough_stops_no_job() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
-    let (ttl, heartbeat, kill_grace) = (12_000, 1_000, 500);
+    let (ttl, heartbeat, kill_grace) = (12_000, 1_500, 500);
     let schedule = Schedule::new(&fleet, &database)
         .timing(ttl, heartbeat, kill_grace)
         .job("one", EVERY_SECOND, &first_run_holds(&fleet, "one"), &[])
@@ -82,7 +82,7 @@ fn in_a_longer_outage_every_job_is_dead_before_its_lock_could_be_taken_and_then_
     let database = Database::postgres_in(&cluster);
     let schedule = Schedule::new(&fleet, &database)
         .url(proxy.url(database.url()))
-        .timing(12_000, 1_000, 4_000)
+        .timing(12_000, 2_000, 4_000)
         .job("one", EVERY_SECOND, &first_run_endures(&fleet, "one"), &[])
         .job("two", EVERY_SECOND, &first_run_endures(&fleet, "two"), &[])
         .job("tick", EVERY_SECOND, &short(&fleet), &[]);

@@ -106,7 +106,7 @@ fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
     // What is asked of the job waits for this, until its answer can be held back.
     let gate = "1668246382, hashtext('job')";
     let asked = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
-                 AND wait_event_type = 'Lock' AND query LIKE '%cronlatch_take%'";
+                 AND datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%cronlatch_take%'";
     database.query(&format!("SELECT pg_advisory_lock({gate})::text"));
     database.query(&format!(
         "WITH freed AS (UPDATE distributed_locks SET expires_at = 'epoch', released_at = now() WHERE token = {} \

@@ -34,7 +34,8 @@ fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
     let obedient = wait_for_beat(&fleet, "obedient");
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
 
-    let (told_at, told_up) = (between_two_ticks(), uptime());
+    between_two_ticks();
+    let told_up = uptime();
     fleet["a"].signal(Signal::TERM);
     let said = fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert_eq!((&said["signal"], &said["drain_ms"]), (&"SIGTERM".into(), &3_000.into()));
@@ -52,6 +53,7 @@ fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
     assert!(drained + Duration::from_millis(20) >= Duration::from_secs(3), "TERM came after {drained:?}");
     let grace = last_beat.saturating_sub(term);
     assert!(grace >= schedule.kill_grace() / 4, "KILL came after {grace:?}");
+    let told_at: DateTime<Utc> = said["timestamp"].as_str().unwrap().parse().unwrap();
     let late = entries.marked(Mark::Start).find(|entry| entry.scheduled_at.parse::<DateTime<Utc>>().unwrap() > told_at);
     assert!(late.is_none(), "{late:?} started after the SIGTERM of {told_at}");
     for (entry, signal) in [(&stubborn, Signal::KILL), (&obedient, Signal::TERM)] {
@@ -232,8 +234,7 @@ fn a_daemon_that_drains_as_long_as_it_takes_ends_while_the_database_is_away() {
 }
 
 /// Waits until no trigger is on its way, and gives that instant.
-fn between_two_ticks() -> DateTime<Utc> {
+fn between_two_ticks() {
     let calm = || (400..600).contains(&(Utc::now().nanosecond() / 1_000_000));
     eventually("the middle of a second", PATIENCE, calm);
-    Utc::now()
 }

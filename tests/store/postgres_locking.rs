@@ -355,7 +355,8 @@ async fn tables_are_put_right_behind_whoever_may_still_grant(db: &TestDb) {
     let store = db.store();
     let mut restoring = tokio::task::JoinSet::new();
     restoring.spawn(async move { store.restore(&restore()).await.map(drop) });
-    let waits = async || db.count("pg_locks", "NOT granted AND relation = 'restores'::regclass").await > 0;
+    let blocked = "NOT granted AND relation = 'restores'::regclass AND datname = current_database()";
+    let waits = async || db.count("pg_locks JOIN pg_database d ON d.oid = database", blocked).await > 0;
     eventually_async("the claim is waited for", PATIENCE, waits).await;
     assert!(restoring.try_join_next().is_none());
     claiming.end().await;

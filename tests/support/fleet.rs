@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use super::asking::ask;
 use super::daemon::Daemon;
 use super::ledger::Ledger;
 use super::machine::copy_program;
@@ -91,6 +92,14 @@ impl Fleet {
     #[track_caller]
     pub fn wait_until_up(&self) {
         self.daemons.values().for_each(|daemon| drop(daemon.wait_for_event("daemon.started", |_| true)));
+    }
+
+    /// Triggers a job once the daemons are up, and returns when one of them has claimed it.
+    #[track_caller]
+    pub fn trigger(&self, host: &str, job: &str) {
+        self.wait_until_up();
+        let answer = ask(&self.config_path(host), &["trigger", job]);
+        assert_eq!(answer.code, 0, "{answer:?}");
     }
 
     /// Ends all daemons by SIGTERM and waits until they have drained.

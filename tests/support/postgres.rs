@@ -327,7 +327,7 @@ impl Cluster {
             ("port", &self.port().to_string()),
             ("unix_socket_directories", &self.folder().to_string_lossy()),
             ("shared_buffers", "32MB"),
-            ("max_connections", "200"),
+            ("max_connections", "400"),
             ("logging_collector", "off"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));

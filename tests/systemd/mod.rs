@@ -72,7 +72,7 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
 #[test]
 #[ignore = "needs root with containers"]
 fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
-    let beats = "[lock]\nttl = \"4s\"\nheartbeat = \"800ms\"\nkill_grace = \"500ms\"\n";
+    let beats = "[lock]\nttl = \"60s\"\nheartbeat = \"1200ms\"\nkill_grace = \"500ms\"\n";
     let host = Host::boot("one", &format!("{SQLITE}{beats}{AS_NOBODY}{}", first_run_lasts("long", 600)));
     host.drop_in(UNIT, "WatchdogSec=6s\nRestartSec=100ms");
     host.must("systemctl start cronlatch");
@@ -81,6 +81,7 @@ fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
     eventually("the job is a single process", PATIENCE, || sleeps() == 1);
     // Longer than a heartbeat that has stopped is waited for, and the watchdog's interval after it.
     stays("a daemon that works is left alone", Duration::from_secs(18), || host.property(UNIT, "NRestarts") == "0");
+    assert_eq!(sleeps(), 1, "the job is still running");
     host.must(&format!("kill -STOP {}", host.property(UNIT, "MainPID")));
     eventually("it is started again", PATIENCE, || host.property(UNIT, "NRestarts") == "1");
     eventually("it is ready", PATIENCE, || host.property(UNIT, "ActiveState") == "active");
