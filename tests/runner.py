@@ -10,6 +10,7 @@ import functools
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -147,6 +148,7 @@ def run(title: str, command: list[str], report: Report, expected: int | None = N
     if process.returncode != 0 or expected not in (None, passed):
         for failure in re.split(r"^(?=---- .* stdout ----$)", output, flags=re.MULTILINE)[1:]:
             report.errors.extend(line[:1000] for line in failure.splitlines()[:12])
+        report.errors.extend(re.findall(r"^test \S+ \.\.\. FAILED$", output, re.MULTILINE))
         report.errors.append(f"FAILED: {title} (exit status {process.returncode}, {passed} passed)")
     print(f"--- {title}: {time.monotonic() - started:.0f} s")
 
@@ -160,7 +162,7 @@ def run_lanes(target: str, binary: str, names: list[str], flags: list[str], repo
             if "CRONLATCH_TEST_LONG" not in os.environ:
                 # A hung test fails its lane. libtest names every test that runs for over a minute.
                 command = ["timeout", "--foreground", "--verbose", "20m", *command]
-            run(f"{target}: {lane.name}, {lane.threads} threads", command, report, len(members))
+            run(f"{target}: {lane.name}, {lane.threads} at a time", command, report, len(members))
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -182,6 +184,7 @@ def prefer_memory_filesystem() -> None:
 
 
 def main() -> int:
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # For `tests/run --list | head`.
     options = parse_arguments()
     binaries = build()
     if options.long:

@@ -93,12 +93,12 @@ fn two_jobs_that_write_to_the_same_files_are_warned_about() {
         job(&format!("[jobs.b]\nschedule = []\nshell = \"true\"\n[defaults]\noutput = \"{pattern}\"\n"))
     };
     assert_eq!(
-        warnings(&two("/var/log/jobs.log")),
+        warnings(&two("/tmp/cronlatch-jobs.log")),
         [
-            r#"cronlatch.toml:10:1: defaults.output = "/var/log/jobs.log": jobs a and b write to the same files, and each rotates them; put {job} into the path"#
+            r#"cronlatch.toml:10:1: defaults.output = "/tmp/cronlatch-jobs.log": jobs a and b write to the same files, and each rotates them; put {job} into the path"#
         ]
     );
-    assert_eq!(warnings(&two("/var/log/{job}.log")), [""; 0]);
+    assert_eq!(warnings(&two("/tmp/cronlatch-{job}.log")), [""; 0]);
 }
 
 #[test]

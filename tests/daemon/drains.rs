@@ -110,7 +110,8 @@ fn a_drain_waits_until_what_runs_there_has_ended_by_itself() {
     let mut command = Command::new(BINARY);
     command.args(["hosts", "drain", "a", "--wait", "--config"]).arg(fleet.config_path("a"));
     let mut waiting = command.stdout(Stdio::piped()).spawn().unwrap();
-    fleet["a"].wait_for_event("host.drained", |event| event["running"] == 1);
+    // The count includes the claim of the next trigger while that is in flight.
+    fleet["a"].wait_for_event("host.drained", |event| event["running"] == 1 || event["running"] == 2);
     assert!(waiting.try_wait().unwrap().is_none(), "it returned while a run was under way");
     let_go(&fleet);
     let mut ended = None;

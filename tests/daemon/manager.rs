@@ -78,7 +78,7 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).drain(Duration::from_secs(1)).job(
         "job",
-        EVERY_SECOND,
+        NEVER,
         &first_run_holds(&fleet, "job"),
         &[],
     );
@@ -88,6 +88,7 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     let ready = manager.wait_for(0, "READY=1");
     assert_eq!(manager.heard()[..ready].iter().filter(|heard| heard.starts_with("STATUS=1 job")).count(), 1);
     manager.wait_for(ready, "WATCHDOG=1");
+    fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
     manager.wait_for(ready, "STATUS=1 job, 1 run here, 1 daemon live");
 

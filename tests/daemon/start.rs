@@ -10,7 +10,7 @@ use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::{Database, instant};
 use crate::support::wait::{PATIENCE, eventually, stays};
 
@@ -133,8 +133,9 @@ fn a_daemon_indexes_a_history_that_is_not() {
 fn sigusr1_tells_what_the_daemon_is_at() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
+    fleet.trigger("a", "job");
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::USR1);
     let said = fleet["a"].wait_for_event("daemon.state", |_| true);

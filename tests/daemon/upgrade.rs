@@ -16,7 +16,7 @@ use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::length::is_long;
 use crate::support::machine::{is_alive, parent_of};
-use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
@@ -311,10 +311,11 @@ fn a_run_between_two_attempts_has_the_next_one_in_the_next_version() {
 fn the_service_manager_hears_of_a_reload_and_its_end_and_nothing_of_a_stop() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     let manager = Manager::at_path(&fleet);
     let a = launch_with(&fleet, "a", &schedule.on("a"), &[manager.variable()]);
     let ready = manager.wait_for(0, "READY=1");
+    fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
     manager.wait_for(ready, "STATUS=1 job, 1 run here");
     let before = manager.heard().len();

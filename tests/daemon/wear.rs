@@ -102,6 +102,9 @@ fn jobs_that_fail_in_any_way_neither_delay_nor_stop_another() {
     let database = Database::postgres();
     let fifo = fleet.folder().join("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::from_bits_truncate(0o600)).unwrap();
+    // Without root, a job for another user is a configuration error, so a missing directory fails the setup instead.
+    let is_root = rustix::process::geteuid().is_root();
+    let bad_setup = if is_root { "user = \"no-such-user\"" } else { "directory = \"/no/such/directory\"" };
     let hangs = format!("env_file = {fifo:?}");
     let schedule = Schedule::new(&fleet, &database)
         .timing(20_000, 4_000, 2_000)
@@ -112,7 +115,7 @@ fn jobs_that_fail_in_any_way_neither_delay_nor_stop_another() {
         .job("forks", EVERY_SECOND, "for i in 1 2 3 4 5 6 7 8 9; do sleep 600 & done", &[])
         .job("floods", EVERY_SECOND, "yes | head -c 5000000", &[])
         .table("missing", EVERY_SECOND, &["command = [\"/no/such/program\"]"])
-        .table("unknown", EVERY_SECOND, &["command = [\"true\"]", "user = \"no-such-user\""]);
+        .table("unknown", EVERY_SECOND, &["command = [\"true\"]", bad_setup]);
     fleet.start(&["a"], |host| schedule.on(host));
     let good = || database.runs_of("good").into_iter().filter(|run| run.state == "succeeded").count();
     eventually("the good one has run often", PATIENCE, || good() >= 8);

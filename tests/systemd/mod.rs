@@ -41,7 +41,9 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
     let host = Host::boot("one", &config);
     host.must("systemctl start cronlatch");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
-    assert_eq!(host.property(UNIT, "StatusText"), "1 job, 0 runs here, 1 daemon live");
+    eventually("the status is shown", PATIENCE, || {
+        host.property(UNIT, "StatusText") == "1 job, 0 runs here, 1 daemon live"
+    });
     let ended = &host.wait_for(&["CRONLATCH_JOB=tick", "CRONLATCH_EVENT=run.succeeded"])[0];
     let known = ["PRIORITY", "SYSLOG_IDENTIFIER", "CRONLATCH_HOST", "CRONLATCH_LOCK", "_SYSTEMD_UNIT", "_TRANSPORT"];
     assert_eq!(known.map(|name| field(ended, name)), ["6", "cronlatch", "one", "job:tick", UNIT, "journal"]);
