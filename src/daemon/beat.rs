@@ -110,7 +110,8 @@ pub(super) struct Heard {
 /// One beat: says that this daemon lives, hears who else does, and reads the database's clock.
 pub(super) async fn beat(shared: &Shared, said: &mut Said) -> Result<Heard, StoreError> {
     let plan = shared.plan();
-    // Read before the call: borrowed during it, the word could not be changed, and no signal obeyed.
+    // These borrows must end before the call: reloads and signals write the values from this task and would deadlock.
+    let schedule_digest = shared.registered.borrow().digest.clone();
     let draining = *shared.stop.borrow() != Stop::No;
     let highest_token = shared.tokens.highest();
     let fleet = shared
@@ -121,7 +122,7 @@ pub(super) async fn beat(shared: &Shared, said: &mut Said) -> Result<Heard, Stor
             version: env!("CARGO_PKG_VERSION").to_owned(),
             labels: shared.site.labels.iter().map(|label| label.as_str().to_owned()).collect(),
             // What the tables know, so that nobody looks for a difference before it is there.
-            schedule_digest: shared.registered.borrow().digest.clone(),
+            schedule_digest,
             clock_offset_ms: shared.clock.offset().map(|offset| offset.num_milliseconds()),
             draining,
             stale_after: shared.options.heartbeat * 3,

@@ -173,3 +173,33 @@ fn a_job_that_is_new_in_an_outage_is_accounted_for_from_the_reload_on() {
     let missed = fleet["a"].wait_for_event("run.missed", |event| event["job"] == "new");
     assert_eq!(missed["reason"], "no_catch_up", "{missed}");
 }
+
+#[test]
+fn a_reload_during_a_host_heartbeat_does_not_block_the_daemon() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let schedule = Schedule::new(&fleet, &database).job("old", NEVER, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    // Host heartbeats stay in flight while the test holds this advisory lock.
+    database.query("SELECT pg_advisory_lock(1)::text");
+    database.execute(
+        "CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 \
+         AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END'; \
+         CREATE TRIGGER hold BEFORE INSERT OR UPDATE ON hosts EXECUTE FUNCTION hold()",
+    );
+    let blocked =
+        "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'";
+    eventually("a heartbeat is in flight", PATIENCE, || !database.query(blocked).is_empty());
+
+    // Reloads are applied in order, so the second event shows that the first reload has finished.
+    fleet.configure("a", &schedule.job("new", EVERY_SECOND, "true", &[]).on("a"));
+    for _ in 0..2 {
+        let mark = fleet["a"].log().mark();
+        fleet["a"].signal(Signal::HUP);
+        fleet["a"].wait_for_event_after(mark, "daemon.reloaded", |_| true);
+    }
+    database.query("SELECT pg_advisory_unlock(1)::text");
+    database.wait_for_run("new", "succeeds", |run| run.state == "succeeded");
+    fleet.drain(PATIENCE);
+}
