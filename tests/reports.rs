@@ -209,8 +209,11 @@ fn why_tells_what_became_of_a_trigger() {
         .job("nightly", "15 2 * * *", "true", &["timezone = \"Europe/Berlin\""])
         .bare("after-tick", "true", &["after = [\"nightly\"]"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let ran = database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
     let skipped = database.wait_for_run("slow", "is held off", |run| run.state == "skipped");
+    // `why` ranks only the hosts that were registered when the trigger was due. The first trigger can be due earlier.
+    eventually("the host is registered", PATIENCE, || !database.rows("hosts").is_empty());
+    let registered = Utc::now();
+    let ran = database.wait_for_run("tick", "ends", |run| run.state == "succeeded" && run.scheduled_at > registered);
     let config = fleet.config_path("a");
     let at = |run: &Run| run.scheduled_at.to_rfc3339();
 
