@@ -101,6 +101,7 @@ fn each_rule_is_where_its_mutant_looks_for_it() {
 #[ignore = "needs --long"]
 fn each_mutant_is_found() {
     let only = std::env::var("CRONLATCH_TEST_MUTANT").unwrap_or_default();
+    assert!(MUTANTS.iter().any(|mutant| mutant.name.contains(&only)), "no mutant's name contains {only:?}");
     let spared: Vec<_> = MUTANTS.iter().filter(|mutant| mutant.name.contains(&only)).filter_map(survives).collect();
     assert!(spared.is_empty(), "{}", spared.join("\n\n"));
 }
@@ -139,7 +140,8 @@ fn build(mutant: &Mutant) -> PathBuf {
     let file = tree.join(mutant.file);
     let text = fs::read_to_string(root().join(mutant.file)).unwrap();
     fs::write(&file, text.replace(mutant.rule, mutant.instead)).unwrap();
-    let mut cargo = Command::new(env!("CARGO"));
+    // Use rustup's proxy on PATH. Without it, a dependency's own `rust-toolchain` file would select the compiler.
+    let mut cargo = Command::new("cargo");
     cargo.args(["build", "--locked", "--bin", "cronlatch", "--target-dir"]).arg(&target).current_dir(&tree);
     let built = cargo.status().unwrap();
     // As it was, and newer than what was built of it.
