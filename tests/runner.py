@@ -10,7 +10,6 @@ import functools
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -221,9 +220,7 @@ def main() -> int:
     if not options.filters:
         run("documentation examples", ["cargo", "test", "--locked", "--doc"], report)
     matrix = [name for name in selected["integration"] if re.match(r"store::.*\bpostgres(_\w+)?::", name)]
-    if options.long and matrix and not shutil.which("micromamba"):
-        report.ignored["the PostgreSQL version matrix"] = "needs micromamba"
-    elif options.long and matrix:
+    if options.long and matrix:
         run("PostgreSQL versions", ["tests/postgres-versions", binaries["integration"], "--exact", *matrix], report)
     if options.long and not options.filters:
         run("benchmarks, untimed", ["cargo", "test", "--locked", "--bench=*"], report)
