@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::ops::{Index, IndexMut};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustix::process::Signal;
 
 use super::asking::ask;
-use super::daemon::Daemon;
+use super::daemon::{BINARY, Daemon};
 use super::ledger::Ledger;
 use super::machine::copy_program;
 use super::scratch::{Farewell, Scratch};
@@ -74,7 +76,11 @@ impl Fleet {
     /// Replaces a configured host's binary by a rename, as a package manager does.
     pub fn install(&self, host: &str, binary: &Path) {
         let new = self.program(host).with_file_name("new");
-        copy_program(binary, &new);
+        if binary == Path::new(BINARY) {
+            fs::hard_link(shared_binary_other_than(&self.program(host)), &new).expect("both are on one filesystem");
+        } else {
+            copy_program(binary, &new);
+        }
         fs::rename(new, self.program(host)).expect("the folder is our own");
     }
 
@@ -150,4 +156,21 @@ impl IndexMut<&str> for Fleet {
     fn index_mut(&mut self, host: &str) -> &mut Daemon {
         self.daemons.get_mut(host).unwrap_or_else(|| panic!("no daemon was started for {host}"))
     }
+}
+
+/// Returns a copy of the current binary that is a different file from `installed`.
+///
+/// All tests share two copies. One per upgrade would write gigabytes and delay SQLite's fsync until leases expire.
+fn shared_binary_other_than(installed: &Path) -> PathBuf {
+    const NAMES: [&str; 2] = ["first", "second"];
+    static COPIES: LazyLock<Scratch> = LazyLock::new(|| {
+        let scratch = Scratch::new("binaries", Farewell::Kill);
+        for name in NAMES {
+            copy_program(Path::new(BINARY), &scratch.path().join(name));
+        }
+        scratch
+    });
+    let inode = |path: &Path| fs::metadata(path).ok().map(|file| file.ino());
+    let [first, second] = NAMES.map(|name| COPIES.path().join(name));
+    if inode(&first) == inode(installed) { second } else { first }
 }
