@@ -38,7 +38,7 @@ impl Stage {
         let database = Database::sqlite_in(fleet.folder());
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let delay = format!("retry_delay = {retry_delay:?}");
-        let line = format!("touch up; until test -e go; do sleep 0.02; done; printf 'last words'; touch said; {then}");
+        let line = format!("touch up; until test -e go; do sleep 0.02; done; printf 'last words'; : >said; {then}");
         let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
         let schedule = timed.job("job", NEVER, &line, &[&output, "retries = 1", &delay]);
         fleet.start(&["a"], |host| schedule.on(host));
@@ -84,7 +84,8 @@ fn a_drain_in_the_pause_before_the_next_attempt_loses_nothing_of_the_last_one() 
 
 #[test]
 fn a_run_whose_shim_was_killed_has_its_last_words_in_its_file() {
-    let stage = Stage::new("sleep 600", "60s");
+    // Without `exec`, the shell can outlive its child and add "Killed" to the output.
+    let stage = Stage::new("exec sleep 600", "60s");
     let started = stage.fleet["a"].wait_for_event("run.started", |_| true);
     let shim = parent_of(started["pid"].as_i64().unwrap().try_into().unwrap());
     kill_process(Pid::from_raw(shim).unwrap(), Signal::KILL).unwrap();
