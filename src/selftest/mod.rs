@@ -9,6 +9,7 @@ mod cast;
 mod fault;
 mod host;
 pub mod ledger;
+mod monitor;
 pub mod proxy;
 mod referee;
 mod storm;
@@ -16,7 +17,6 @@ mod storm;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -32,8 +32,9 @@ pub use referee::{Rule, Verdict, Violation};
 use cast::{Part, cast, timing};
 use host::Host;
 use ledger::Ledger;
+use monitor::Monitor;
 use proxy::Proxy;
-use referee::{Disturbance, Evidence};
+use referee::Evidence;
 use storm::Storm;
 
 /// How long a host may take to come up, and the last one to put everything in order.
@@ -41,9 +42,6 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The pause between two looks.
 const LOOK: Duration = Duration::from_millis(200);
-
-/// How soon a database answers that is well.
-const AT_ONCE: Duration = Duration::from_millis(500);
 
 /// More than a job has in a week: what is pruned can't be judged.
 const ALL_RUNS: u32 = 1_000_000;
@@ -125,8 +123,8 @@ pub async fn play(
     let mut stage = Stage::set(plan, sandbox, store, &mut network).await?;
     stage.wait_until_up().await?;
     let from = stage.now();
-    let outages = Outages::default();
-    network.spawn(outages.clone().watch(store.clone(), stage.ahead));
+    let monitor = Monitor::default();
+    network.spawn(monitor.clone().watch(store.clone(), stage.ahead));
     let mut storm = Storm::new(plan.seed, sandbox);
     let until = tokio::time::Instant::now() + plan.lasts;
     while tokio::time::Instant::now() < until && !enough.is_cancelled() {
@@ -140,8 +138,10 @@ pub async fn play(
     let to = stage.now();
     tell("all is well again: the hosts come to rest, and the last one puts everything in order");
     stage.wait_until_up().await?;
-    let disturbances = [storm.disturbances, outages.seen()].concat();
-    let verdict = stage.end(from, to, disturbances).await?;
+    let observed = monitor.observations();
+    let disturbances = [storm.disturbances, observed.outages].concat();
+    let evidence = Evidence { disturbances, renewals: observed.renewals, to, ..Evidence::default() };
+    let verdict = stage.end(from, evidence).await?;
     Ok(Outcome { verdict, faults: storm.faults })
 }
 
@@ -197,12 +197,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Stops everybody; the first host alone then closes what the others have left.
-    async fn end(
-        &mut self,
-        from: DateTime<Utc>,
-        to: DateTime<Utc>,
-        disturbances: Vec<Disturbance>,
-    ) -> Result<Verdict, Unfinished> {
+    async fn end(&mut self, from: DateTime<Utc>, mut evidence: Evidence) -> Result<Verdict, Unfinished> {
         let mut stuck = Vec::new();
         for host in &mut self.hosts {
             if !host.stop().await {
@@ -210,8 +205,7 @@ impl<'a> Stage<'a> {
             }
         }
         self.hosts[0].start()?;
-        let mut evidence = Evidence { disturbances, to, ..Evidence::default() };
-        let due = self.cast.iter().map(|part| (part.name, (part.period, part.instants(from, to))));
+        let due = self.cast.iter().map(|part| (part.name, (part.period, part.instants(from, evidence.to))));
         evidence.due = due.collect();
         let settled = async {
             loop {
@@ -256,33 +250,6 @@ impl<'a> Stage<'a> {
         evidence.uses = self.store.lock_uses(from - TimeDelta::minutes(1), None).await?;
         evidence.entries = self.ledger.read()?;
         Ok(())
-    }
-}
-
-/// When the database did not answer, for whatever reason: this machine may have stood still. Clones are the same.
-#[derive(Clone, Debug, Default)]
-struct Outages(Arc<Mutex<Vec<Disturbance>>>);
-
-impl Outages {
-    /// Asks it again and again, until it is dropped.
-    async fn watch(self, store: SharedStore, ahead: TimeDelta) -> io::Result<()> {
-        let mut from = Utc::now() + ahead;
-        loop {
-            let answer = tokio::time::timeout(AT_ONCE, store.hosts()).await;
-            let to = Utc::now() + ahead;
-            // Between two looks, too, nothing may take longer than it should.
-            let is_in_time = (to - from).to_std().is_ok_and(|took| took <= LOOK + AT_ONCE);
-            if !is_in_time || !matches!(answer, Ok(Ok(_))) {
-                let outage = Disturbance { host: None, is_death: false, from, to };
-                self.0.lock().unwrap_or_else(PoisonError::into_inner).push(outage);
-            }
-            from = to;
-            tokio::time::sleep(LOOK).await;
-        }
-    }
-
-    fn seen(&self) -> Vec<Disturbance> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 

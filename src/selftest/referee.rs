@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::cast::{AFTERMATH, takeover};
+use super::cast::{AFTERMATH, takeover, timing};
 use super::ledger::{Entries, Mark};
+use crate::lock::FencingToken;
 use crate::store::{LockUse, MissedRow, RunRow};
 use crate::trigger::RunState;
 
@@ -89,6 +90,8 @@ pub(super) struct Evidence {
     /// Which jobs had to tick when, each with its period in seconds.
     pub(super) due: BTreeMap<&'static str, (u32, Vec<DateTime<Utc>>)>,
     pub(super) disturbances: Vec<Disturbance>,
+    /// The last observed renewal of each lease.
+    pub(super) renewals: HashMap<FencingToken, DateTime<Utc>>,
     /// What came from then on is still under way, or waits for ever, for all hosts stop.
     pub(super) to: DateTime<Utc>,
     /// The locks that are still held.
@@ -205,17 +208,21 @@ impl Evidence {
                 if !self.is_undisturbed(death, death.from + bounds.end) {
                     continue;
                 }
+                // The TTL counts from the last renewal, which may be long before the death if writes were blocked.
+                let renewed_at = row.token.and_then(|token| self.renewals.get(&token));
+                let remaining = renewed_at.map(|at| *at + timing().ttl().get() - death.from);
+                let earliest = remaining.map_or(bounds.start, |remaining| remaining.min(bounds.start));
                 let what = format!(
                     "{} died at {}, and {lock} of its run {} was taken {} ms later; allowed are {} to {} ms",
                     death.host.as_deref().unwrap_or_default(),
                     death.from,
                     row.run,
                     took.num_milliseconds(),
-                    bounds.start.num_milliseconds(),
+                    earliest.num_milliseconds(),
                     bounds.end.num_milliseconds(),
                 );
                 match took {
-                    took if took < bounds.start => verdict.broke(Rule::NotTooEarly, what),
+                    took if took < earliest => verdict.broke(Rule::NotTooEarly, what),
                     took if took > bounds.end => verdict.broke(Rule::NotTooLate, what),
                     _ => {}
                 }

@@ -3,7 +3,6 @@
 use chrono::TimeDelta;
 
 use super::*;
-use crate::lock::FencingToken;
 use crate::trigger::{Origin, RangeKind, RunId, Target, TriggerKind};
 
 const JOB: &str = "short";
@@ -190,4 +189,17 @@ fn what_is_open_or_locked_in_the_end_is_found() {
     let mut case = Case::new();
     case.evidence.held.push("job:short".to_owned());
     assert_eq!(case.broken(), [Rule::AllIsClosed]);
+}
+
+#[test]
+fn the_ttl_counts_from_the_last_renewal_before_a_death() {
+    // The host dies at second 10 and the TTL is four seconds.
+    for (renewed, after, expected) in
+        [(7, 1_000, vec![]), (7, 999, vec![Rule::NotTooEarly]), (10, 2_000, vec![Rule::NotTooEarly])]
+    {
+        let mut case = Case::new();
+        case.takeover(after);
+        case.evidence.renewals.insert(FencingToken::new(7), at(renewed));
+        assert_eq!(case.broken(), expected, "renewed at {renewed} s, taken {after} ms after the death");
+    }
 }
