@@ -73,7 +73,7 @@ pub(super) const AFTERMATH: TimeDelta = TimeDelta::seconds(4);
 
 /// How long after the death of a host the locks of its runs may be taken, by whoever wants them each `period` seconds: not
 /// before their TTL is over, of which up to two heartbeats were gone, and not later than two heartbeats and a second after
-/// it, or the next trigger if that comes later.
+/// it, or the next trigger if that comes later. The lower bound applies only if the host renewed on time.
 pub(super) fn takeover(period: u32) -> Range<TimeDelta> {
     let (ttl, two) = (timing().ttl().get(), 2 * timing().heartbeat());
     let [first, last] = [ttl - two, ttl + two + Duration::from_secs(u64::from(period))];

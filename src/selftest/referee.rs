@@ -208,7 +208,7 @@ impl Evidence {
                 if !self.is_undisturbed(death, death.from + bounds.end) {
                     continue;
                 }
-                // The TTL counts from the last renewal, which may be long before the death if writes were blocked.
+                // `bounds` assumes timely renewals. If the host missed some, its lease expires before `bounds.start`.
                 let renewed_at = row.token.and_then(|token| self.renewals.get(&token));
                 let remaining = renewed_at.map(|at| *at + timing().ttl().get() - death.from);
                 let earliest = remaining.map_or(bounds.start, |remaining| remaining.min(bounds.start));
