@@ -46,6 +46,16 @@ fn first_run_alone_holds(fleet: &Fleet) -> String {
     )
 }
 
+/// Waits until every offline run has a final row. A lease from before the outage can delay that until it expires,
+/// and a daemon that stops sooner leaves the records to its successor.
+#[track_caller]
+fn wait_until_recorded(fleet: &Fleet, database: &Database) {
+    eventually("all offline runs are recorded", PATIENCE, || {
+        let rows = database.runs();
+        begun_alone(fleet).iter().all(|entry| rows.iter().any(|run| run.id == entry.run && run.is_final()))
+    });
+}
+
 /// Whatever ran did so once for each trigger, never beside another, and has one row. Of what ran without the database that
 /// says how it ended, and has a token that it has drawn.
 #[track_caller]
@@ -85,6 +95,7 @@ fn they_run_once_for_each_trigger_and_the_tables_know_it_when_they_are_back() {
     wait_until_accounted(&database, "rotate", next.scheduled_at);
     let why = || ask(&fleet.config_path("a"), &["why", "rotate", &alone[1].scheduled_at]);
     eventually("the outage is told", PATIENCE, || why().stdout.contains("did not reach"));
+    wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
     assert_told(&fleet, &database);
 }
@@ -154,6 +165,7 @@ fn of_a_daemon_that_was_killed_meanwhile_the_next_one_tells_what_is_known_and_go
     fleet["a"].wait_for_event("daemon.started", |_| true);
     let last = instant_of(begun_alone(&fleet).last().unwrap());
     database.wait_for_run("rotate", "runs as before", |run| run.scheduled_at > last && run.is_final());
+    wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
     assert_told(&fleet, &database);
 }
@@ -174,6 +186,7 @@ fn behind_a_writer_of_sqlite_that_stands_still_they_run_too() {
         let run = database.wait_for_run("rotate", "is told", |run| run.id == entry.run && run.is_final());
         assert_eq!(run.state, "succeeded", "{run:#?}");
     }
+    wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
     assert_told(&fleet, &database);
 }
