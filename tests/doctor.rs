@@ -12,7 +12,7 @@ use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::{Cluster, Shutdown};
-use crate::support::schedule::Schedule;
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 
 /// A configuration of one job, and a database.
@@ -41,7 +41,7 @@ impl Patient {
 
     /// With time enough for calls that a busy machine makes slow.
     fn schedule(&self) -> Schedule {
-        Schedule::new(&self.fleet, &self.database).timing(60_000, 15_000, 5_000).job("tick", "0 0 1 1 *", "true", &[])
+        Schedule::new(&self.fleet, &self.database).timing(60_000, 15_000, 5_000).job("tick", NEVER, "true", &[])
     }
 
     fn configure(&self, text: &str) {

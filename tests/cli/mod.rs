@@ -14,7 +14,7 @@ use crate::support::answer::Answer;
 use crate::support::asking::{ask, command};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::PATIENCE;
 
@@ -158,9 +158,9 @@ fn a_reload_with_a_bad_job_file_keeps_all_and_one_with_new_settings_says_what_it
 fn many_reloads_are_few_and_hold_no_term_back() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let mut schedule = Schedule::new(&fleet, &database).job("tick", "0 0 1 1 *", "true", &[]);
+    let mut schedule = Schedule::new(&fleet, &database).job("tick", NEVER, "true", &[]);
     for n in 0..500 {
-        schedule = schedule.job(&format!("job-{n}"), "0 0 1 1 *", "true", &[]);
+        schedule = schedule.job(&format!("job-{n}"), NEVER, "true", &[]);
     }
     fleet.start(&["a"], |host| schedule.on(host));
     let daemon = &mut fleet["a"];

@@ -5,9 +5,8 @@ use serde_json::json;
 use crate::http::browser::Browser;
 use crate::http::stage::{Stage, WRITE, on_both, tokens};
 use crate::support::fleet::Fleet;
+use crate::support::schedule::NEVER;
 use crate::support::tables::Database;
-
-const NEVER: &str = "0 0 0 1 1 *";
 
 on_both!(a_pause_is_made_and_ended, a_lock_is_taken_away_with_a_reason);
 

@@ -14,7 +14,7 @@ use crate::http::stage::Stage;
 use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::{Database, instant};
 use crate::support::wait::{PATIENCE, eventually};
 
@@ -317,7 +317,7 @@ fn who_scrapes_all_the_time_delays_no_heartbeat() {
     let stage = Stage::with(fleet, database, |schedule| {
         // Many series, and a job whose lease is renewed all the time.
         let schedule = schedule.timing(30_000, 2_000, 500).job("holds", EVERY_SECOND, "sleep 600", &[]);
-        (0..300).fold(schedule, |schedule, number| schedule.job(&format!("job-{number}"), "0 0 0 1 1 *", "true", &[]))
+        (0..300).fold(schedule, |schedule, number| schedule.job(&format!("job-{number}"), NEVER, "true", &[]))
     });
     let renewals = || Scrape::of(&stage.door).get("cronlatch_lock_renewal_seconds_count");
     eventually("it is renewed", PATIENCE, || renewals() >= 1.0);

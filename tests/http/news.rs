@@ -5,10 +5,9 @@ use rustix::process::Signal;
 use crate::http::browser::Browser;
 use crate::http::stage::Stage;
 use crate::support::fleet::Fleet;
+use crate::support::schedule::NEVER;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-
-const NEVER: &str = "0 0 0 1 1 *";
 
 #[test]
 fn news_bring_a_new_run_and_what_it_writes() {

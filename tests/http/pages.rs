@@ -7,12 +7,9 @@ use crate::http::stage::{Stage, tokens};
 use crate::support::client::Door;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::schedule::EVERY_SECOND;
+use crate::support::schedule::{EVERY_SECOND, NEVER};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
-
-/// Never by itself, within these tests.
-const NEVER: &str = "0 0 0 1 1 *";
 
 /// What must stay text, wherever it comes from.
 const HOSTILE: &str = "<script>alert(1)</script>\"'&amp;<img src=x onerror=alert(1)>";

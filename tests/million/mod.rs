@@ -19,7 +19,7 @@ use crate::support::client::Door;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
-use crate::support::schedule::Schedule;
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 use figures::Figures;
@@ -136,7 +136,7 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
 /// The pages of a daemon, with many more jobs. Each first one waits for a new look at the tables.
 fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, of_runs: &[&str]) {
     for job in 0..(runs() / 100).min(10_000) {
-        schedule = schedule.job(&format!("many-{job}"), "0 0 1 1 *", "true", &[]);
+        schedule = schedule.job(&format!("many-{job}"), NEVER, "true", &[]);
     }
     let socket = fleet.folder().join("http.sock");
     fleet.start(&["a"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display()));

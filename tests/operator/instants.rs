@@ -8,7 +8,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 
 fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
-    let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]).job("yearly", NEVER, "true", &[]);
+    let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]).job("future", NEVER, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
@@ -28,10 +28,10 @@ fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
     for run in database.runs_of("report").iter().filter(|run| run.scheduled_at.date_naive() == day) {
         assert!(of_the_day.stdout.contains(&format!("run {}", run.id)), "{of_the_day:?}");
     }
-    let none = ask(&config, &["why", "yearly", "2026-03-04"]);
+    let none = ask(&config, &["why", "future", "2026-03-04"]);
     assert!(none.code == 0 && none.stdout.contains("not an instant of this schedule"), "{none:?}");
-    let whole = ask(&config, &["why", "yearly", "2027-01-01"]);
-    assert!(whole.stdout.starts_with("yearly at 2027-01-01 00:00:00Z"), "{whole:?}");
+    let whole = ask(&config, &["why", "future", "2099-01-01"]);
+    assert!(whole.stdout.starts_with("future at 2099-01-01 00:00:00Z"), "{whole:?}");
 }
 
 #[test]

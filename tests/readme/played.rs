@@ -10,11 +10,10 @@ use crate::readme::block;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
-use crate::support::schedule::Schedule;
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 
 const BOTH: [&str; 2] = ["web-1", "web-2"];
-const NEVER: &str = "0 0 0 1 1 *";
 
 /// What differs from one time to the next, and what stands for it.
 const DIFFERENT: [(&str, &str); 9] = [

@@ -11,8 +11,8 @@ use super::tables::Database;
 /// Fires at every full second.
 pub const EVERY_SECOND: &str = "* * * * * *";
 
-/// Fires at no instant that a test lives to see.
-pub const NEVER: &str = "0 0 0 1 1 *";
+/// Fires once, in 2099. A yearly schedule would fire in any test that runs at New Year.
+pub const NEVER: &str = "0 0 0 1 1 * 2099";
 
 /// A configuration that all hosts of a fleet share, but for the host's name.
 ///
