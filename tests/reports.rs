@@ -57,6 +57,15 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
     database.wait_for_run("waits", "has waited", waited);
     let doomed = database.wait_for_run("doomed", "is under way", |run| run.state == "running");
     let host = doomed.host.unwrap();
+    // A kill between a commit and its log line would make the database and the log differ, so let the host go idle.
+    assert_eq!(ask(&fleet.config_path(&host), &["hosts", "drain", &host]).code, 0);
+    fleet[host.as_str()].wait_for_event("host.drained", |_| true);
+    let idle_from = Utc::now() + TimeDelta::seconds(1);
+    database.wait_for_run("fails", "runs on the other host", |run| run.scheduled_at > idle_from && run.is_final());
+    let is_active = |run: &Run| run.host.as_ref() == Some(&host) && !run.is_final() && run.state != "waiting";
+    eventually("only the doomed run is left", PATIENCE, || {
+        database.runs().iter().all(|run| run.id == doomed.id || !is_active(run))
+    });
     fleet[host.as_str()].kill9();
     database.wait_for_run("doomed", "is lost", |run| run.state == "lost");
     database.wait_for_run("doomed", "runs again", |run| run.state == "succeeded");

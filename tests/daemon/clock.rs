@@ -32,13 +32,14 @@ fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by
     };
     eventually("each host had runs", PATIENCE, each_ran);
     assert!(fleet["true"].log().events("clock.skewed").is_empty());
-    fleet.drain(PATIENCE);
 
     let last = database.runs_of("job").last().unwrap().scheduled_at;
     let without_run = wait_until_accounted(&database, "job", last);
     assert!(without_run.is_empty(), "{without_run:?}");
+    // The shutdown may requeue a later trigger, and no daemon remains to run it.
+    fleet.drain(PATIENCE);
     let runs = database.runs_of("job");
-    let odd = odd_runs(&runs, is_odd);
+    let odd = odd_runs(&runs, |run| run.scheduled_at <= last && is_odd(run));
     assert!(odd.is_empty(), "{odd:#?}");
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();

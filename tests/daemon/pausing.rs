@@ -9,7 +9,7 @@ use cronlatch::store::{Location, OpenOptions, Pausing, SharedStore, open};
 
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
@@ -61,7 +61,7 @@ fn pausing_and_resuming_fire_nothing_at_once(fleet: &mut Fleet, database: &Datab
     let paused = eventually_some("what the pause took is recorded", PATIENCE, paused);
     database.wait_for_run("tick", "goes on", |run| run.scheduled_at > later && run.is_final());
     let last_before = before.last().unwrap().scheduled_at;
-    assert!(last_before <= paused_at, "it ran in the pause: {before:#?}");
+    assert!(last_before <= paused_at + CLAIM_LEAD, "it ran in the pause: {before:#?}");
     assert!(last_before < paused.from && paused.to < after.scheduled_at, "{paused:?}");
     assert_eq!((paused.to - paused.from).num_seconds() + 1, paused.count, "{paused:?}");
     assert!(paused.to <= resumed_at && paused.count >= 3, "{paused:?}");

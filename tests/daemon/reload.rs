@@ -12,7 +12,7 @@ use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
+use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
@@ -94,7 +94,8 @@ fn a_good_file_at_sighup_is_taken_and_running_jobs_go_on() {
     let new = database.runs_of("new");
     assert!(new.iter().all(|run| run.scheduled_at >= asked_at), "fired for the time before: {new:#?}");
     assert!(database.runs_of("past").is_empty());
-    let gone = |job| database.runs_of(job).into_iter().filter(|run| run.scheduled_at > reloaded_at).count();
+    let gone =
+        |job| database.runs_of(job).into_iter().filter(|run| run.scheduled_at > reloaded_at + CLAIM_LEAD).count();
     assert_eq!((gone("old"), gone("long")), (0, 0), "jobs that were removed");
     let running = database.wait_for_run("long", "goes on", |run| run.id == long.run);
     assert_eq!(running.state, "running");

@@ -8,13 +8,14 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
 use crate::daemon::upgrade::{launch, upgrade};
+use crate::support::asking::ask;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entry;
 use crate::support::machine::{children_of, is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::tables::{Database, Run};
+use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
 /// Puts a script in the place of the program.
 fn replace_by_script(fleet: &Fleet, text: &str) {
@@ -41,6 +42,13 @@ fn assert_goes_on(fleet: &Fleet, database: &Database, running: &Entry) {
     let beats = fleet.ledger().read().of_run(&running.run).count();
     let more = || (fleet.ledger().read().of_run(&running.run).count() > beats).then_some(());
     eventually_some("the job beats", PATIENCE, more);
+}
+
+/// Pauses a short job and waits for its last run, so that the next upgrade hands over a known number of runs.
+#[track_caller]
+fn pause(fleet: &Fleet, database: &Database, job: &str) {
+    assert_eq!(ask(&fleet.config_path("a"), &["pause", job]).code, 0);
+    eventually("the paused job has no active run", PATIENCE, || database.runs_of(job).iter().all(Run::is_final));
 }
 
 struct Stage {
@@ -90,6 +98,8 @@ fn a_program_that_is_broken_does_not_take_over_and_a_good_one_does_after_it() {
     assert_goes_on(&fleet, &database, &running);
     database.wait_for_run("new", "goes on", |run| run.scheduled_at > refused_at && run.state == "succeeded");
     assert!(daemon.log().events("daemon.upgraded").is_empty(), "nobody has taken over");
+    pause(&fleet, &database, "tick");
+    pause(&fleet, &database, "new");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 1);
     let_go(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.state == "succeeded");
@@ -149,13 +159,13 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
     let pid = || fs::read_to_string(fleet.folder().join("stuck/pid")).ok()?.trim().parse::<i32>().ok();
     let job = eventually_some("it runs", PATIENCE, pid);
     // Whoever writes its file takes nothing any more, and so what reads its output can't come to rest.
-    let shim = parent_of(job);
-    let jobs = [job, running.pid];
-    let mut others = children_of(parent_of(shim)).into_iter().flat_map(children_of);
+    let fork_server = parent_of(parent_of(job));
     let is_writer = |pid: &i32| {
-        !jobs.contains(pid) && fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|exe| exe.ends_with("cronlatch"))
+        let mut descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        descriptors.any(|fd| fs::read_link(fd.path()).is_ok_and(|file| file.ends_with("stuck.log")))
     };
-    let writer = Pid::from_raw(others.find(is_writer).unwrap()).unwrap();
+    let find_writer = || children_of(fork_server).into_iter().flat_map(children_of).find(is_writer);
+    let writer = Pid::from_raw(eventually_some("the output file is open", PATIENCE, find_writer)).unwrap();
     kill_process(writer, Signal::STOP).unwrap();
     let (mut seen, mut since) = (0, Instant::now());
     let waits = || {
@@ -170,6 +180,7 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
     assert!(reason.contains("after 3s"), "{reason}");
     assert_goes_on(&fleet, &database, &running);
     kill_process(writer, Signal::CONT).unwrap();
+    pause(&fleet, &database, "tick");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 2);
     let_go(&fleet);
     for (name, id) in [("job", Some(&running.run)), ("stuck", None)] {

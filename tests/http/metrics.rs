@@ -139,12 +139,13 @@ fn each_end_is_counted_and_measured_once_and_the_tables_are_asked_at_the_first_t
         ("database_behind", 0.0),
         ("live_daemons", 1.0),
         ("max_running_jobs", 64.0),
-        ("running_jobs", 0.0),
         ("waiting_triggers", 0.0),
         ("waiting_runs", 1.0),
     ] {
         assert_eq!(scrape.get(&format!("cronlatch_{name}")), value, "{name}");
     }
+    // Each attempt to start the waiting run briefly occupies a run slot.
+    eventually("no job is running", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_running_jobs") == 0.0);
     assert!(scrape.get("cronlatch_clock_offset_seconds").abs() < 60.0);
     assert_eq!(scrape.get(&format!("cronlatch_build_info{{version=\"{}\"}}", env!("CARGO_PKG_VERSION"))), 1.0);
     assert!(!scrape.mentions("shared") && !scrape.mentions("deploy"), "callers name no series");

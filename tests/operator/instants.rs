@@ -62,12 +62,12 @@ fn instants_and_ids_mean_the_same_to_all_commands() {
     assert!(tomorrow.starts_with("works, 50 triggers from ") && tomorrow.contains("\nnot due yet\n"), "{tomorrow}");
     let config = fleet.config_path("a");
     let day = Utc::now().date_naive();
-    let tomorrow = day.checked_add_days(Days::new(1)).unwrap().to_string();
+    let later_day = day.checked_add_days(Days::new(2)).unwrap().to_string();
     for instant in ["00:00", "today 00:00", "today", "yesterday 08:00", "24h", "24h ago", "2026-01-01", "now"] {
         let since = |command: &str| ask(&config, &[command, "--since", instant]).code;
         assert_eq!((since("runs"), since("contention")), (0, 0), "{instant}");
     }
-    for instant in ["23:59:59", "tomorrow 08:00", "tomorrow", "in 2h", "2h", &tomorrow] {
+    for instant in ["23:59:59", "tomorrow 08:00", "tomorrow", "in 2h", "2h", &later_day] {
         assert_eq!(ask(&config, &["pause", "works", "--until", instant]).code, 0, "{instant}");
         assert_eq!(ask(&config, &["next", "works", "--from", instant]).code, 0, "{instant}");
     }

@@ -35,7 +35,7 @@ const LOOKING: [&[&str]; 12] = [
 const ACTING: [&[&str]; 13] = [
     &["trigger", "by-hand", "--wait"],
     &["trigger", "by-hand", "--at", "24h"],
-    &["rerun", "by-hand"],
+    &["rerun", "by-hand", "--wait"],
     &["pause", "works", "--reason", "a test"],
     &["resume", "works"],
     &["hosts", "drain", "a"],

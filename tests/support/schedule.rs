@@ -14,6 +14,10 @@ pub const EVERY_SECOND: &str = "* * * * * *";
 /// Fires once, in 2099. A yearly schedule would fire in any test that runs at New Year.
 pub const NEVER: &str = "0 0 0 1 1 * 2099";
 
+/// How long before its scheduled time a trigger may be claimed: the daemon's lead of 100 ms, plus the error in its
+/// estimate of the database clock. A pause or reload within this time comes too late for the trigger.
+pub const CLAIM_LEAD: TimeDelta = TimeDelta::milliseconds(250);
+
 /// A configuration that all hosts of a fleet share, but for the host's name.
 ///
 /// Its timing is short, and still long enough for a busy machine: a renewal may take 300 ms, and an
