@@ -1,5 +1,6 @@
 //! What `contention` and `why` tell of a real fleet: by its tables, and by its logs alone.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -92,6 +93,19 @@ fn figures(report: &Value) -> Value {
     })
 }
 
+/// How the text report words the most frequent pairs of blocked job and holder. Which job wins the lock is a race, and
+/// the report lists only five pairs.
+fn most_frequent_blocked_pairs(report: &Value) -> Vec<String> {
+    let mut counts = BTreeMap::new();
+    for trigger in report["held_off_triggers"].as_array().unwrap() {
+        let pair = ["job", "holder_job", "holder_host"].map(|field| trigger[field].as_str().unwrap_or_default());
+        *counts.entry(pair).or_insert(0) += 1;
+    }
+    let most = *counts.values().max().unwrap();
+    counts.retain(|_, count| *count == most);
+    counts.keys().map(|[job, holder, host]| format!("{job} {most} times by {holder} on {host}")).collect()
+}
+
 fn agree(database: &Database, fleet: &mut Fleet) {
     fleet_with_contention(database, fleet);
     let config = fleet.config_path("a");
@@ -121,9 +135,11 @@ fn agree(database: &Database, fleet: &mut Fleet) {
     let doomed = by_tables.iter().find(|report| report["lock"] == "job:doomed").unwrap();
     assert_eq!((&doomed["lost"], &doomed["lost_runs"][0]["reason"]), (&1.into(), &"lease_expired".into()), "{doomed}");
     let text = ask(&config, &["contention", "shared"]).stdout;
-    for part in ["shared: got ", "held off", "by holder on ", "waited", "█"] {
+    for part in ["shared: got ", "held off", "waited", "█"] {
         assert!(text.contains(part), "{part} is missing in:\n{text}");
     }
+    let pairs = most_frequent_blocked_pairs(&by_tables[0]);
+    assert!(pairs.iter().any(|pair| text.contains(pair)), "none of {pairs:?} is in:\n{text}");
     assert!(!text.contains("job:doomed"), "{text}");
     by_the_journal(fleet, &logs, &by_logs);
 }
