@@ -9,7 +9,7 @@ use cronlatch::trigger::{MissedReason, RangeKind, RequestOutcome, RunState, Skip
 use regex::Regex;
 use siphasher::sip::SipHasher13;
 
-use super::build::{Build, RELEASE};
+use super::build::Build;
 use super::fixture;
 use super::scenario::Scenario;
 use crate::support::fleet::Fleet;
@@ -19,8 +19,8 @@ use crate::support::tables::Database;
 fn assert_still_present(listing: &str, current: &BTreeSet<String>) {
     let released = fixture::read(listing);
     assert!(!released.is_empty(), "{listing} is empty");
-    let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).collect();
-    assert!(missing.is_empty(), "removed or changed since release {RELEASE} ({listing}):\n{}", missing.join("\n"));
+    let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).map(str::to_owned).collect();
+    super::assert_compatible(&format!("the interface recorded in {listing}"), &missing);
 }
 
 #[test]

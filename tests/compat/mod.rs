@@ -11,3 +11,15 @@ mod record;
 mod rolling_upgrade;
 mod scenario;
 mod stored_data;
+
+/// Fails with the remedy and the differences, if there are any. `subject` names what was compared.
+#[track_caller]
+fn assert_compatible(subject: &str, differences: &[String]) {
+    assert!(
+        differences.is_empty(),
+        "{subject} changed since release {}. Restore the old name or format; do not edit the recorded files \
+         (see docs/compatibility.md).\n{}",
+        build::RELEASE,
+        differences.join("\n")
+    );
+}

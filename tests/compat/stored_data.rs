@@ -29,7 +29,7 @@ fn json_lines(path: &Path) -> Vec<Value> {
 
 #[track_caller]
 fn assert_none(differences: &[String]) {
-    assert!(differences.is_empty(), "incompatible with the release:\n{}", differences.join("\n"));
+    super::assert_compatible("stored data or its JSON output", differences);
 }
 
 #[test]
