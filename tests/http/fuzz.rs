@@ -18,6 +18,10 @@ const HALF_SAID: usize = 8;
 /// How much more memory the daemon may have at the end than after the first few thousand.
 const GROWTH_KIB: u64 = 16 * 1024;
 
+/// Descriptors that the daemon opens on first use and keeps: two files for each of its six pooled SQLite connections,
+/// and a timer.
+const OPENED_ON_DEMAND: usize = 2 * 6 + 1;
+
 #[test]
 fn malformed_requests_leave_it_serving() {
     let requests = if is_long() { 100_000 } else { 20_000 };
@@ -28,9 +32,8 @@ fn malformed_requests_leave_it_serving() {
         assert_eq!((stage.renew("cycle", "a", 60).status, stage.get("cycle").status), (200, 200));
         assert_eq!(stage.release("cycle", "a").status, 204);
     };
+    let (sockets_before, others_before) = sockets_and_other_descriptors(pid);
     cycle(&stage);
-    let descriptors = || fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count();
-    let at_first = descriptors();
     assault(&stage.door, 0, 5_000);
     let resident_before = resident_kib(pid);
     let answered = assault(&stage.door, 1, requests);
@@ -39,12 +42,21 @@ fn malformed_requests_leave_it_serving() {
     assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200);
     assert_eq!(stage.door.ask("GET", "/readyz", None).status, 200);
     cycle(&stage);
-    eventually("all descriptors are closed", PATIENCE, || descriptors() <= at_first);
+    eventually("every connection is closed", PATIENCE, || sockets_and_other_descriptors(pid).0 <= sockets_before);
+    let (_, others) = sockets_and_other_descriptors(pid);
+    assert!(others <= others_before + OPENED_ON_DEMAND, "other descriptors grew from {others_before} to {others}");
     let resident = resident_kib(pid);
     assert!(resident < resident_before + GROWTH_KIB, "it grew from {resident_before} to {resident} KiB");
     assert!(stage.fleet["web-1"].is_running());
     let log = stage.fleet["web-1"].log();
     assert_eq!((log.events("daemon.panicked"), log.stray_lines()), (Vec::new(), Vec::new()));
+}
+
+fn sockets_and_other_descriptors(pid: i32) -> (usize, usize) {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).unwrap();
+    let targets: Vec<_> = descriptors.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok()).collect();
+    let sockets = targets.iter().filter(|target| target.to_string_lossy().starts_with("socket:")).count();
+    (sockets, targets.len() - sockets)
 }
 
 fn resident_kib(pid: i32) -> u64 {
