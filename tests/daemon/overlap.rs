@@ -68,11 +68,17 @@ fn one_trigger_of_a_job_that_waits_on_sqlite_runs_when_the_holder_has_ended() {
 
 fn wait_in_line(mut fleet: Fleet, database: &Database) {
     let waits = [SHARED, "overlap = \"wait\"", "wait_for = \"60s\""];
-    let schedule = Schedule::new(&fleet, database)
-        .job("holder", EVERY_SECOND, &first_run_holds(&fleet, "holder"), &[SHARED])
-        .job("patient", EVERY_SECOND, &short(&fleet), &waits);
+    let schedule =
+        Schedule::new(&fleet, database).job("holder", EVERY_SECOND, &first_run_holds(&fleet, "holder"), &[SHARED]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
     let held = wait_for_beat(&fleet, "holder");
+    // Added only now, so that it cannot take the lock first and wait behind its own run.
+    let schedule = schedule.job("patient", EVERY_SECOND, &short(&fleet), &waits);
+    for host in ["a", "b"] {
+        fleet.configure(host, &schedule.on(host));
+        fleet[host].signal(Signal::HUP);
+    }
 
     let waiting = database.wait_for_run("patient", "waits", |run| run.state == "waiting");
     assert_eq!(waiting.blocked_by.as_ref(), Some(&held.run));
