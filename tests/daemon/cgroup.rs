@@ -77,7 +77,7 @@ fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
         config.display()
     );
     command.args(["-c", &script]).current_dir(fleet.folder());
-    let mut daemon = Daemon::from_command("a", command);
+    let mut daemon = Daemon::from_command("a", &command);
     let running = wait_for_beat(&fleet, "job");
     let group = fs::read_to_string(format!("/proc/{}/cgroup", running.pid)).unwrap();
     assert!(group.contains("/shim-"), "{group}");

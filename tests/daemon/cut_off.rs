@@ -76,7 +76,7 @@ fn a_host_that_is_cut_off_has_ended_its_job_when_another_has_the_lock_and_serves
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &cable.name, BINARY, "daemon", "--config"]).arg(&config);
     command.current_dir(config.parent().unwrap());
-    let _far = Daemon::from_command("far", command);
+    let _far = Daemon::from_command("far", &command);
     let held = wait_for_beat(&fleet, "job");
     fleet.start(&["near"], |host| schedule.on(host));
     fleet.wait_until_up();

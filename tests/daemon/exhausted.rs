@@ -48,7 +48,7 @@ impl Stage {
         fleet.configure("a", &schedule.on("a"));
         let mut command = mortal(BINARY);
         command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
-        let daemon = Daemon::from_command("a", command);
+        let daemon = Daemon::from_command("a", &command);
         let stage = Self { fleet, database, daemon };
         stage.runs();
         stage

@@ -1,7 +1,6 @@
 //! The real binary as a daemon: started, listened to, signalled, killed.
 
 use std::io::{BufRead, BufReader, PipeReader};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -54,15 +53,16 @@ impl Daemon {
         let mut command = Command::new(BINARY);
         command.args(["daemon", "--config"]).arg(config).envs(env.iter().copied());
         command.current_dir(config.parent().expect("a file is in a folder"));
-        Self::from_command(host, command)
+        Self::from_command(host, &command)
     }
 
     /// Starts what `command` says: the daemon inside another program, with a faked clock for one.
-    pub fn from_command(host: &str, mut command: Command) -> Self {
+    pub fn from_command(host: &str, command: &Command) -> Self {
+        let mut command = in_own_session(command);
         let (reader, writer) = std::io::pipe().expect("a pipe can be made");
         let folder = command.get_current_dir().map(Path::to_owned).unwrap_or_else(std::env::temp_dir);
         command.env("STATE_DIRECTORY", folder.join(format!("state-{host}")));
-        command.env("CRONLATCH_LOG_FORMAT", "json").process_group(0).stdin(Stdio::null());
+        command.env("CRONLATCH_LOG_FORMAT", "json").stdin(Stdio::null());
         command.stdout(writer.try_clone().expect("a pipe can be shared")).stderr(writer);
         let child = command.spawn().unwrap_or_else(|e| panic!("can't start {command:?}: {e}"));
         Self { host: host.to_owned(), child, log: Log::read_from(reader) }
@@ -130,6 +130,25 @@ impl Daemon {
     fn explained(&self, what: String) -> Explained<'_> {
         Explained { what, host: &self.host, log: &self.log }
     }
+}
+
+/// Wraps a command in `setsid`, which keeps the process ID. Only the arguments, variables and directory are copied.
+///
+/// Linux divides CPU time equally between sessions (autogroup), and every job has its own. Servers that shared the test
+/// process's session would get one share between them, and leases would expire beside a few busy jobs.
+pub fn in_own_session(inner: &Command) -> Command {
+    let mut command = Command::new("setsid");
+    command.arg(inner.get_program()).args(inner.get_args());
+    for (name, value) in inner.get_envs() {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    if let Some(directory) = inner.get_current_dir() {
+        command.current_dir(directory);
+    }
+    command
 }
 
 impl Drop for Daemon {

@@ -89,7 +89,7 @@ impl Fleet {
         let mut command = Command::new(self.program(host));
         command.args(["daemon", "--config"]).arg(self.config_path(host));
         command.current_dir(self.folder()).envs(env.iter().copied());
-        let daemon = Daemon::from_command(host, command);
+        let daemon = Daemon::from_command(host, &command);
         daemon.wait_for_event("daemon.started", |_| true);
         daemon
     }

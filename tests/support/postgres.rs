@@ -10,7 +10,6 @@
 //! [`Cluster::start`], 0.2 s.
 
 use std::os::unix::fs::chown;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
@@ -338,9 +337,10 @@ impl Cluster {
         for (name, value) in own.into_iter().chain(fast).chain(self.setup.settings.iter().cloned()) {
             command.arg("-c").arg(format!("{name}={value}"));
         }
+        let mut command = super::daemon::in_own_session(&command);
         command.stdin(Stdio::null()).stderr(log.try_clone().expect("a file can be shared")).stdout(log);
         // The guard finds the server by its working directory, from its first instant on.
-        command.current_dir(self.data()).process_group(0).spawn().expect("PostgreSQL can be started")
+        command.current_dir(self.data()).spawn().expect("PostgreSQL can be started")
     }
 
     /// Whether it came up; false when it ended instead.

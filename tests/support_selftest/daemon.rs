@@ -13,7 +13,7 @@ use crate::support::wait::{PATIENCE, eventually};
 fn played(script: &str) -> Daemon {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", script]);
-    Daemon::from_command("web-1", command)
+    Daemon::from_command("web-1", &command)
 }
 
 #[test]
