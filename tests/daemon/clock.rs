@@ -39,7 +39,7 @@ fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by
     // The shutdown may requeue a later trigger, and no daemon remains to run it.
     fleet.drain(PATIENCE);
     let runs = database.runs_of("job");
-    let odd = odd_runs(&runs, |run| run.scheduled_at <= last && is_odd(run));
+    let odd = odd_runs(&runs, |run| is_odd(run) && !(run.scheduled_at > last && run.state == "waiting"));
     assert!(odd.is_empty(), "{odd:#?}");
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
