@@ -6,6 +6,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::Value;
 
 use crate::support::daemon::Daemon;
+use crate::support::daemon::{BINARY, in_own_session};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
@@ -115,7 +116,7 @@ fn a_log_that_nobody_reads_stops_no_job() {
     let schedule = Schedule::new(&fleet, &database).job("flood", EVERY_SECOND, "yes | head -c 20000000", &[]);
     fleet.configure("a", &schedule.on("a"));
     let (reader, writer) = std::io::pipe().unwrap();
-    let mut command = std::process::Command::new(crate::support::daemon::BINARY);
+    let mut command = in_own_session(&std::process::Command::new(BINARY));
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
     command.stdout(std::process::Stdio::null()).stderr(writer);
     let mut daemon = command.spawn().unwrap();

@@ -138,13 +138,15 @@ impl Daemon {
 /// process's session would get one share between them, and leases would expire beside a few busy jobs.
 pub fn in_own_session(inner: &Command) -> Command {
     let mut command = Command::new("setsid");
-    command.arg(inner.get_program()).args(inner.get_args());
+    // `env` sets the variables last. Preloaded into `setsid`, libfaketime would leak its shared memory at the exec.
+    command.arg("env");
     for (name, value) in inner.get_envs() {
         match value {
-            Some(value) => command.env(name, value),
+            Some(value) => command.arg([name, value].join("=".as_ref())),
             None => command.env_remove(name),
         };
     }
+    command.arg(inner.get_program()).args(inner.get_args());
     if let Some(directory) = inner.get_current_dir() {
         command.current_dir(directory);
     }

@@ -41,7 +41,7 @@ impl Pgbouncer {
         let ini = path.join("pgbouncer.ini");
         fs::write(&ini, settings).expect("the folder is our own");
         let log = fs::File::create(path.join("log")).expect("the folder is our own");
-        let mut command = cluster.command_of("/usr/sbin/pgbouncer");
+        let mut command = super::daemon::in_own_session(&cluster.command_of("/usr/sbin/pgbouncer"));
         command.arg("-q").arg(&ini).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         let child = command.current_dir(path).spawn().expect("pgbouncer can be started: tests/run installs it");
         let pooler = Self { port, child, _folder: folder };
