@@ -1,0 +1,1 @@
+-- A refused release changes nothing.

@@ -1,0 +1,1 @@
+-- Lost commits are detected from committed data.

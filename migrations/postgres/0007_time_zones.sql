@@ -1,0 +1,1 @@
+-- Hosts may have different time zone rules.

@@ -1,0 +1,1 @@
+//! Failover to a standby, with and without lost commits.

@@ -1,0 +1,1 @@
+//! Ordinary scripts behave as they do in a shell.

@@ -1,0 +1,1 @@
+//! Hosts with different time zone rules, and updates of the rules.
