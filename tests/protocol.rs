@@ -33,6 +33,7 @@ fn each_rule_that_is_broken_breaks_a_promise() {
     for mutant in [
         Mutant::RenewWithoutOwner,
         Mutant::ReleaseWithoutToken,
+        Mutant::ForcedReleaseWithoutOwner,
         Mutant::DeadlineFromReceipt,
         Mutant::DeadlineWithoutSlack,
         Mutant::HostClockForExpiry,

@@ -43,8 +43,11 @@ pub trait Holds: Send + Sync {
     /// Dropped, it may have been done.
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError>;
 
-    /// As [`Locks::release`](super::Locks::release), and writes down how it ended. Without a token whatever this owner
-    /// may have been granted. Of what was let go before the answer is the same again, whoever has the lock since.
+    /// As [`Locks::release`](super::Locks::release), and records how the hold ended. Nothing is written unless resource,
+    /// owner and token all match; without a token, the owner's newest hold is meant.
+    ///
+    /// Repeating a successful call with its token succeeds again, unless the owner has acquired the lock anew. After a
+    /// forced release, the owner's call frees the lock but returns [`Released::NotFound`].
     ///
     /// # Errors
     /// [`StoreError`]; letting go again does no harm.

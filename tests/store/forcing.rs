@@ -17,6 +17,7 @@ on_both_databases!(
     whoever_gets_it_after_its_time_has_a_higher_token,
     its_run_is_asked_to_stop_and_its_end_frees_the_lock,
     its_end_says_by_whom_and_why_whatever_its_host_has_heard,
+    the_end_of_another_run_does_not_free_it,
     a_late_end_frees_nothing_of_the_next_holder,
     a_claim_that_is_given_back_after_it_is_over_and_frees_the_lock,
     a_run_without_a_host_is_lost_after_its_time_and_not_run_again,
@@ -347,4 +348,17 @@ async fn of_a_retry_and_a_forced_release_at_once_no_attempt_is_left_alone(db: &T
         assert_eq!(ended.lock, LockAtEnd::Forced(words()));
     }
     assert_eq!(db.deadlocks_logged(), Vec::<String>::new());
+}
+
+async fn the_end_of_another_run_does_not_free_it(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let key = host.run(&host.claim("backup", noon() - chrono::TimeDelta::days(3_650))).await;
+    take_away(&host, "job:backup").await;
+    for wrong in [RunKey { run: RunId::generate(), ..key.clone() }, RunKey { owner: owner("other"), ..key.clone() }] {
+        assert_eq!(host.store.finish(&wrong, &success(), &[]).await.unwrap().recorded, Recorded::No);
+        assert!(!host.store.give_back(&wrong, "draining").await.unwrap());
+        let answer = host.store.let_go(&key.resource, &owner("other"), Some(key.token)).await.unwrap();
+        assert!(matches!(answer, Released::Forbidden(_)), "{answer:?}");
+        assert!(is_held(&host.store, "job:backup").await);
+    }
 }

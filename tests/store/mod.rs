@@ -52,11 +52,13 @@ mod forcing;
 mod forcing_in_turn;
 mod giving_up;
 mod holding;
+mod lock_model;
 mod names;
 mod naming;
 mod racing;
 mod reading;
 mod releasing;
+mod renewer;
 mod renewing;
 mod waiting_in_line;
 

@@ -38,7 +38,11 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 2, min_reader: 2, sql: include_str!("../../../migrations/postgres/0002_schedules.sql") },
     Migration { version: 3, min_reader: 2, sql: include_str!("../../../migrations/postgres/0003_outcomes.sql") },
     Migration { version: 4, min_reader: 2, sql: include_str!("../../../migrations/postgres/0004_operators.sql") },
-    Migration { version: 5, min_reader: 2, sql: include_str!("../../../migrations/postgres/0005_locks.sql") },
+    Migration {
+        version: 5,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0005_releases_and_restarts.sql"),
+    },
     Migration { version: 6, min_reader: 2, sql: include_str!("../../../migrations/postgres/0006_lost_commits.sql") },
     Migration { version: 7, min_reader: 2, sql: include_str!("../../../migrations/postgres/0007_time_zones.sql") },
 ];

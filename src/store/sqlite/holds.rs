@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use super::decode::{column, host_name, text, token};
+use super::decode::{column, host_name, raw, text, token};
 use super::transaction::Transaction;
 use super::{SqliteStore, all, sql};
 use crate::lock::{FencingToken, Owner, Resource};
@@ -74,26 +74,22 @@ impl Transaction<'_> {
             self.commit_with(sqlx::query(sql::LET_GO).bind(freed.get())).await?;
             return Ok(Released::Released);
         }
-        let answer = self.not_freed(resource).await?;
-        let public = owner.public().as_str().to_owned();
-        let token = match token {
-            Some(token) => Some(token),
-            None => self.held_by(resource, public.clone()).await?,
+        let look = match token {
+            Some(_) => sql::LET_GO_BY_TOKEN,
+            None => sql::LET_GO_LOOK,
         };
-        let Some(token) = token else {
-            self.commit().await?;
-            return Ok(answer);
-        };
-        // It may have been taken away; its command has ended, so nobody need wait for it any more.
-        self.free_forced(resource, token).await?;
-        let look = sqlx::query(sql::LET_GO_AGAIN).bind(token.get()).bind(public);
-        let again = self.optional(look).await?.is_some();
-        self.commit_with(sqlx::query(sql::LET_GO).bind(token.get())).await?;
-        Ok(if again { Released::Released } else { answer })
-    }
-
-    async fn held_by(&mut self, resource: &Resource, owner: String) -> Result<Option<FencingToken>, StoreError> {
-        let look = sqlx::query(sql::LET_GO_LOOK).bind(resource.as_str()).bind(owner);
-        self.optional(look).await?.map(|row| token(&row, "token")).transpose()
+        let own =
+            self.optional(sqlx::query(look).bind(resource.as_str()).bind(owner.reveal()).bind(raw(token))).await?;
+        let mut is_repeated = false;
+        if let Some(own) = own {
+            let token = super::decode::token(&own, "token")?;
+            is_repeated = column(&own, "is_repeated")?;
+            // After a forced release the lock stays blocked until its owner has stopped, which this call confirms.
+            self.free_forced(resource, token).await?;
+            self.all(sqlx::query(sql::CLOSE_HOLD).bind(token.get())).await?;
+        }
+        let answer = if is_repeated { Released::Released } else { self.not_freed(resource).await? };
+        self.commit().await?;
+        Ok(answer)
     }
 }

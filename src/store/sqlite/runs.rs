@@ -61,7 +61,7 @@ impl Runs for SqliteStore {
         let mut transaction = self.begin("finish a run").await?;
         let written = transaction.record_ending(key, ending).await?;
         let mut followed = Vec::new();
-        if ending.state == RunState::Succeeded && written != Written::No {
+        if ending.state == RunState::Succeeded && !matches!(written, Written::NotOurs | Written::No) {
             for follower in followers {
                 if matches!(written, Written::Now | Written::AfterLoss) {
                     transaction.follow(key.run, follower).await?;
@@ -74,6 +74,7 @@ impl Runs for SqliteStore {
             .bind(key.owner.reveal())
             .bind(key.token.get());
         let lock = match transaction.optional(look).await? {
+            None if written == Written::NotOurs => LockAtEnd::Gone,
             None => transaction.forced_at_end(&key.resource, key.token).await?,
             Some(row) => {
                 transaction.free_lock(&key.resource, key.token).await?;
@@ -84,7 +85,7 @@ impl Runs for SqliteStore {
         let recorded = match written {
             Written::Now | Written::Before => Recorded::Yes,
             Written::AfterLoss => Recorded::AfterLoss,
-            Written::No => Recorded::No,
+            Written::NotOurs | Written::No => Recorded::No,
         };
         Ok(Finished { recorded, lock, followed })
     }
@@ -196,7 +197,9 @@ impl Runs for SqliteStore {
 /// Whether a row took an ending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Written {
-    /// It is another run's, or another ending was recorded before.
+    /// No run has this id, owner and token.
+    NotOurs,
+    /// Another ending was recorded before.
     No,
     /// By this call.
     Now,
@@ -215,7 +218,7 @@ impl Transaction<'_> {
             .bind(key.token.get());
         let row = self.one(look).await?;
         if column::<Option<&str>>(&row, "state")?.is_none() {
-            return Ok(Written::No);
+            return Ok(Written::NotOurs);
         }
         let state = word(&row, "state", RunState::from_column)?;
         if !matches!(state, RunState::Claimed | RunState::Running | RunState::Lost) {
@@ -224,6 +227,10 @@ impl Transaction<'_> {
         self.write_ending(key.run, ending, &row).await?;
         if ending.state == RunState::Lost && state != RunState::Lost {
             self.rerun(key.run).await?;
+        }
+        if ending.state == RunState::Cancelled {
+            let rerun = sqlx::query(sql::RERUN_DRAINED).bind(key.run.to_string()).bind(RunId::generate().to_string());
+            self.all(rerun).await?;
         }
         if ending.state == RunState::Succeeded && state == RunState::Lost {
             self.all(sqlx::query(sql::LATE_SUCCESS).bind(key.run.to_string())).await?;

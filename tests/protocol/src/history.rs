@@ -47,6 +47,8 @@ pub enum Step {
     DaemonDies(u8),
     Recover(u8),
     DatabaseClockSteps,
+    ForceRelease,
+    StrayRelease,
 }
 
 impl Step {
@@ -58,6 +60,7 @@ impl Step {
                 | Self::AskAgain(_)
                 | Self::DaemonDies(_)
                 | Self::DatabaseClockSteps
+                | Self::ForceRelease
         )
     }
 }
@@ -146,6 +149,8 @@ impl State {
             }
             Step::Recover(trigger) => return self.tables.recover(trigger).then_some(()),
             Step::DatabaseClockSteps => (self.tables.lock.left, self.has_clock_stepped) = (0, true),
+            Step::ForceRelease => self.tables.lock.forced = true,
+            Step::StrayRelease => self.tables.stray_release(rules),
         }
         Some(())
     }
@@ -235,9 +240,10 @@ impl Model for Protocol {
         }
         steps.extend(state.adrift.map(|_| Step::ArriveAdrift));
         steps.extend((0..).zip(&state.tables.rows).map(|(trigger, _)| Step::Recover(trigger)));
-        if self.clock_steps && state.faults_left > 0 && state.tables.holder().is_some() {
-            steps.push(Step::DatabaseClockSteps);
+        if state.faults_left > 0 && state.tables.holder().is_some() {
+            steps.push(if self.clock_steps { Step::DatabaseClockSteps } else { Step::ForceRelease });
         }
+        steps.extend(state.tables.lock.forced.then_some(Step::StrayRelease));
     }
 
     fn next_state(&self, last: &State, step: Step) -> Option<State> {

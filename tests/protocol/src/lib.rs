@@ -9,9 +9,9 @@
 //!
 //! A request may take any time to arrive, and its answer any time to come back: a daemon that is stopped is one that does
 //! nothing for a while. What goes wrong besides is counted: daemons that are killed, answers that are lost, statements
-//! that arrive though nobody waits for them any more, clocks that are slow.
+//! that arrive though nobody waits for them any more, clocks that are slow, forced releases.
 //!
-//! What it leaves out: how processes are killed in time, locks that are taken away by force, and a database that forgets.
+//! What it leaves out: how processes are killed in time, and a database that forgets.
 
 mod history;
 mod host;
@@ -26,6 +26,8 @@ pub enum Mutant {
     RenewWithoutOwner,
     /// The end of a run frees what its host holds, under whichever token.
     ReleaseWithoutToken,
+    /// After a forced release, anyone who knows the token can free the lock.
+    ForcedReleaseWithoutOwner,
     /// A deadline counts from the answer on, not from the request.
     DeadlineFromReceipt,
     /// A deadline leaves nothing for a clock that is slow.

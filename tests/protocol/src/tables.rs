@@ -27,6 +27,8 @@ pub(crate) struct Lock {
     pub(crate) of: Option<Ownership>,
     /// Steps until it expires, by the database's clock.
     pub(crate) left: u8,
+    /// Whether it was released by force: it cannot be renewed, and stays blocked until its owner finishes or it expires.
+    pub(crate) forced: bool,
 }
 
 /// The newest row of a trigger.
@@ -71,7 +73,14 @@ pub(crate) enum Answer {
 impl Tables {
     /// Whose the lock is now.
     pub(crate) fn holder(&self) -> Option<Ownership> {
-        self.lock.of.filter(|_| self.lock.left > 0)
+        self.lock.of.filter(|_| self.lock.left > 0 && !self.lock.forced)
+    }
+
+    /// A release with the right token from a caller that is not the owner.
+    pub(crate) fn stray_release(&mut self, rules: &Protocol) {
+        if self.lock.forced && rules.mutant == Some(Mutant::ForcedReleaseWithoutOwner) {
+            self.lock = Lock::default();
+        }
     }
 
     /// Does what a host asks for; `is_ahead` if its clock is.
@@ -105,7 +114,7 @@ impl Tables {
         }
         self.last_token += 1;
         let by = Ownership { host, token: self.last_token };
-        self.lock = Lock { of: Some(by), left: TTL };
+        self.lock = Lock { of: Some(by), left: TTL, forced: false };
         *row = Row::Claimed { number: attempt.number, by };
         Answer::Granted { token: by.token, left: TTL }
     }

@@ -14,20 +14,30 @@ pub(in crate::store::sqlite) const HOLD_EXPIRED: &str =
 pub(in crate::store::sqlite) const NOTE_PROCESS: &str =
     "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
 
-/// What an owner may have been granted that doesn't know its token. Of the open ones: a lock may have been held a
-/// thousand times.
+/// The newest open hold of an owner that gives no token. A lock may have a long history of closed ones.
 pub(in crate::store::sqlite) const LET_GO_LOOK: &str = "
-SELECT token FROM holds INDEXED BY holds_open
-WHERE resource = $1 AND owner = $2 AND ended_at IS NULL ORDER BY id DESC LIMIT 1";
+SELECT token, false AS is_repeated FROM holds INDEXED BY holds_open
+WHERE resource = $1 AND coalesce(secret_owner, owner) = $2 AND $3 IS NULL AND ended_at IS NULL ORDER BY id DESC LIMIT 1";
+
+/// The hold that matches all three arguments, and whether it was already released and its owner has no newer grant.
+pub(in crate::store::sqlite) const LET_GO_BY_TOKEN: &str = "
+SELECT token, ending IS 'released' AND NOT EXISTS (
+    SELECT 1 FROM distributed_locks l
+    WHERE l.resource = $1 AND l.owner = $2 AND l.expires_at > (SELECT now FROM cronlatch_now_v1)) AS is_repeated
+FROM holds WHERE token = $3 AND resource = $1 AND coalesce(secret_owner, owner) = $2";
+
+macro_rules! close_hold {
+    () => {
+        "
+UPDATE holds SET ended_at = e.ended_at, ending = e.ending
+FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND holds.token = $1"
+    };
+}
+
+pub(in crate::store::sqlite) const CLOSE_HOLD: &str = close_hold!();
 
 /// The last statement.
-pub(in crate::store::sqlite) const LET_GO: &str = "
-UPDATE holds SET ended_at = e.ended_at, ending = e.ending
-FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND holds.token = $1;
-COMMIT";
-
-pub(in crate::store::sqlite) const LET_GO_AGAIN: &str =
-    "SELECT 1 FROM holds WHERE token = $1 AND owner = $2 AND ending = 'released'";
+pub(in crate::store::sqlite) const LET_GO: &str = concat!(close_hold!(), "; COMMIT");
 
 pub(in crate::store::sqlite) const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";

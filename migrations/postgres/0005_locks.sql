@@ -1,1 +1,0 @@
--- A refused release changes nothing.
