@@ -6,6 +6,7 @@ use serde_json::json;
 use super::{Failure, print, print_json};
 use crate::clock::human;
 use crate::config::{self, InWords, Loaded, Problem, Settings};
+use crate::job::OnLeaseLost;
 
 #[derive(Args, Debug)]
 pub(super) struct Check {
@@ -46,11 +47,18 @@ fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
         0 => String::new(),
         number => format!(", {}", counted(number, "warning")),
     };
-    let outage = human(settings.lock.survived_outage());
-    format!(
-        "{}: {jobs}, no problem{warnings}\nan outage of the database of up to {outage} stops no running job\n",
-        path.display()
-    )
+    format!("{}: {jobs}, no problem{warnings}\n{}\n", path.display(), outage_tolerance(loaded, settings))
+}
+
+/// States the longest database outage that every job survives, and names the job that limits it if its timing is its own.
+fn outage_tolerance(loaded: &Loaded, settings: &Settings) -> String {
+    let stoppable =
+        loaded.jobs.iter().filter(|job| job.enabled && job.on_lease_lost == OnLeaseLost::Kill && !job.runs_alone());
+    let weakest = stoppable.min_by_key(|job| job.timing.survived_outage());
+    let timing = weakest.map_or(settings.lock, |job| job.timing);
+    let limit = weakest.filter(|_| timing != settings.lock).map(|job| format!(" (limited by {})", job.name));
+    let outage = human(timing.survived_outage());
+    format!("an outage of the database of up to {outage} stops no running job{}", limit.unwrap_or_default())
 }
 
 /// What `Display` says, for programs in its parts too.

@@ -1,9 +1,11 @@
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
+use super::timeout::{LastCall, renewal_timeout};
 use super::{Deadline, LeaseState};
 use crate::clock::{BootInstant, Pulse};
 use crate::events::{self, LeaseLabel, Margin};
@@ -95,6 +97,8 @@ struct Held {
     retry: Duration,
     /// Whether its lateness was logged.
     late: bool,
+    /// Whether its job was stopped because a renewal came too late.
+    ran_out: bool,
     state: watch::Sender<LeaseState>,
 }
 
@@ -104,7 +108,9 @@ impl Keeper {
     pub fn start(store: SharedStore) -> Self {
         let (commands, inbox) = mpsc::channel(QUEUE);
         let pulse = Pulse::new();
-        let task = tokio::spawn(Beating { store, inbox, leases: BTreeMap::new(), pulse: pulse.clone() }.run());
+        let last_call = LastCall::Took(Duration::ZERO);
+        let task =
+            tokio::spawn(Beating { store, inbox, leases: BTreeMap::new(), last_call, pulse: pulse.clone() }.run());
         Self { handle: KeeperHandle { commands, pulse }, task }
     }
 
@@ -155,6 +161,7 @@ impl KeeperHandle {
             next_at: granted_at + timing.heartbeat(),
             retry: FIRST_RETRY,
             late: false,
+            ran_out: false,
             state: sender,
         };
         if self.commands.send(Command::Hold(Box::new(held))).await.is_err() {
@@ -183,7 +190,7 @@ impl Lease {
         self.token
     }
 
-    /// Ends the renewals and waits until none is under way, so that none can follow the release.
+    /// Ends the renewals. One that was already sent may still arrive; it cannot revive a released lock.
     ///
     /// # Cancel safety
     /// Dropped, the renewals end all the same, but possibly later.
@@ -203,6 +210,7 @@ struct Beating {
     store: SharedStore,
     inbox: mpsc::Receiver<Command>,
     leases: BTreeMap<FencingToken, Held>,
+    last_call: LastCall,
     pulse: Pulse,
 }
 
@@ -230,7 +238,9 @@ impl Beating {
                 self.leases.insert(held.token, *held);
             }
             Command::Stop { token, done } => {
-                self.leases.remove(&token);
+                if let Some(held) = self.leases.remove(&token).filter(|held| held.ran_out || held.has_run_out()) {
+                    events::lock_lost(held.label(), "it could not be renewed in time");
+                }
                 // The run may have stopped waiting; there is nobody else to tell.
                 done.send(()).ok();
             }
@@ -251,26 +261,51 @@ impl Beating {
             return;
         }
         let batch: Vec<_> = due.iter().map(|token| self.leases[token].renewal.clone()).collect();
-        let within = self.patience(&due);
-        self.pulse.promise(within);
-        let answers = self.store.renew(&batch, within).await;
-        match answers {
+        match self.renew(&batch, now).await {
             Ok(answers) => {
+                self.last_call = LastCall::Took(BootInstant::now().since(now));
                 for (token, answer) in due.into_iter().zip(answers) {
                     self.learn(token, now, answer);
                 }
             }
-            Err(error) => due.into_iter().for_each(|token| self.miss(token, &error)),
+            Err(error) => {
+                self.last_call = LastCall::Failed;
+                due.into_iter().for_each(|token| self.miss(token, &error));
+            }
         }
     }
 
-    /// As long as the most impatient of them allows: a call that hangs outlives no lease. One that has run out
-    /// has nothing to lose, and must not cost the others theirs if no answer comes as soon as it wants it.
-    fn patience(&self, due: &[FencingToken]) -> Duration {
-        let due = || due.iter().map(|token| &self.leases[token]);
-        let live = due().filter(|held| !held.margin().left.is_zero());
-        let longest = due().map(|held| held.timing.call_timeout()).max();
-        live.map(|held| held.timing.call_timeout()).min().or(longest).unwrap_or(IDLE)
+    /// Sends one batch. All leases share the connection, so the call ends when any of them cannot wait longer, including
+    /// one that is not in the batch or that begins during the call.
+    async fn renew(&mut self, batch: &[Renewal], sent: BootInstant) -> Result<Vec<Renewed>, StoreError> {
+        let last_call = self.last_call;
+        // A lease that has run out has nothing to lose, so it must not shorten the call for the others.
+        let live = self.leases.values().filter(|held| !held.has_run_out());
+        let longest =
+            || self.leases.values().map(|held| renewal_timeout(&held.timing, held.timing.ttl().get(), last_call)).max();
+        let earliest = live.map(|held| held.give_up_at(sent, last_call)).min();
+        let timeout = earliest.map(|at| at.since(sent)).or_else(longest).unwrap_or(IDLE);
+        let store = self.store.clone();
+        let mut call = pin!(store.renew(batch, timeout));
+        let mut abandon_at = BootInstant::NEVER;
+        loop {
+            self.pulse.promise(ROUND);
+            tokio::select! {
+                biased;
+                answers = &mut call => return answers,
+                Some(command) = self.inbox.recv() => {
+                    if let Command::Hold(held) = &command {
+                        abandon_at = abandon_at.min(held.give_up_at(BootInstant::now(), last_call));
+                    }
+                    self.obey(command);
+                }
+                // Dropping the call has the same effect as its timeout: the renewals may or may not have been written.
+                () = abandon_at.reached() => {
+                    return Err(StoreError::TimedOut { operation: "renew leases", after: BootInstant::now().since(sent) });
+                }
+                () = tokio::time::sleep(ROUND) => {}
+            }
+        }
     }
 
     fn learn(&mut self, token: FencingToken, sent: BootInstant, answer: Renewed) {
@@ -301,10 +336,21 @@ impl Held {
     fn renewed(&mut self, sent: BootInstant, valid_until: BootInstant) {
         self.retry = FIRST_RETRY;
         self.late = false;
+        self.ran_out |= self.on_lost == OnLeaseLost::Kill && self.has_run_out();
         self.next_at = sent + self.timing.heartbeat();
         let (took, margin) = (BootInstant::now().since(sent), self.margin());
         self.state.send_replace(LeaseState::Held(Deadline::of(valid_until, &self.timing)));
         events::lock_renewed(self.label(), valid_until.remaining(), took, margin);
+    }
+
+    fn has_run_out(&self) -> bool {
+        self.margin().left.is_zero()
+    }
+
+    /// When this lease needs the connection back from a call that occupies it at `now`.
+    fn give_up_at(&self, now: BootInstant, last_call: LastCall) -> BootInstant {
+        let until_due = self.next_at.since(now);
+        now + until_due + renewal_timeout(&self.timing, self.margin().left.saturating_sub(until_due), last_call)
     }
 
     /// How long it may go on without a renewal.

@@ -11,7 +11,7 @@
 //!            |  ^   unknown: error, no answer, row locked (deadline stays, tried again at once)
 //!            |  +---+
 //!            v
-//!        stop(): no renewal is under way any more; the lock may be released
+//!        stop(): no further renewal is sent; the lock may be released
 //! ```
 //!
 //! Only *lost* or the deadline stops a job; an error never does. The keeper kills nothing: floor 5
@@ -19,6 +19,7 @@
 
 mod deadline;
 mod keeper;
+mod timeout;
 
 pub use deadline::{Deadline, LeaseState};
 pub use keeper::{Keeper, KeeperHandle, Lease, StoppedLease, Terms};

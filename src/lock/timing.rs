@@ -132,8 +132,7 @@ impl LeaseTiming {
         self.ttl.get() / 12
     }
 
-    /// How long one database call of the heartbeat may take, the wait for a connection included.
-    /// With the longest pause after it, a third of the heartbeat.
+    /// The shortest timeout of a renewal, including the wait for a connection. Retries may take longer.
     pub fn call_timeout(&self) -> Duration {
         self.heartbeat / 4
     }

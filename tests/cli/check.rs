@@ -97,3 +97,22 @@ fn beside_problems_check_says_no_words_to_people_but_to_programs() {
         assert_eq!(info[name], value, "{name}");
     }
 }
+
+#[test]
+fn the_outage_tolerance_is_that_of_the_most_sensitive_job() {
+    let fleet = Fleet::new();
+    let job = |name: &str, ttl: &str, more: &str| {
+        format!(
+            "[jobs.{name}]\nschedule = \"@daily\"\nshell = \"true\"\nttl = \"{ttl}\"\nheartbeat = \"3s\"\nkill_grace = \"1s\"\n{more}\n"
+        )
+    };
+    let jobs = [
+        job("roomy", "1h", ""),
+        job("tight", "24s", ""),
+        job("off", "12s", "enabled = false"),
+        job("unstoppable", "12s", "on_lease_lost = \"continue\""),
+    ];
+    fleet.configure("a", &format!("[database]\nurl = \"sqlite:///tmp/never-made.db\"\n{}", jobs.concat()));
+    let said = ask(&fleet.config_path("a"), &["check"]);
+    assert!(said.stdout.ends_with("of up to 17s stops no running job (limited by tight)\n"), "{said:?}");
+}

@@ -136,17 +136,17 @@ fn off(wall: DateTime<Utc>, trip: Duration, database: DateTime<Utc>) -> i64 {
     (wall - database).num_milliseconds() + i64::try_from(trip.as_millis() / 2).unwrap_or_default()
 }
 
-/// A renewal has to answer within its time-out.
+/// A slow renewal is retried on a new connection. That takes several round trips and may use half of the lease.
 fn latency(trips: &Trips, timing: LeaseTiming) -> Finding {
     let bound = timing.call_timeout();
     let found = format!(
-        "a lock takes {} ({} at worst); a renewal has {}, the shortest ttl is {}",
+        "a lock takes {} ({} at worst); a renewal is retried after {}, the shortest ttl is {}",
         human(trips.median),
         human(trips.worst),
         human(bound),
         human(timing.ttl().get())
     );
-    if trips.worst >= bound {
+    if trips.worst >= bound.max(timing.survived_outage() / 8) {
         return Finding::fail("latency", found, "raise heartbeat and ttl, or move the database closer");
     }
     if trips.worst >= bound / 4 {
