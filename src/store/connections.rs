@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use sqlx::{ConnectOptions, Connection};
+use sqlx::{ConnectOptions, Connection, Database, Postgres};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
@@ -18,6 +18,10 @@ use crate::events::{self, DatabaseFailure};
 /// How long a connection may lie idle and still be used: firewalls and address translators forget
 /// silent ones.
 const LONGEST_IDLE: Duration = Duration::from_secs(60);
+
+/// A network connection that was idle for longer is pinged before use. The server or a pooler may have closed it
+/// (`idle_session_timeout`, `client_idle_timeout`), which is not a failure of the database.
+const PING_AFTER: Duration = Duration::from_millis(500);
 
 /// Lends connections.
 pub(super) struct Connections<C: Connection> {
@@ -79,7 +83,8 @@ impl<C: Connection> Connections<C> {
             .await
             .map_err(|_| counted(StoreError::Busy { operation, source: late() }))?
             .expect("the semaphore is never closed");
-        let connection = match self.fresh_idle() {
+        let reused = timeout_at(deadline, self.reuse()).await;
+        let connection = match reused.map_err(|_| counted(StoreError::TimedOut { operation, after: timeout }))? {
             Some(connection) => connection,
             None => timeout_at(deadline, self.options.connect())
                 .await
@@ -89,11 +94,21 @@ impl<C: Connection> Connections<C> {
         Ok(Call { home: self, connection: Some(connection), operation, deadline, timeout, _permit: permit })
     }
 
-    /// The connection that was used last, if the network can be trusted not to have forgotten it.
-    fn fresh_idle(&self) -> Option<C> {
-        let mut idle = self.idle();
-        idle.retain(|(_, since)| since.elapsed() < LONGEST_IDLE);
-        idle.pop().map(|(connection, _)| connection)
+    /// Takes the most recently used connection that is still open. Dropped, it closes all idle connections, because a
+    /// ping that hangs suggests that the others are dead too.
+    async fn reuse(&self) -> Option<C> {
+        let (mut connection, since) = {
+            let mut idle = self.idle();
+            idle.retain(|(_, since)| since.elapsed() < LONGEST_IDLE);
+            idle.pop()?
+        };
+        if C::Database::NAME != Postgres::NAME || since.elapsed() < PING_AFTER {
+            return Some(connection);
+        }
+        let older = std::mem::take(&mut *self.idle());
+        connection.ping().await.ok()?;
+        self.idle().splice(..0, older);
+        Some(connection)
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<(C, Instant)>> {

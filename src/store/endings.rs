@@ -168,7 +168,11 @@ pub struct Recovered {
 }
 
 /// Followers as SQL reads them; `None` where this ending has none.
-pub(super) fn followers_json(ending: &Ending, followers: &[Follower]) -> Option<String> {
+pub(super) fn followers_json(
+    ending: &Ending,
+    followers: &[Follower],
+    encode: impl Fn(&str) -> String,
+) -> Option<String> {
     if ending.state != RunState::Succeeded || followers.is_empty() {
         return None;
     }
@@ -177,7 +181,7 @@ pub(super) fn followers_json(ending: &Ending, followers: &[Follower]) -> Option<
             "run": follower.run.to_string(),
             "job": follower.job.as_str(),
             "upstreams": follower.upstreams.iter().map(JobName::as_str).collect::<Vec<_>>(),
-            "resource": follower.resource.as_str(),
+            "resource": encode(follower.resource.as_str()),
             "start_deadline_ms": i64::try_from(follower.start_deadline.as_millis()).unwrap_or(i64::MAX),
             "reruns_left": i32::try_from(follower.reruns_left).unwrap_or(i32::MAX),
         })

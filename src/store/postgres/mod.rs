@@ -11,6 +11,7 @@ mod checkup;
 mod claims;
 mod decode;
 mod drains;
+mod encoding;
 mod fleet;
 mod forcing;
 mod holds;

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::decode::{column, word};
+use super::encoding::{Text, with_fallback};
 use super::rows::{followed, lock_at_end, missed_row, retried, run_row, taken, waiting_run};
 use super::{PostgresStore, Statement, Timeliness, sql};
 use crate::clock::Expected;
@@ -52,12 +53,15 @@ impl Runs for PostgresStore {
 
     async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError> {
         let _stirs = self.stirs();
-        let call = self.work.call("finish a run").await?;
-        let query = self
-            .ending_query(sql::FINISH, key, ending)
-            .bind(*RunId::generate().as_uuid())
-            .bind(followers_json(ending, followers));
-        let row = self.one(call, query).await?;
+        let row = with_fallback(|text| async move {
+            let call = self.work.call("finish a run").await?;
+            let query = self
+                .ending_query(sql::FINISH, key, ending, text)
+                .bind(*RunId::generate().as_uuid())
+                .bind(followers_json(ending, followers, |lock| text.encode(lock)));
+            self.one(call, query).await
+        })
+        .await?;
         let lock = lock_at_end(&row)?;
         let recorded = word(&row, "recorded", |word| match word {
             "yes" => Some(Recorded::Yes),
@@ -70,23 +74,29 @@ impl Runs for PostgresStore {
 
     async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError> {
         let _stirs = self.stirs();
-        let call = self.work.call("try a run again").await?;
-        let query = self.ending_query(sql::RETRY, key, ending).bind(*next.as_uuid()).bind(millis(pause));
-        retried(&self.one(call, query).await?)
+        with_fallback(|text| async move {
+            let call = self.work.call("try a run again").await?;
+            let query = self.ending_query(sql::RETRY, key, ending, text).bind(*next.as_uuid()).bind(millis(pause));
+            retried(&self.one(call, query).await?)
+        })
+        .await
     }
 
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _stirs = self.stirs();
-        let call = self.work.call("give a claim back").await?;
-        let query = self
-            .query(sql::GIVE_BACK)
-            .bind(key.run.as_uuid())
-            .bind(key.owner.reveal())
-            .bind(key.owner.public().as_str().to_owned())
-            .bind(key.resource.as_str())
-            .bind(key.token.get())
-            .bind(reason);
-        column(&self.one(call, query).await?, "given")
+        with_fallback(|text| async move {
+            let call = self.work.call("give a claim back").await?;
+            let query = self
+                .query(sql::GIVE_BACK)
+                .bind(key.run.as_uuid())
+                .bind(key.owner.reveal())
+                .bind(key.owner.public().as_str().to_owned())
+                .bind(key.resource.as_str())
+                .bind(key.token.get())
+                .bind(text.encode(reason));
+            column(&self.one(call, query).await?, "given")
+        })
+        .await
     }
 
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError> {
@@ -203,7 +213,7 @@ impl Runs for PostgresStore {
 
 impl PostgresStore {
     /// A statement that begins with a run's key and how it ended.
-    fn ending_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &'q Ending) -> Statement<'q> {
+    fn ending_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &Ending, text: Text) -> Statement<'q> {
         self.query(sql)
             .bind(key.run.as_uuid())
             .bind(key.owner.reveal())
@@ -213,10 +223,10 @@ impl PostgresStore {
             .bind(ending.state.as_str())
             .bind(ending.exit_code)
             .bind(ending.signal)
-            .bind(ending.reason.as_deref())
+            .bind(ending.reason.as_deref().map(|reason| text.encode(reason)))
             .bind(ending.started_at)
             .bind(ending.finished_at)
-            .bind(ending.output_tail.as_deref())
+            .bind(ending.output_tail.as_deref().map(|tail| text.encode(tail)))
             .bind(ending.cpu.map(millis))
             .bind(ending.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)))
     }
