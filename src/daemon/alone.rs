@@ -134,6 +134,7 @@ pub(super) async fn tick_on(shared: &Arc<Shared>) -> Infallible {
             let alone = shared.clone();
             shared.tasks.spawn(async move {
                 let Some(room) = alone.find_room(&due).await else { return };
+                let Some(due) = alone.revalidate(&due).filter(|due| due.job.runs_alone()) else { return };
                 let claim = alone.new_claim(&due);
                 if !alone.run_alone(&due, &claim, room).await {
                     alone.unsettled.add([due.job.name.clone()]);

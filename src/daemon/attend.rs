@@ -16,12 +16,15 @@ use super::site::Peer;
 use crate::events::{self, Contention, RunLabel, Takeover};
 use crate::job::{Job, Overlap, RunOn};
 use crate::lock::Owner;
-use crate::run::{Assignment, Carried, NO_ROOM, Stop, Supervised};
+use crate::run::{Assignment, Carried, Stop, Supervised};
 use crate::store::{Became, Claim, Claimant, Claimed, Grant, Holder, WhenHeld};
 use crate::trigger::{Particulars, RunId, TriggerKind, claim_delay, rank};
 
 /// How long a trigger that is early waits before it looks at the clock again, which may be set.
 const EARLY_STEP: Duration = Duration::from_secs(1);
+
+/// Why a run is requeued whose job was edited or removed during its claim.
+const RELOADED: &str = "reloaded";
 
 /// Attends all triggers that came due together: those that this host goes first with at once, the
 /// others after the delay of their rank, and only if nobody has claimed them by then.
@@ -101,15 +104,15 @@ impl Shared {
 
     /// Claims a trigger of the schedule and runs it, if the claim is granted. One that the database
     /// says is early is attended again from the start: it holds nobody off meanwhile.
-    async fn claim_and_run(self: Arc<Self>, due: Due) {
-        let runs_alone = due.job.runs_alone();
-        let has_run = || runs_alone && self.runner.alone.has_run(&self.site.trigger(&due.job, due.at));
-        if has_run() {
+    async fn claim_and_run(self: Arc<Self>, mut due: Due) {
+        let has_run =
+            |due: &Due| due.job.runs_alone() && self.runner.alone.has_run(&self.site.trigger(&due.job, due.at));
+        if has_run(&due) {
             return;
         }
         let ahead = self.early(&due);
         let pursuit = Pursuit::new(self.new_claim(&due), self.tokens.highest());
-        let mut pursuit = pursuit.or_alone(runs_alone).ahead_by(ahead);
+        let mut pursuit = pursuit.or_alone(due.job.runs_alone()).ahead_by(ahead);
         // Ahead of an instant the tables refuse a claim that may yet find its lock free. Of a job that starts later than
         // its instant they don't know when that is.
         let mut early = if due.job.start_delay.is_zero() { Duration::ZERO } else { ahead };
@@ -133,10 +136,10 @@ impl Shared {
                 return;
             };
             // Meanwhile it may have, if it was handed out before the database was reached.
-            if has_run() {
+            if has_run(&due) {
                 return;
             }
-            let pursued = pursuit.pursue(&self, &due).await;
+            let pursued = pursuit.pursue(&self, &mut due).await;
             drop(turn);
             let answer = match pursued {
                 Pursued::Answered(Claimed::TooEarly { by }) => {
@@ -160,11 +163,7 @@ impl Shared {
             if let Some((assignment, grant)) = self.heed(&due, pursuit.claim, answer)
                 && self.admits(&assignment, &grant, before).await
             {
-                match room {
-                    Room::Free(permit) => self.run(Arc::new(assignment), grant, permit).await,
-                    // The run that it was to replace has just ended by itself.
-                    Room::ToReplace => self.runner.decline(&assignment, &grant, NO_ROOM).await,
-                }
+                self.run_in(room, assignment, grant).await;
             }
             return;
         }
@@ -218,6 +217,11 @@ impl Shared {
 
     /// Runs what was granted; the permit is held to its end.
     pub(super) async fn run(&self, assignment: Arc<Assignment>, grant: Grant, permit: OwnedSemaphorePermit) {
+        if !self.is_current(&assignment.job) {
+            // A reload came while the claim was in flight. The requeued run is taken under the new definition, if any.
+            self.runner.decline(&assignment, &grant, RELOADED).await;
+            return self.look_for_waiting.notify_one();
+        }
         say_granted(&assignment, &grant);
         self.accompany(&assignment, self.runner.supervise(&assignment, &grant), Some(permit)).await;
     }

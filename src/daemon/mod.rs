@@ -49,6 +49,7 @@ mod queue;
 mod recovery;
 mod report;
 mod requests;
+mod revalidate;
 mod room;
 mod shared;
 mod silence;

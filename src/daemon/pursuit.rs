@@ -1,5 +1,6 @@
 //! One claim, sent until there is an answer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Shared;
@@ -73,13 +74,17 @@ impl Pursuit {
     /// Sends the claim until there is an answer. Given up when `start_deadline` has passed or a later
     /// trigger of the job has come, and when the daemon stops; unless an earlier try may have been
     /// granted: then what became of it is read, and the claim is only sent again if somebody has it.
-    pub(super) async fn pursue(&mut self, shared: &Shared, due: &Due) -> Pursued {
+    pub(super) async fn pursue(&mut self, shared: &Shared, due: &mut Due) -> Pursued {
         loop {
             if shared.stop_asked() >= Stop::Terminate {
                 return Pursued::GivenUp;
             }
             if self.unknown.is_none() && shared.runner.handover.phase() != Phase::No {
                 return Pursued::PutBy;
+            }
+            // A claim that may have been granted cannot change; its definition is checked again after the grant.
+            if self.unknown.is_none() && !self.follow_reload(shared, due) {
+                return Pursued::GivenUp;
             }
             // An earlier try that was granted is the same run, and is found again when that is recorded.
             if self.may_run_alone && self.is_unheard(shared) && !shared.is_stopping() {
@@ -100,6 +105,24 @@ impl Pursuit {
             }
             self.rest(shared).await;
         }
+    }
+
+    /// Updates the trigger and its claim to the job's current definition; `false` if the trigger no longer applies.
+    fn follow_reload(&mut self, shared: &Shared, due: &mut Due) -> bool {
+        if self.claim.kind == TriggerKind::Manual {
+            // The request stays open and is considered again, with its parameters, under the new definition.
+            return shared.is_current(&due.job);
+        }
+        let Some(current) = shared.revalidate(due) else {
+            tracing::debug!(job = due.job.name.as_str(), "a reload has removed the waiting trigger");
+            return false;
+        };
+        if !Arc::ptr_eq(&current.job, &due.job) {
+            self.claim = shared.new_claim(&current);
+            self.may_run_alone &= current.job.runs_alone();
+            *due = current;
+        }
+        true
     }
 
     /// Whether the database is away, or leaves this claim without an answer: behind a writer of SQLite that stands still,

@@ -18,6 +18,7 @@ use super::handover::PutBy;
 use super::health::Health;
 use super::held_off::HeldOff;
 use super::in_force::Definitions;
+use super::room::HeldLocks;
 use super::site::{Peer, Site};
 use super::token_record::TokenRecord;
 use super::under_way::UnderWay;
@@ -80,6 +81,7 @@ pub(super) struct Shared {
     /// Written by whoever finds no room, and by `waiting`; read by `beat` and `vitals`.
     pub(super) crowd: Crowd,
     pub(super) under_way: UnderWay,
+    pub(super) held_locks: HeldLocks,
     pub(super) held_off: HeldOff,
     /// Written by each run; read where a drain ends.
     pub(super) longest_grace: watch::Sender<Duration>,
@@ -156,6 +158,7 @@ impl Shared {
             stop,
             crowd: Crowd::default(),
             under_way: UnderWay::default(),
+            held_locks: HeldLocks::default(),
             held_off,
             longest_grace: watch::Sender::default(),
             look_for_waiting: Notify::new(),

@@ -13,10 +13,8 @@ use uuid::Uuid;
 use super::Shared;
 use super::pursuit::{Pursued, Pursuit};
 use super::queue::Due;
-use super::room::Room;
 use crate::events::{self, RunLabel};
 use crate::job::{Job, JobName, judge_parameters};
-use crate::run::NO_ROOM;
 use crate::store::{Claim, Claimed, MissedStart, OpenStart};
 use crate::trigger::{MissedReason, Particulars, RequestOutcome, RunId, RunState, TriggerKind};
 
@@ -99,7 +97,7 @@ impl Shared {
 
     /// Claims a trigger by hand, if there is room here before another host has it, and runs it. Whatever is not
     /// answered here leaves the request open, for the next look or another host's.
-    async fn claim_by_hand(self: Arc<Self>, due: Due, open: OpenStart) {
+    async fn claim_by_hand(self: Arc<Self>, mut due: Due, open: OpenStart) {
         let early = (open.at - self.clock.now()).to_std().unwrap_or_default();
         let room = async { if self.until_due(&due, early).await { self.find_room(&due).await } else { None } };
         let room = tokio::select! {
@@ -112,7 +110,7 @@ impl Shared {
         let trigger = open.trigger(&due.job.name, self.site.target(&due.job));
         let claim = Claim { trigger, kind: TriggerKind::Manual, ..self.new_claim(&due) };
         let mut pursuit = Pursuit::new(claim, self.tokens.highest());
-        let Pursued::Answered(answer) = pursuit.pursue(&self, &due).await else { return };
+        let Pursued::Answered(answer) = pursuit.pursue(&self, &mut due).await else { return };
         match answer {
             Claimed::Paused => return self.miss(&open, &due.job.name, Some(&due.job), MissedReason::Paused).await,
             Claimed::TooEarly { .. }
@@ -135,12 +133,7 @@ impl Shared {
             return;
         }
         assignment.particulars = open.particulars;
-        let run = async {
-            match room {
-                Room::Free(permit) => self.run(Arc::new(assignment), grant, permit).await,
-                Room::ToReplace => self.runner.decline(&assignment, &grant, NO_ROOM).await,
-            }
-        };
+        let run = self.run_in(room, assignment, grant);
         // The run waits for no answer.
         tokio::join!(run, answered);
     }
