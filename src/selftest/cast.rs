@@ -9,6 +9,9 @@ use super::ledger::Ledger;
 use crate::job::schedule::Schedule;
 use crate::lock::LeaseTiming;
 
+/// The job with `on_crash = "rerun"`.
+pub(super) const AT_LEAST_ONCE: &str = "runs-again";
+
 /// A job that ticks each `period` seconds.
 #[derive(Clone, Debug)]
 pub(super) struct Part {
@@ -28,7 +31,7 @@ pub(super) fn cast(ledger: &Ledger) -> Vec<Part> {
         part("short-2", 1, work(200), ""),
         part("longer-than-its-period", 1, work(2_500), ""),
         part("waits", 2, work(1_500), "overlap = \"wait\"\nwait_for = \"10s\""),
-        part("runs-again", 4, work(2_000), "on_crash = \"rerun\"\nmax_reruns = 3"),
+        part(AT_LEAST_ONCE, 4, work(2_000), "on_crash = \"rerun\"\nmax_reruns = 3"),
         part("shares-a-lock", 2, work(300), "lock = \"selftest\""),
         part("shares-it-too", 3, work(900), "lock = \"selftest\""),
         part("fails-once", 5, fails_once(ledger), "retries = 1\nretry_delay = \"100ms\""),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::cast::{AFTERMATH, takeover, timing};
+use super::cast::{AFTERMATH, AT_LEAST_ONCE, takeover, timing};
 use super::ledger::{Entries, Mark};
 use crate::lock::FencingToken;
 use crate::store::{LockUse, MissedRow, RunRow};
@@ -153,6 +153,10 @@ impl Evidence {
             verdict.triggers += 1;
             let runs = rows.get(&(job, at)).map(Vec::as_slice).unwrap_or_default();
             let is_said = |range: &MissedRow| range.job == job && range.from <= at && at <= range.to;
+            let last = runs.iter().max_by_key(|run| run.attempt);
+            if job == AT_LEAST_ONCE && last.is_some_and(|run| run.reason.as_deref() == Some("drained")) {
+                verdict.broke(Rule::NothingLost, format!("{job} at {at} was stopped by a shutdown and not rerun"));
+            }
             if runs.iter().any(|run| run.started_at.is_some()) {
                 verdict.ran += 1;
             } else if runs.iter().any(|run| run.state != RunState::Missed) {

@@ -107,6 +107,22 @@ fn what_is_well_is_not_complained_of() {
 }
 
 #[test]
+fn an_at_least_once_run_that_a_shutdown_stopped_needs_another_attempt() {
+    let drained = |attempts: u32| {
+        let mut case = Case::new();
+        case.evidence.due.insert(AT_LEAST_ONCE, (1, vec![at(0)]));
+        for attempt in 1..=attempts {
+            case.run(0, if attempt == 1 { RunState::Cancelled } else { RunState::Lost });
+            let run = case.evidence.runs.last_mut().expect("it was just added");
+            (run.job, run.attempt) = (AT_LEAST_ONCE.to_owned(), attempt);
+            run.reason = (attempt == 1).then(|| "drained".to_owned());
+        }
+        case.broken()
+    };
+    assert_eq!((drained(1), drained(2)), (vec![Rule::NothingLost], vec![]));
+}
+
+#[test]
 fn what_runs_on_beside_the_next_is_found() {
     let mut case = Case::new();
     let first = case.evidence.runs[0].run;

@@ -22,9 +22,13 @@ ON CONFLICT (job, target) DO UPDATE
 SET digest = excluded.digest, seen_at = excluded.seen_at,
     schedule = excluded.schedule, schedule_of = excluded.schedule_of,
     former_schedule = CASE WHEN p.schedule_of IS NOT p.digest THEN NULL
-                           WHEN p.digest = excluded.digest THEN p.former_schedule ELSE p.schedule END,
-    former_since = CASE WHEN p.digest = excluded.digest THEN p.former_since ELSE p.edited_at END,
-    edited_at = CASE WHEN p.digest = excluded.digest THEN p.edited_at ELSE excluded.seen_at END,
+                           WHEN p.schedule = excluded.schedule OR p.digest = excluded.digest THEN p.former_schedule
+                           ELSE p.schedule END,
+    -- An edit ends catch-up only if it changes the schedule.
+    former_since = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
+                        THEN p.former_since ELSE p.edited_at END,
+    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
+                     THEN p.edited_at ELSE excluded.seen_at END,
     caught_up_through = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule IS NOT NULL
                              THEN p.caught_up_through
                              ELSE max(p.caught_up_through, excluded.caught_up_through) END";

@@ -1,0 +1,111 @@
+//! A trigger that waited for a run slot or for the database honours what changed during the wait.
+
+use std::fs;
+use std::time::Duration;
+
+use chrono::{TimeDelta, Utc};
+use rustix::process::Signal;
+
+use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
+use crate::support::asking::ask;
+use crate::support::fleet::Fleet;
+use crate::support::postgres::Cluster;
+use crate::support::proxy::{Mode, Proxy};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually};
+
+fn with_one_slot(schedule: &Schedule, host: &str) -> String {
+    schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n")
+}
+
+/// The jobs before and after a reload. Each appends a word to the file `ran`.
+fn before_and_after(base: &Schedule, once: &str) -> (Schedule, Schedule) {
+    let line = |word: &str| format!("echo {word} >> ran");
+    let names = ["deleted", "disabled", "moved", "rescheduled", "edited", "unchanged"];
+    let before =
+        names.iter().fold(base.clone(), |all, name| all.job(name, once, &line(name), &["catch_up = \"none\""]));
+    let after = base
+        .clone()
+        .job("disabled", once, &line("disabled"), &["enabled = false"])
+        .job("moved", once, &line("moved"), &["hosts = [\"b\"]"])
+        .job("rescheduled", NEVER, &line("rescheduled"), &[])
+        .job("edited", once, &line("new-command"), &["catch_up = \"none\"", "lock = \"new-lock\""])
+        .job("unchanged", once, &line("unchanged"), &["catch_up = \"none\""]);
+    (before, after)
+}
+
+/// Waits for the runs that remain after the reload and for a later one, then returns what ran.
+fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
+    let edited = database.wait_for_run("edited", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(edited.row["resource"], "new-lock");
+    database.wait_for_run("unchanged", "succeeds", |run| run.state == "succeeded");
+    fleet.trigger("a", "last");
+    database.wait_for_run("last", "succeeds", |run| run.state == "succeeded");
+    fleet.drain(PATIENCE);
+    let mut ran: Vec<_> = fs::read_to_string(fleet.folder().join("ran")).unwrap().lines().map(String::from).collect();
+    ran.sort();
+    ran
+}
+
+#[test]
+fn a_trigger_that_waits_for_a_slot_follows_a_reload() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let (once, at) = once_in(Duration::from_secs(3));
+    let base = Schedule::new(&fleet, &database).job("long", NEVER, &first_run_holds(&fleet, "long"), &[]);
+    let (before, after) = before_and_after(&base.job("last", NEVER, "true", &[]), &once);
+    let before = before.job("manual", NEVER, "echo old-manual >> ran", &[]);
+    let after = after.job("manual", NEVER, "echo new-manual >> ran", &[]);
+    fleet.start(&["a"], |host| with_one_slot(&before, host));
+    fleet.trigger("a", "long");
+    wait_for_beat(&fleet, "long");
+    let mut manual = crate::support::asking::command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
+    eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    fleet.configure("a", &with_one_slot(&after, "a"));
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    let_go(&fleet);
+    database.wait_for_run("manual", "succeeds", |run| run.state == "succeeded");
+    manual.wait().unwrap();
+    assert_eq!(what_ran(&mut fleet, &database), ["new-command", "new-manual", "unchanged"]);
+}
+
+#[test]
+fn a_trigger_that_waits_for_the_database_follows_a_reload() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let (once, at) = once_in(Duration::from_secs(3));
+    let base = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("last", NEVER, "true", &[]);
+    let (before, after) = before_and_after(&base, &once);
+    fleet.start(&["a"], |host| before.on(host));
+    fleet.wait_until_up();
+    proxy.set(Mode::Reset);
+    eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    fleet.configure("a", &after.on("a"));
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    proxy.set(Mode::Ok);
+    assert_eq!(what_ran(&mut fleet, &database), ["new-command", "unchanged"]);
+}
+
+#[test]
+fn a_full_host_skips_a_trigger_whose_lock_is_held() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database)
+        .job("long", EVERY_SECOND, &first_run_holds(&fleet, "long"), &["lock = \"shared\""])
+        .job("other", NEVER, "true", &["lock = \"shared\""])
+        .job("patient", NEVER, "true", &["lock = \"shared\"", "overlap = \"wait\""]);
+    fleet.start(&["a"], |host| with_one_slot(&schedule, host));
+    let holder = wait_for_beat(&fleet, "long");
+    let skipped = database.wait_for_run("long", "is skipped", |run| run.state == "skipped");
+    assert_eq!((skipped.reason.as_deref(), skipped.blocked_by), (Some("lock_held"), Some(holder.run)));
+    for (job, state) in [("other", "skipped"), ("patient", "waiting")] {
+        ask(&fleet.config_path("a"), &["trigger", job]);
+        database.wait_for_run(job, "finds its lock held", |run| run.state == state);
+    }
+    let_go(&fleet);
+    database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
+}
