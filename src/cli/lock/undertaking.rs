@@ -21,6 +21,9 @@ use crate::run::{Command, Errand, ErrandEnd, LockAfter, What};
 use crate::shim::{Called, CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner};
 use crate::store::{Grant, Holding, SharedStore};
 
+/// How long the thread that reads signals may lag behind.
+const SIGNAL_DELAY: Duration = Duration::from_secs(1);
+
 /// The command was ended because its lock could not be kept.
 const LOST: u8 = 76;
 /// As `timeout(1)` has it.
@@ -261,6 +264,13 @@ impl Undertaking<'_> {
             () = hand_on(signals, &to, has_terminal, &mut ended_by) => unreachable!("it waits for ever"),
         };
         self.say_lock(&after);
+        if has_terminal
+            && ended_by.is_none()
+            && matches!(end, ErrandEnd::Ended(Exit::Signal(n)) if n == Signal::SIGINT as i32)
+        {
+            // Ctrl-C reaches both processes, but on a busy machine the command's exit can be seen first.
+            ended_by = tokio::time::timeout(SIGNAL_DELAY, signals.recv()).await.ok().flatten().map(|come| come.number);
+        }
         Ok(Done::of(end, ended_by))
     }
 
