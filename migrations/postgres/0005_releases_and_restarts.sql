@@ -27,7 +27,7 @@ BEGIN
 END $$;
 
 -- Releases such a lock and closes its hold. Nothing is written unless resource, owner and token (if given) all match.
--- A repeated release with the token succeeds again, unless the owner has acquired the lock anew.
+-- A repeated release with the token succeeds again.
 CREATE OR REPLACE FUNCTION cronlatch_let_go_v1(p_resource text, p_owner text, p_public_owner text, p_token bigint)
 RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
@@ -51,9 +51,7 @@ BEGIN
     END IF;
     UPDATE holds h SET ended_at = e.ended_at, ending = e.ending
     FROM cronlatch_hold_ends_v1 e WHERE e.token = h.token AND h.token = own.token;
-    RETURN released OR own.ending IS NOT DISTINCT FROM 'released' AND NOT EXISTS (
-        SELECT FROM distributed_locks
-        WHERE resource = p_resource AND owner = p_owner AND expires_at > cronlatch_now_v1());
+    RETURN released OR own.ending IS NOT DISTINCT FROM 'released';
 END $$;
 
 -- Queues the next attempt of an at-least-once run that a daemon's shutdown stopped.

@@ -122,14 +122,13 @@ impl Model {
 
     async fn let_go(&mut self, store: &SharedStore, caller: Caller) {
         let answer = store.let_go(&resource(caller.resource), &owner(caller.owner), caller.token).await.unwrap();
-        let owner_holds_it = self.held_by(Caller { token: None, ..caller }).is_some();
         let is_repeated = caller.token.is_some() && self.grants.iter().any(|old| old.matches(caller) && old.confirmed);
         let released = match self.live(caller.resource).filter(|live| live.matches(caller)) {
             Some(own) => {
                 (own.freed, own.confirmed) = (true, !own.forced);
                 own.confirmed
             }
-            None => is_repeated && !owner_holds_it,
+            None => is_repeated,
         };
         match (released, self.live(caller.resource), &answer) {
             (true, _, Released::Released) | (false, Some(_), Released::Forbidden(_)) => {}
@@ -166,6 +165,7 @@ impl Model {
     }
 }
 
+#[expect(clippy::print_stdout, reason = "a failure shows the steps that led to it")]
 async fn lock_operations_match_the_reference_model(db: &TestDb) {
     let store = db.store();
     let mut model = Model::default();

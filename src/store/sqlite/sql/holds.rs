@@ -19,11 +19,9 @@ pub(in crate::store::sqlite) const LET_GO_LOOK: &str = "
 SELECT token, false AS is_repeated FROM holds INDEXED BY holds_open
 WHERE resource = $1 AND coalesce(secret_owner, owner) = $2 AND $3 IS NULL AND ended_at IS NULL ORDER BY id DESC LIMIT 1";
 
-/// The hold that matches all three arguments, and whether it was already released and its owner has no newer grant.
+/// The hold that matches all three arguments, and whether it was already released.
 pub(in crate::store::sqlite) const LET_GO_BY_TOKEN: &str = "
-SELECT token, ending IS 'released' AND NOT EXISTS (
-    SELECT 1 FROM distributed_locks l
-    WHERE l.resource = $1 AND l.owner = $2 AND l.expires_at > (SELECT now FROM cronlatch_now_v1)) AS is_repeated
+SELECT token, ending IS 'released' AS is_repeated
 FROM holds WHERE token = $3 AND resource = $1 AND coalesce(secret_owner, owner) = $2";
 
 macro_rules! close_hold {
