@@ -76,6 +76,7 @@ REQUIREMENTS: dict[str, Callable[[], bool]] = {
     ),
     "needs a non-root user": lambda: os.geteuid() != 0,
     "needs a host without journald": lambda: not Path("/run/systemd/journal/socket").exists(),
+    "needs Exim": lambda: Path("/usr/sbin/exim4").exists(),
     "needs --long": lambda: "CRONLATCH_TEST_LONG" in os.environ,
     "subprocess of another test": lambda: False,
 }
