@@ -2,7 +2,6 @@
 
 use std::cell::OnceCell;
 use std::collections::HashMap;
-use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -13,7 +12,6 @@ use super::document::Field;
 use super::problem::Problem;
 use super::process;
 use super::typed_job::{NamedJob, TypedJob};
-use super::warning::no_directory;
 
 /// A name service that takes longer hangs, for all that anybody here knows.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -23,17 +21,10 @@ const PATIENCE: Duration = Duration::from_secs(2);
 pub struct Accounts {
     /// As whom this process runs.
     own: OnceCell<(Uid, Gid)>,
-    users: HashMap<String, Answer<Account>>,
+    users: HashMap<String, Answer<u32>>,
     groups: HashMap<String, Answer<u32>>,
     /// Whether it once gave no answer in time: then it is left alone.
     is_silent: bool,
-}
-
-/// A user that this host knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Account {
-    number: u32,
-    home: PathBuf,
 }
 
 /// What is known of a name.
@@ -65,7 +56,7 @@ impl Accounts {
             Answer::Nobody => true,
             Answer::Unanswered => false,
         };
-        let user = named(user).filter(|(name, _)| is_other(self.user(name).number(), uid.as_raw()));
+        let user = named(user).filter(|(name, _)| is_other(self.user(name), uid.as_raw()));
         let user = user.map(|(_, place)| {
             let wrong = format!("the daemon runs as user {uid}, and only root starts jobs as somebody else");
             place.problem(wrong, "remove it, or run the daemon as root").resting_on_others()
@@ -85,23 +76,11 @@ impl Accounts {
         let missing = missing(job, user, wrong, remedy);
         let unknown = |what| format!("no {what} of this name on this host");
         const REMEDY: &str = "make it before the job is due, or mend the name";
-        let homeless = self.homeless(keys);
         let user = named(user).filter(|(name, _)| self.user(name) == Answer::Nobody);
         let user = user.map(|(_, place)| place.problem(unknown("user"), REMEDY));
         let group = group.typed().filter(|group| self.group(&group.value) == Answer::Nobody);
         let group = group.map(|group| group.place.problem(unknown("group"), REMEDY));
-        missing.into_iter().chain(user).chain(homeless).chain(group).collect()
-    }
-
-    /// A job that names no directory begins in its user's home, and can't without one.
-    fn homeless(&mut self, keys: &TypedJob) -> Option<Problem> {
-        let (name, place) = named(&keys.process.user).filter(|_| keys.directory.typed().is_none())?;
-        let Answer::Is(account) = self.user(name) else { return None };
-        let wrong = no_directory(&account.home)?;
-        let home = account.home.display();
-        let wrong =
-            format!("the home directory of {name}, {home}, {wrong}, and the job names no directory, so it can't start");
-        Some(place.problem(wrong, "write directory = \"/\" or another, or make it"))
+        missing.into_iter().chain(user).chain(group).collect()
     }
 
     /// The number of the user that a job runs as, if this host knows it; without a name it is whoever asks.
@@ -109,31 +88,20 @@ impl Accounts {
         match named(&keys.process.user) {
             None => Some(Uid::effective().as_raw()),
             Some((name, _)) => match self.user(name) {
-                Answer::Is(account) => Some(account.number),
+                Answer::Is(number) => Some(number),
                 Answer::Nobody | Answer::Unanswered => None,
             },
         }
     }
 
-    fn user(&mut self, name: &str) -> Answer<Account> {
-        let account = |user: User| Account { number: user.uid.as_raw(), home: user.dir };
-        let ask = move |name: &str| User::from_name(name).map(|user| user.map(account));
+    fn user(&mut self, name: &str) -> Answer<u32> {
+        let ask = |name: &str| User::from_name(name).map(|user| user.map(|user| user.uid.as_raw()));
         answer(&mut self.users, &mut self.is_silent, name, ask)
     }
 
     fn group(&mut self, name: &str) -> Answer<u32> {
         let ask = |name: &str| Group::from_name(name).map(|group| group.map(|group| group.gid.as_raw()));
         answer(&mut self.groups, &mut self.is_silent, name, ask)
-    }
-}
-
-impl Answer<Account> {
-    fn number(&self) -> Answer<u32> {
-        match self {
-            Self::Is(account) => Answer::Is(account.number),
-            Self::Nobody => Answer::Nobody,
-            Self::Unanswered => Answer::Unanswered,
-        }
     }
 }
 

@@ -76,7 +76,7 @@ impl Making<'_> {
             timing,
             overlap,
             timeout: keys.timeout.value(),
-            env: keys.env.value_or(BTreeMap::new()),
+            env: keys.env.value_or(BTreeMap::new()).into_iter().chain(keys.process.linger_variable()).collect(),
             parameters: keys.parameters.value_or(Vec::new()),
             directory: keys.directory.value(),
             process: keys.process.meaning(),

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use super::document::{Field, LIMITS, Refused, STDIN, Section, Value};
 use super::ticking::whole_seconds;
-use crate::job::{Limits, ProcessSetup, Stdin, Umask};
+use crate::job::{Job, Limits, ProcessSetup, Stdin, Umask};
 
 /// Less address space, and no program can be loaded.
 const LEAST_MEMORY: u64 = 1024 * 1024;
@@ -20,6 +20,7 @@ pub struct TypedProcess {
     pub env_file: Field<PathBuf>,
     pub stdin: Field<Stdin>,
     pub nice: Field<i8>,
+    pub linger: Field<Duration>,
     /// Boxed, for few jobs have any.
     pub limits: Field<Box<TypedLimits>>,
 }
@@ -53,6 +54,7 @@ impl TypedProcess {
             env_file: section.field("env_file", Value::absolute_path),
             stdin: section.secret_field("stdin", read_stdin),
             nice: section.field("nice", |value| value.whole_number(NICE)),
+            linger: section.field("linger", read_linger),
             limits: section.field("limits", |value| {
                 value.record(&LIMITS, "write limits = { memory = \"512M\" }", TypedLimits::read).map(Box::new)
             }),
@@ -68,8 +70,15 @@ impl TypedProcess {
             env_file: self.env_file.or(&defaults.env_file),
             stdin: self.stdin.or(&defaults.stdin),
             nice: self.nice.or(&defaults.nice),
+            linger: self.linger.or(&defaults.linger),
             limits: self.limits.merged(&defaults.limits, |own, others| Box::new(own.over(others))),
         }
+    }
+
+    /// The variable for `linger`. The default has none, so that jobs without the key keep their digest.
+    pub fn linger_variable(&self) -> Option<(String, String)> {
+        let linger = self.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER)?;
+        Some((Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()))
     }
 
     /// What the merged keys mean.
@@ -116,6 +125,14 @@ impl TypedLimits {
             processes: self.processes.value().map(u64::from),
         }
     }
+}
+
+fn read_linger(value: &Value<'_>) -> Result<Duration, Refused> {
+    let linger = value.duration(Duration::ZERO)?;
+    if linger > Job::MAX_LINGER {
+        return Err(value.refuse("too long: at most 24h", "start long-running processes with systemd-run"));
+    }
+    Ok(linger)
 }
 
 fn read_user(value: &Value<'_>) -> Result<User, Refused> {

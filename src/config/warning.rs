@@ -82,7 +82,7 @@ fn no_program(path: &Path) -> Option<String> {
 }
 
 /// What is wrong with a folder on this host, if anything is.
-pub fn no_directory(path: &Path) -> Option<String> {
+fn no_directory(path: &Path) -> Option<String> {
     match fs::metadata(path) {
         Ok(found) => (!found.is_dir()).then(|| "is not a directory on this host".to_owned()),
         Err(error) => is_absent(&error).then(|| "doesn't exist on this host".to_owned()),

@@ -108,13 +108,14 @@ fn processes(count: usize) -> String {
     if count == 1 { "1 process".to_owned() } else { format!("{count} processes") }
 }
 
-/// Its own process has ended, but others of its tree have not; they are told to end, for the lock is freed
-/// only when none is left.
+/// Processes outlived the main process and did not finish within the job's `linger` time. They are sent TERM, because the
+/// lock is released only when none is left.
 pub fn run_left_behind(label: RunLabel<'_>, names: &[String], count: usize) {
     run_event!(
         warn, "run.left_behind", label,
         { processes = count, names = names.join(" "), },
-        "{} left {} running ({}), to be ended now", label.trigger.job, processes(count), names.join(", ")
+        "{} left {} running ({}); stopping them now. Raise `linger` if they need more time",
+        label.trigger.job, processes(count), names.join(", ")
     );
 }
 

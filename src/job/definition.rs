@@ -44,11 +44,11 @@ pub struct Job {
     pub overlap: Overlap,
     /// How long one run may take; `None` for ever.
     pub timeout: Option<Duration>,
-    /// Variables on top of the base environment.
+    /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default.
     pub env: BTreeMap<String, String>,
     /// What it may be given when it is started by hand.
     pub parameters: Vec<Parameter>,
-    /// Where it runs; `None` for the home directory of its user.
+    /// Where it runs; `None` for the home directory of its user, or `/` if that cannot be entered.
     pub directory: Option<PathBuf>,
     /// How its process is set up besides.
     pub process: ProcessSetup,
@@ -75,6 +75,18 @@ pub struct Job {
 }
 
 impl Job {
+    /// The variable that holds `linger`: how long other processes may keep running after the main process has exited.
+    ///
+    /// As part of [`Self::env`], the setting reaches the digest, the handover state and the shim of every command of the
+    /// job without a change to their formats. A `cronlatch lock` inside the job inherits it.
+    pub(crate) const LINGER_VARIABLE: &str = "CRONLATCH_LINGER_MS";
+
+    /// Enough to flush a log or deliver a mail, and short enough for a job that runs every minute.
+    pub(crate) const DEFAULT_LINGER: Duration = Duration::from_secs(5);
+
+    /// The longest `linger`.
+    pub(crate) const MAX_LINGER: Duration = Duration::from_secs(24 * 60 * 60);
+
     /// What a run of it locks on a host.
     pub fn resource_on(&self, host: &HostName) -> Resource {
         match self.placement.run_on {

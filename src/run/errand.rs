@@ -180,6 +180,9 @@ impl Errand<'_> {
             tokio::select! {
                 biased;
                 event = tree.next() => match event {
+                    TreeEvent::Child(ChildEvent::Ended(ended)) if tree.exited_before_stop() => {
+                        return ErrandEnd::Ended(ended.exit);
+                    }
                     TreeEvent::Child(ChildEvent::Ended(ended)) => {
                         // Its shim, which acts by itself, may have been first.
                         if ended.by_itself == Some(OwnStop::Deadline) && stopping.is_none() {
@@ -213,7 +216,7 @@ impl Errand<'_> {
             [("CRONLATCH_LOCK", self.resource.as_str().to_owned()), ("CRONLATCH_FENCING_TOKEN", token.to_string())];
         let request = match what {
             What::Called { mut called, directory, umask } => {
-                lock.iter().for_each(|(name, value)| set(&mut called.env, name, value));
+                lock.iter().for_each(|(name, value)| called.set_variable(name, value));
                 SpawnRequest {
                     program: Program::AsCalled(Box::new(called)),
                     base_env: Vec::new(),
@@ -253,11 +256,4 @@ impl Errand<'_> {
             }
         }
     }
-}
-
-/// Sets a variable, whatever it was.
-fn set(env: &mut Vec<Vec<u8>>, name: &str, value: &str) {
-    let prefix = format!("{name}=").into_bytes();
-    env.retain(|variable| !variable.starts_with(&prefix));
-    env.push([prefix, value.as_bytes().to_vec()].concat());
 }

@@ -125,7 +125,9 @@ impl<'a> Running<'a> {
     }
 
     fn ending(&mut self, ended: &Ended, finished_at: DateTime<Utc>, output_tail: Option<String>) -> Ending {
-        if ended.by_itself == Some(OwnStop::Deadline) {
+        if self.tree.exited_before_stop() {
+            self.stopping = None;
+        } else if ended.by_itself == Some(OwnStop::Deadline) {
             self.stopping.get_or_insert(StopCause::LeaseEnding);
         }
         let (state, reason) = judge(ended.exit, self.stopping.as_ref(), &self.assignment.job.success_codes);

@@ -135,6 +135,11 @@ impl Tethered {
         self.child.signal(signal);
     }
 
+    /// See [`Child::exited_before_stop`].
+    pub(super) fn exited_before_stop(&self) -> bool {
+        self.child.exited_before_stop()
+    }
+
     /// Whether it should be dead by now.
     pub(super) fn is_overdue(&self) -> bool {
         !self.outlives_its_lease() && self.deadline.kill_at.has_passed()

@@ -33,7 +33,7 @@ pub async fn run_unlocked(
         tokio::select! {
             biased;
             event = child.next() => match event {
-                ChildEvent::Ended(_) if is_timed_out => return ErrandEnd::TimedOut,
+                ChildEvent::Ended(_) if is_timed_out && !child.exited_before_stop() => return ErrandEnd::TimedOut,
                 ChildEvent::Ended(ended) => return ErrandEnd::Ended(ended.exit),
                 ChildEvent::Vanished => return ErrandEnd::Vanished,
                 ChildEvent::LeftBehind(left) => news(ErrandNews::LeftBehind(left)),

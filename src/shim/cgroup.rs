@@ -64,17 +64,18 @@ impl Delegated {
 
 impl RunGroup {
     /// Kills every process of the group.
+    ///
+    /// The kernel kills them one after another, so the group is frozen first. Otherwise a process could see another one
+    /// die and run its next command. It is thawed in case it cannot be removed and a later shim reuses it.
     pub(super) fn kill(&mut self) {
         self.was_killed = true;
-        let file = rustix::fs::openat(&self.itself, "cgroup.kill", OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
-        // Where it can't, walking the tree does.
-        if let Ok(file) = file {
-            rustix::io::write(file, b"1").ok();
+        for (file, value) in [("cgroup.freeze", b"1"), ("cgroup.kill", b"1"), ("cgroup.freeze", b"0")] {
+            let file = rustix::fs::openat(&self.itself, file, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
+            // If this fails, walking the tree kills the processes.
+            file.and_then(|file| rustix::io::write(file, value)).ok();
         }
     }
-}
 
-impl RunGroup {
     /// Whether another run can have it.
     pub(super) fn is_fresh(&self) -> bool {
         !self.was_killed

@@ -17,6 +17,7 @@ pub struct Child {
     pub(super) pid: Pid,
     pub(super) output: Option<Output>,
     pub(super) input: Option<pipe::Sender>,
+    pub(super) exited_before_stop: bool,
 }
 
 /// A shim at work, until it is free for the next run.
@@ -49,7 +50,7 @@ pub struct Output {
 /// What happens to a child.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChildEvent {
-    /// Its own process has ended, and others of its tree have not: they are told to end.
+    /// Processes outlived the main process and its linger time. They are sent TERM.
     LeftBehind(Survivors),
     /// Killed processes don't die. Their tree is not gone until [`ChildEvent::Ended`].
     Unkillable(Survivors),
@@ -87,6 +88,10 @@ impl Child {
             let event = match link.next().await {
                 Ok(Some(Report::LeftBehind(survivors))) => ChildEvent::LeftBehind(survivors),
                 Ok(Some(Report::Unkillable(survivors))) => ChildEvent::Unkillable(survivors),
+                Ok(Some(Report::ExitedBeforeStop)) => {
+                    self.exited_before_stop = true;
+                    continue;
+                }
                 Ok(Some(Report::Ended(ended))) => {
                     self.shim.give_back();
                     ChildEvent::Ended(ended)
@@ -104,6 +109,12 @@ impl Child {
         }
     }
 
+    /// After [`ChildEvent::Ended`]: whether a stop, if there was one, affected only leftover processes. The exit status
+    /// of the main process then decides the result.
+    pub(crate) fn exited_before_stop(&self) -> bool {
+        self.exited_before_stop
+    }
+
     /// Tells the whole tree to end: TERM now, and CONT for those that are stopped; KILL at `kill_at`, or at
     /// the deadline if that comes first.
     pub fn terminate(&self, kill_at: BootInstant) {
@@ -115,7 +126,8 @@ impl Child {
         self.shim.order(Order::Kill);
     }
 
-    /// Hands a signal to the child's own process, as whoever has its number would.
+    /// Hands a signal to the child's own process, as whoever has its number would. After HUP, INT, QUIT or TERM,
+    /// leftover processes get no linger time.
     pub fn signal(&self, signal: i32) {
         self.shim.order(Order::Signal(signal));
     }

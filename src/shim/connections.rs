@@ -5,7 +5,7 @@ use tokio::net::unix::pipe;
 
 use super::child::Output;
 use super::passwd::User;
-use super::wire::{self, Program, SpawnRequest};
+use super::wire::{self, Handed, Program, SpawnRequest};
 
 /// The streams of somebody who has a program executed in their place.
 #[derive(Debug)]
@@ -53,10 +53,15 @@ impl Connections {
     pub(super) fn new(request: &SpawnRequest, user: &User, kept: Option<BorrowedFd<'_>>) -> io::Result<Self> {
         let (stdout, stdout_theirs) = io::pipe()?;
         let (stderr, stderr_theirs) = io::pipe()?;
-        let (message, memory) = wire::spawn(request, user, kept.is_some())?;
+        let private_pipes = !matches!(request.program, Program::WriteFiles(..));
+        let handed = Handed { request: request.clone(), daemon: user.clone(), keeps: kept.is_some(), private_pipes };
+        let (message, memory) = wire::spawn(handed)?;
         let mut theirs: Vec<OwnedFd> = memory.into_iter().collect();
         if let Some(kept) = kept {
             theirs.push(kept.try_clone_to_owned()?);
+        }
+        if private_pipes {
+            theirs.extend([stdout.try_clone()?.into(), stderr.try_clone()?.into()]);
         }
         theirs.extend([stdout_theirs.into(), stderr_theirs.into()]);
         let input = match request.program {
@@ -75,7 +80,8 @@ impl Connections {
     }
 
     pub(super) fn given(request: &SpawnRequest, user: &User, streams: &CallersStreams) -> io::Result<Self> {
-        let (message, memory) = wire::spawn(request, user, false)?;
+        let handed = Handed { request: request.clone(), daemon: user.clone(), keeps: false, private_pipes: false };
+        let (message, memory) = wire::spawn(handed)?;
         let CallersStreams { stdin, stdout, stderr } = streams;
         let mut theirs: Vec<OwnedFd> = memory.into_iter().collect();
         for stream in [Some(stdout), Some(stderr), stdin.as_ref()].into_iter().flatten() {

@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal};
 
-use super::tree;
+use super::suspended::Suspended;
 use crate::clock::BootInstant;
 
 /// The pause between two walks that meet the same processes: what is killed is gone in far less, and what can't be
@@ -53,7 +53,7 @@ impl Killing {
     /// Kills every descendant of this process but those below `spared`.
     pub(super) fn walk(&mut self, spared: &HashSet<Pid>) {
         let began = Instant::now();
-        let met = tree::signal(Signal::KILL, spared);
+        let met = Suspended::all_except(spared).signal(Signal::KILL).pids;
         self.walked(met, began.elapsed());
     }
 

@@ -18,6 +18,8 @@
 //!   included ([`ChildEvent::Ended`]);
 //! - the tree is gone before its deadline, TERM `kill_grace` earlier, also when the daemon is killed or stopped, the
 //!   machine sleeps, or the fork server dies: the shim acts by itself. When its channel closes it ends the tree;
+//! - a script that is stopped does not run its next command: the tree is suspended while it is signalled;
+//! - processes that outlive the main process get the job's `linger` time to finish, unless the run is stopped first;
 //! - a shim that was killed leaves its tree to the fork server, which kills it, or, if that was killed too, to the daemon;
 //! - what was not executed is said so, with the cause; user names, directories, files of the job's user are touched
 //!   in its own process, which may hang there without harm.
@@ -45,6 +47,7 @@ mod link;
 mod memory;
 mod passwd;
 mod pool;
+mod procfs;
 mod reader;
 mod reaper;
 mod server;
@@ -56,6 +59,7 @@ mod socket;
 mod spawner;
 mod start;
 mod successor;
+mod suspended;
 mod tree;
 mod wire;
 mod writer;
@@ -74,4 +78,5 @@ pub use reader::Reader;
 pub use service::{Part, Service};
 pub use spawner::{CarriedSpawner, SpawnError, Spawner};
 pub use successor::{Legacy, Successor, inherited};
+pub(crate) use wire::STOP_REQUESTED;
 pub use wire::{Called, Ended, Exit, OwnStop, Program, SpawnRequest, Survivors, VERSION as WIRE_VERSION, read_again};

@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::killing::Killing;
 use super::shims::Shims;
+use super::suspended::Suspended;
 use super::tree;
 use crate::clock::BootInstant;
 use crate::events;
@@ -169,7 +170,7 @@ impl Drop for Reaper {
             if tree::is_alone_but_for(&spared) {
                 return;
             }
-            tree::signal(Signal::KILL, &spared);
+            Suspended::all_except(&spared).signal(Signal::KILL);
             // An error cuts the pause short.
             poll(&mut [], Some(&PAUSE)).ok();
         }

@@ -159,7 +159,7 @@ impl Spawner {
         let [pid, shim] = carried.pids().ok_or_else(|| io::Error::other("a process without a number"))?;
         let link = Link::inherited(channel, shim, self.shims.clone())?;
         let shim = Shim { link: Some(link), server: None, pool: self.pool.clone() };
-        Ok(Child { shim, pid, output: None, input: None })
+        Ok(Child { shim, pid, output: None, input: None, exited_before_stop: false })
     }
 
     fn start_with(executable: (Executable, Session), shims: Shims, reaper: Option<Reaper>) -> io::Result<Self> {
@@ -277,7 +277,7 @@ impl Spawner {
             Ok(Some(pid)) => {
                 let pid = Pid::from_raw(pid).ok_or(SpawnError::Vanished)?;
                 let Connections { output, input, .. } = connections;
-                Ok(Tried::Started(Box::new(Child { shim, pid, output, input })))
+                Ok(Tried::Started(Box::new(Child { shim, pid, output, input, exited_before_stop: false })))
             }
             Ok(None) => {
                 shim.link = None;

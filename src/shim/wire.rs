@@ -14,10 +14,14 @@ use serde::{Deserialize, Serialize};
 use super::passwd::User;
 use super::socket::LONGEST;
 use crate::clock::BootInstant;
-use crate::job::{OutputKeep, ProcessSetup};
+use crate::job::{Job, OutputKeep, ProcessSetup};
 
 /// The version of all messages below: a program that speaks another one can't take over shims at work.
 pub const VERSION: u8 = 1;
+
+/// A signal number that is not delivered (`kill(2)`). It tells a shim that the terminal has already sent the job a
+/// signal such as INT, so leftover processes are not waited for.
+pub(crate) const STOP_REQUESTED: i32 = 0;
 
 /// What to start.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -28,7 +32,7 @@ pub struct SpawnRequest {
     pub base_env: Vec<(String, String)>,
     /// Variables that override the user's (`HOME`, `USER`, `LOGNAME`, `SHELL`) and those of `env_file`.
     pub env: Vec<(String, String)>,
-    /// Where it starts; `None` for the home directory of its user.
+    /// Where it starts; `None` for the home directory of its user, or `/` if that cannot be entered.
     pub directory: Option<PathBuf>,
     /// User, group, limits and the like.
     pub setup: ProcessSetup,
@@ -42,6 +46,21 @@ pub struct SpawnRequest {
     pub start_within: Duration,
 }
 
+impl SpawnRequest {
+    /// How long other processes may keep running after the main process has exited: the value of
+    /// [`Job::LINGER_VARIABLE`] in the program's environment.
+    pub(super) fn linger(&self) -> Duration {
+        let millis = match &self.program {
+            Program::AsCalled(called) => called.env.iter().find_map(|variable| {
+                str::from_utf8(variable).ok()?.strip_prefix(Job::LINGER_VARIABLE)?.strip_prefix('=')
+            }),
+            _ => self.env.iter().find(|(name, _)| name == Job::LINGER_VARIABLE).map(|(_, value)| value.as_str()),
+        };
+        let linger = millis.and_then(|millis| millis.parse().ok()).map(Duration::from_millis);
+        linger.unwrap_or(Job::DEFAULT_LINGER).min(Job::MAX_LINGER)
+    }
+}
+
 /// What a shim is handed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Handed {
@@ -51,6 +70,9 @@ pub(super) struct Handed {
     /// Whether a descriptor comes before the streams, to be kept until nothing of the tree is left.
     #[serde(default)]
     pub(super) keeps: bool,
+    /// Whether the output pipes were created for this job alone. If so, their two read ends come before the streams.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) private_pipes: bool,
 }
 
 /// What a process is made for.
@@ -89,13 +111,20 @@ impl Called {
             group: None,
         }
     }
+
+    /// Sets a variable, replacing any inherited value.
+    pub(crate) fn set_variable(&mut self, name: &str, value: &str) {
+        let prefix = format!("{name}=").into_bytes();
+        self.env.retain(|variable| !variable.starts_with(&prefix));
+        self.env.push([prefix, value.as_bytes().to_vec()].concat());
+    }
 }
 
 /// What the daemon tells a shim.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum ToShim {
-    /// Start this; or, if it is not here, what the first descriptor holds. The next ones are one to keep, if it says so,
-    /// its standard output, error and, if there is one more, input.
+    /// Starts this request or, if it is `None`, the one in the first descriptor. The next descriptors are those that
+    /// [`Handed`] announces, then standard output, standard error and, optionally, standard input.
     Spawn(Option<Box<Handed>>),
     /// About what was started.
     Order(Order),
@@ -130,10 +159,13 @@ pub(super) enum Report {
     },
     /// Nothing was executed. The last report.
     NotStarted(NotStarted),
-    /// The job's own process has ended, and others of its tree have not. They are told to end.
+    /// Processes outlived the main process and its linger time. They are sent TERM.
     LeftBehind(Survivors),
     /// Killed processes don't die; they are waited for.
     Unkillable(Survivors),
+    /// The main process exited before any stop, so a later stop affected only leftover processes. Sent right before
+    /// `Ended`, so that a daemon need not remember it across an upgrade. Older daemons ignore it.
+    ExitedBeforeStop,
     /// No process of the tree is left. The last report.
     Ended(Ended),
 }
@@ -268,8 +300,7 @@ pub fn read_again(bytes: &[u8]) -> [Option<Vec<u8>>; 3] {
 
 /// A spawn as one message, or as a message and a descriptor that comes before all others: environments may be longer
 /// than any socket takes at once.
-pub(super) fn spawn(request: &SpawnRequest, daemon: &User, keeps: bool) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
-    let handed = Handed { request: request.clone(), daemon: daemon.clone(), keeps };
+pub(super) fn spawn(handed: Handed) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
     let message = encode(&ToShim::Spawn(Some(Box::new(handed.clone()))));
     if message.len() <= LONGEST {
         return Ok((message, None));
@@ -323,7 +354,8 @@ mod tests {
             start_within: Duration::from_secs(1),
         };
         let daemon = User { name: "root".to_owned(), home: "/root".into() };
-        let (message, memory) = spawn(&request, &daemon, false).unwrap();
+        let (message, memory) =
+            spawn(Handed { request: request.clone(), daemon, keeps: false, private_pipes: false }).unwrap();
         assert!(matches!(decode(&message).unwrap(), ToShim::Spawn(None)));
         let back = read(memory.unwrap()).unwrap().request;
         assert_eq!(back.env, request.env);

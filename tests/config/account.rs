@@ -92,15 +92,8 @@ fn a_check_by_anybody_warns_about_jobs_that_do_not_say_as_whom_they_run() {
 }
 
 #[test]
-fn a_check_warns_about_a_user_without_a_home_where_the_job_names_no_directory() {
-    let job = |keys: &str| format!("{HEAD}[jobs.a]\nevery = \"1h\"\nshell = \"true\"\nuser = \"nobody\"\n{keys}\n");
-    let checked = |main: &str| {
-        let told = config::check(&folder(&[("cronlatch.toml", main)]).path().join("cronlatch.toml"));
-        told.warnings.iter().map(|warning| (warning.key.clone().unwrap(), warning.wrong.clone())).collect::<Vec<_>>()
-    };
-    let wrong = "the home directory of nobody, /nonexistent, doesn't exist on this host, and the job names no directory, \
-                 so it can't start";
-    assert_eq!(checked(&job("")), [("jobs.a.user".to_owned(), wrong.to_owned())]);
-    assert_eq!(checked(&job("directory = \"/\"")), []);
-    assert_eq!(checked(&job("[defaults]\ndirectory = \"/\"")), []);
+fn a_user_without_a_home_directory_needs_no_directory_key() {
+    let main = format!("{HEAD}[jobs.a]\nevery = \"1h\"\nshell = \"true\"\nuser = \"nobody\"\n");
+    let checked = config::check(&folder(&[("cronlatch.toml", &main)]).path().join("cronlatch.toml"));
+    assert_eq!((checked.problems, checked.warnings), (vec![], vec![]));
 }

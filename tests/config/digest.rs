@@ -23,6 +23,15 @@ fn a_digest_tells_what_a_job_does_and_not_how_it_is_written() {
 }
 
 #[test]
+fn linger_changes_the_digest_only_when_it_differs_from_the_default() {
+    let digest = |keys: &str| good(&job(keys)).schedule_digest();
+    assert_eq!(digest("linger = \"5s\""), digest(""));
+    assert_eq!(digest("linger = \"5s\"\n[defaults]\nlinger = \"0s\""), digest(""));
+    assert_eq!(digest("[defaults]\nlinger = \"0s\""), digest("linger = \"0s\""));
+    assert_ne!(digest("linger = \"0s\""), digest(""));
+}
+
+#[test]
 fn a_plain_jobs_digest_stays_the_same_in_every_version() {
     let main = format!(
         "{HEAD}[defaults]\ntimezone = \"Europe/Berlin\"\ncommand = [\"true\"]\n\

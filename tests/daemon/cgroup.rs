@@ -10,6 +10,7 @@ use rustix::process::Signal;
 use crate::daemon::jobs::wait_for_beat;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
+use crate::support::length::is_long;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
@@ -32,10 +33,17 @@ impl Cgroup {
             mount("none", &point, "cgroup2", MountFlags::empty(), None).unwrap();
             (Some(point.clone()), point)
         };
-        let path = root.join(format!("cronlatch-test-{}", std::process::id()));
+        let path = root.join(format!("cronlatch-test-{}", folder.file_name().unwrap().display()));
         fs::create_dir(&path).unwrap();
         rustix::fs::setxattr(&path, "user.delegate", b"1", rustix::fs::XattrFlags::empty()).unwrap();
         Self { mounted, path }
+    }
+
+    fn start_daemon(&self, fleet: &Fleet, schedule: &Schedule) -> Daemon {
+        fleet.configure("a", &schedule.on("a"));
+        let (procs, config) = (self.path.join("cgroup.procs"), fleet.config_path("a"));
+        let script = format!("echo $$ > {} && exec {BINARY} daemon --config {}", procs.display(), config.display());
+        Daemon::from_command("a", Command::new("/bin/sh").args(["-c", &script]).current_dir(fleet.folder()))
     }
 
     /// The groups of shims.
@@ -68,16 +76,7 @@ fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
         &line,
         &["timeout = \"1s\"", "kill_grace = \"200ms\""],
     );
-    fleet.configure("a", &schedule.on("a"));
-    let mut command = Command::new("/bin/sh");
-    let config = fleet.config_path("a");
-    let script = format!(
-        "echo $$ > {}/cgroup.procs && exec {BINARY} daemon --config {}",
-        cgroup.path.display(),
-        config.display()
-    );
-    command.args(["-c", &script]).current_dir(fleet.folder());
-    let mut daemon = Daemon::from_command("a", &command);
+    let mut daemon = cgroup.start_daemon(&fleet, &schedule);
     let running = wait_for_beat(&fleet, "job");
     let group = fs::read_to_string(format!("/proc/{}/cgroup", running.pid)).unwrap();
     assert!(group.contains("/shim-"), "{group}");
@@ -94,4 +93,26 @@ fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
     daemon.signal(Signal::TERM);
     assert!(daemon.wait_exit(PATIENCE).success());
     eventually("the groups are gone", PATIENCE, || cgroup.groups().is_empty());
+}
+
+#[test]
+#[ignore = "needs root with containers"]
+fn killing_a_cgroup_never_lets_a_script_run_its_next_command() {
+    let (jobs, stops) = if is_long() { (40, 1_000) } else { (10, 20) };
+    let fleet = Fleet::new();
+    let cgroup = Cgroup::new(fleet.folder());
+    let database = Database::sqlite_in(fleet.folder());
+    let script = "trap '' TERM; sleep 600 | cat | { read -r line; echo >> next; }; echo >> next";
+    let schedule = (0..jobs).fold(Schedule::new(&fleet, &database), |schedule, job| {
+        schedule.job(&format!("job{job}"), EVERY_SECOND, script, &["timeout = \"1s\"", "kill_grace = \"50ms\""])
+    });
+    let mut daemon = cgroup.start_daemon(&fleet, &schedule);
+    let stopped = || daemon.log().events("run.timed_out").len();
+    eventually("enough runs have timed out", 10 * PATIENCE, || stopped() >= stops);
+    assert!(!cgroup.groups().is_empty());
+    let continued = fs::read(fleet.folder().join("next")).unwrap_or_default().len();
+    assert_eq!(continued, 0, "commands that ran after {} stops", stopped());
+    daemon.signal(Signal::TERM);
+    assert!(daemon.wait_exit(PATIENCE).success());
+    eventually("the cgroups are removed", PATIENCE, || cgroup.groups().is_empty());
 }

@@ -36,7 +36,12 @@ fn a_job_that_takes_longer_than_its_timeout_gets_term_then_kill_and_has_failed()
 fn a_job_ends_with_its_process_and_what_it_left_in_the_background_is_dead() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "sleep 600 & echo $!; echo done", &[]);
+    let schedule = Schedule::new(&fleet, &database).job(
+        "job",
+        EVERY_SECOND,
+        "sleep 600 & echo $!; echo done",
+        &["linger = \"0s\""],
+    );
     fleet.start(&["a"], |host| schedule.on(host));
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
     assert_eq!((ended.state.as_str(), ended.exit_code), ("succeeded", Some(0)));

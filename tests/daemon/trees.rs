@@ -162,7 +162,8 @@ fn a_run_whose_killed_process_does_not_go_keeps_its_lock_until_it_has() {
         ptrace::cont(process, None).unwrap();
     }
     let host = &fleet[&*held.host];
-    host.wait_for_event("run.unkillable", |event| event["run"] == held.run.as_str());
+    let unkillable = host.wait_for_event("run.unkillable", |event| event["run"] == held.run.as_str());
+    assert_eq!((&unkillable["processes"], &unkillable["names"]), (&1.into(), &"sh".into()), "{unkillable}");
     // Long after a shim that doesn't answer would have been killed.
     let renewed = chrono::Utc::now() + schedule.ttl() + std::time::Duration::from_secs(6);
     let is_renewed =

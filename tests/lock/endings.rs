@@ -27,8 +27,10 @@ fn the_exit_code_is_the_commands_own(stage: &Stage) {
 }
 
 fn what_a_command_leaves_behind_ends_before_its_lock_is_free(stage: &Stage) {
-    let left = stage
-        .lock(&[], &format!("(setsid sh -c '{BEATS}' > /dev/null 2>&1 &); until test -s beats; do sleep 0.01; done"));
+    let left = stage.lock(
+        &["--linger", "100ms"],
+        &format!("(setsid sh -c '{BEATS}' > /dev/null 2>&1 &); until test -s beats; do sleep 0.01; done"),
+    );
     assert_eq!(left.code, 0, "{left:?}");
     assert!(left.stderr.contains("sh has left processes behind, which are ended"), "{left:?}");
     stage.assert_taken_after_the_last_beat();

@@ -20,6 +20,7 @@ macro_rules! on_both_databases {
 
 mod contention;
 mod endings;
+mod linger;
 mod place;
 mod signals;
 mod stage;

@@ -87,6 +87,18 @@ fn an_interrupt_reaches_the_command_once_and_ends_a_script_as_it_would_without_a
 }
 
 #[test]
+fn an_interrupt_ends_the_wait_for_leftover_processes() {
+    let stage = Stage::sqlite();
+    let mut terminal = Terminal::open(&stage);
+    // A shell's background process ignores INT.
+    let script = "(while test -e /proc/$$; do sleep 0.02; done; echo > exited; exec sleep 600) & exit 3";
+    terminal.press(&format!("$C lock shared --linger 1h -- sh -c '{script}'; echo code=$?\n"));
+    stage.wait_for("exited");
+    terminal.press("\x03");
+    terminal.wait_for("code=3");
+}
+
+#[test]
 fn a_command_reads_from_the_terminal_and_opens_it() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);

@@ -21,7 +21,8 @@ const STUBBORN: &str = "trap '' TERM; \
 async fn a_job_ends_with_its_own_process_and_nothing_of_it_is_left() {
     let stage = Stage::new();
     let began = Instant::now();
-    let mut child = stage.start("sleep 600 & setsid sleep 600 & (sleep 600 &); exit 7").await;
+    let request = stage.lingering("sleep 600 & setsid sleep 600 & (sleep 600 &); exit 7", Duration::from_millis(100));
+    let mut child = stage.spawn(&request).await.unwrap();
     let heard = to_the_end(&mut child).await;
     assert_eq!(heard.ended.unwrap().exit, Exit::Code(7));
     assert_eq!(heard.ended.unwrap().by_itself, None);

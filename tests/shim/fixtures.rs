@@ -73,6 +73,12 @@ impl Stage {
         }
     }
 
+    /// A request whose leftover processes get `linger` to finish.
+    pub fn lingering(&self, shell: &str, linger: Duration) -> SpawnRequest {
+        let env = vec![("CRONLATCH_LINGER_MS".to_owned(), linger.as_millis().to_string())];
+        SpawnRequest { env, ..self.request(shell) }
+    }
+
     pub async fn spawn(&self, request: &SpawnRequest) -> Result<Child, SpawnError> {
         let spawned = self.spawner.spawn(request, std::future::pending());
         tokio::time::timeout(PATIENCE, spawned).await.expect("a start has an answer")

@@ -6,5 +6,7 @@
 mod ending;
 mod faults;
 mod fixtures;
+mod linger;
+mod order;
 mod setup;
 mod starting;

@@ -23,7 +23,7 @@ use super::store::{Missing, open_store, settings};
 use crate::clock::BootInstant;
 use crate::config;
 use crate::fleet::InstanceId;
-use crate::job::OnLeaseLost;
+use crate::job::{Job, OnLeaseLost};
 use crate::lock::{Owner, Resource};
 use crate::shim::Executable;
 use crate::store::Holding;
@@ -47,6 +47,9 @@ pub(super) struct Lock {
     /// The time from TERM to KILL where the lock can't be kept [default: that of [lock], at most a sixth of --ttl]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     kill_grace: Option<Duration>,
+    /// How long other processes may keep running, with the lock held, after the command has exited [default: 5s]
+    #[arg(long, value_name = "DURATION", value_parser = linger)]
+    linger: Option<Duration>,
     /// What becomes of the command where the lock can't be kept
     #[arg(long, value_enum, default_value_t = Fate::Kill)]
     on_lease_lost: Fate,
@@ -85,7 +88,7 @@ impl Lock {
         let command = words::shown(&self.command[0]);
         let holding = Holding { host, user: asking_user(), command, pid: None };
         let undertaking = Undertaking {
-            program: ToRun::Called(&self.command),
+            program: ToRun::Called { argv: &self.command, linger: self.linger },
             until: match self.wait {
                 None => BootInstant::now(),
                 Some(Wait::Within(wait)) => BootInstant::now() + wait,
@@ -110,6 +113,10 @@ impl Lock {
 
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "write a duration like 60s or 2m 30s".to_owned())
+}
+
+fn linger(text: &str) -> Result<Duration, String> {
+    Some(duration(text)?).filter(|linger| *linger <= Job::MAX_LINGER).ok_or_else(|| "at most 24h".to_owned())
 }
 
 fn wait(text: &str) -> Result<Wait, String> {

@@ -14,11 +14,11 @@ use super::signals::{self, Come, Pausing, code_of, is_end};
 use super::waiting::{Applicant, Applied};
 use super::words;
 use crate::clock::{BootInstant, human};
-use crate::job::{OnLeaseLost, Stdin, Umask};
+use crate::job::{Job, OnLeaseLost, Stdin, Umask};
 use crate::lease::Keeper;
 use crate::lock::{LeaseTiming, Owner, Resource};
 use crate::run::{Command, Errand, ErrandEnd, LockAfter, What};
-use crate::shim::{Called, CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner};
+use crate::shim::{Called, CallersStreams, Executable, Exit, STOP_REQUESTED, SpawnError, SpawnRequest, Spawner};
 use crate::store::{Grant, Holding, SharedStore};
 
 /// How long the thread that reads signals may lag behind.
@@ -60,7 +60,7 @@ pub(in crate::cli) struct Undertaking<'a> {
 /// What is run.
 pub(in crate::cli) enum ToRun<'a> {
     /// A command, in the caller's place.
-    Called(&'a [OsString]),
+    Called { argv: &'a [OsString], linger: Option<Duration> },
     /// A job, as a daemon would, but on the caller's streams.
     Job(Box<SpawnRequest>),
 }
@@ -82,20 +82,22 @@ pub(in crate::cli) fn in_runtime(work: impl Future<Output = Result<Done, Failure
 
 impl ToRun<'_> {
     fn has_terminal(&self) -> bool {
-        matches!(self, Self::Called(_)) && Caller::group().is_some()
+        matches!(self, Self::Called { .. }) && Caller::group().is_some()
     }
 
     /// What starts it: a job has a session of its own, as below a daemon.
     fn spawner(&self, executable: Executable) -> io::Result<Spawner> {
         match self {
-            Self::Called(_) => Spawner::start_in_session(executable),
+            Self::Called { .. } => Spawner::start_in_session(executable),
             Self::Job(_) => Spawner::start_as_reaper(executable),
         }
     }
 
     fn command(&self, caller: &Caller) -> io::Result<Command> {
         Ok(match self {
-            Self::Called(argv) => Command { what: caller.called(argv), streams: CallersStreams::own()? },
+            Self::Called { argv, linger } => {
+                Command { what: caller.called(argv, *linger), streams: CallersStreams::own()? }
+            }
             Self::Job(request) => Command { what: What::Job(request.clone()), streams: streams_of(request)? },
         })
     }
@@ -177,13 +179,14 @@ impl Caller {
         has_terminal.then(|| rustix::process::getpgrp().as_raw_nonzero().get())
     }
 
-    fn called(&self, argv: &[OsString]) -> What {
+    fn called(&self, argv: &[OsString], linger: Option<Duration>) -> What {
+        let inherited = Called::with_own_environment(argv.iter().cloned());
+        let mut called = Called { ignored: self.ignored.clone(), group: Self::group(), ..inherited };
+        if let Some(linger) = linger {
+            called.set_variable(Job::LINGER_VARIABLE, &linger.as_millis().to_string());
+        }
         What::Called {
-            called: Called {
-                ignored: self.ignored.clone(),
-                group: Self::group(),
-                ..Called::with_own_environment(argv.iter().cloned())
-            },
+            called,
             // By way of this process, so that a folder that was removed or renamed is the same one.
             directory: PathBuf::from(format!("/proc/{}/cwd", std::process::id())),
             umask: self.umask,
@@ -303,6 +306,8 @@ pub(in crate::cli) async fn hand_on(
         if !(come.from_terminal && has_terminal) {
             // As a process that doesn't read them, a full queue loses some.
             to.try_send(come.number).ok();
+        } else if is_end(come.number) {
+            to.try_send(STOP_REQUESTED).ok();
         }
     }
     std::future::pending().await

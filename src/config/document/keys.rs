@@ -64,6 +64,7 @@ pub static JOB: Keys = Keys {
         "ttl",
         "heartbeat",
         "kill_grace",
+        "linger",
         "overlap",
         "wait_for",
         "timeout",

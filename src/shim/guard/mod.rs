@@ -7,6 +7,7 @@
 //! on while the machine sleeps.
 
 mod lifetime;
+mod terminating;
 mod watch;
 
 use std::io;
@@ -103,6 +104,9 @@ impl Shim<'_> {
             None => wire::read(next()?)?,
         };
         let _kept = if handed.keeps { Some(next()?) } else { None };
+        // Held so that a daemon that dies does not break the pipes. SIGPIPE would end a script's current command before
+        // TERM reaches its shell, which would then run the next one.
+        let _read_ends = if handed.private_pipes { Some((next()?, next()?)) } else { None };
         let (stdout, stderr) = (next()?, next()?);
         let streams = Streams { stdin: next().ok(), stdout, stderr };
         self.prepare_group();

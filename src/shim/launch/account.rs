@@ -46,6 +46,11 @@ impl Account {
         is_own.then(|| Self { name: daemon.name.clone(), home: daemon.home.clone(), other: None })
     }
 
+    /// The user ID to switch to, if it is not this process's own.
+    pub(super) fn other_user(&self) -> Option<Uid> {
+        self.other.map(|(uid, _)| uid).filter(|uid| *uid != getuid())
+    }
+
     /// Becomes the account, with all of its groups, for good.
     pub(super) fn assume(&self) -> Result<(), Failed> {
         let Some((uid, gid)) = self.other else { return Ok(()) };

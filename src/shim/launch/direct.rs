@@ -189,8 +189,12 @@ mod tests {
             start_within: Duration::ZERO,
         };
         change(&mut request);
-        let handed =
-            Handed { request, daemon: User { name: "daemons-own".to_owned(), home: "/".into() }, keeps: false };
+        let handed = Handed {
+            request,
+            daemon: User { name: "daemons-own".to_owned(), home: "/".into() },
+            keeps: false,
+            private_pipes: false,
+        };
         let (guard, channel) = socket::pair().unwrap();
         let streams = Streams { stdin: None, stdout: guard.try_clone().unwrap(), stderr: guard.try_clone().unwrap() };
         Plan::of(&handed, &streams, &guard, &channel).is_some()

@@ -11,6 +11,7 @@ mod direct;
 mod environment;
 mod limits;
 mod program;
+mod streams;
 
 use std::ffi::CString;
 use std::io::{self, Write};
@@ -21,7 +22,7 @@ use nix::libc::{SIGPIPE, SIGTERM};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::Pid;
 
-use super::passwd::{User, current_user};
+use super::passwd::current_user;
 use super::signals;
 use super::socket::{self, Received};
 use super::wire::{self, Cause, Handed, NotStarted, Program, SpawnRequest, encode};
@@ -106,7 +107,7 @@ fn launch<'a>(
     channel: Option<&OwnedFd>,
 ) -> Result<Launched<'a>, NotStarted> {
     let request = &handed.request;
-    let prepared = prepare(request, &handed.daemon, streams).map_err(|failed| not_started(request, &failed))?;
+    let prepared = prepare(handed, streams).map_err(|failed| not_started(request, &failed))?;
     let is_quiet = channel.is_some_and(|channel| !has_something(channel));
     if !is_quiet && !wait_for_go(guard) || request.deadline.has_passed() {
         return Err(NotStarted::too_late());
@@ -136,17 +137,20 @@ fn write_to(path: &Path, keep: &OutputKeep) -> i32 {
     }
 }
 
-fn prepare(request: &SpawnRequest, daemon: &User, streams: &Streams) -> Result<Prepared, Failed> {
+fn prepare(handed: &Handed, streams: &Streams) -> Result<Prepared, Failed> {
+    let Handed { request, daemon, .. } = handed;
     let setup = &request.setup;
     enter_session(&request.program)?;
     let account = Account::of(setup.user.as_deref(), setup.group.as_deref(), daemon)?;
     limits::nice(setup.nice)?;
     limits::set(&setup.limits)?;
+    if let Some(user) = account.other_user() {
+        streams::allow_reopening(streams, user, handed.private_pipes);
+    }
     account.assume()?;
     limits::set_memory(&setup.limits)?;
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(setup.umask.0.into()));
-    let directory = request.directory.as_deref().unwrap_or(&account.home);
-    rustix::process::chdir(directory).or_failed_with(|| format!("enter the directory {directory:?}"))?;
+    enter_directory(request.directory.as_deref(), &account.home)?;
     let (argv, env) = match &request.program {
         Program::Execute(argv) => (environment::c_strings(argv)?, environment::merge(request, &account)?),
         Program::AsCalled(called) => (environment::c_strings(&called.argv)?, environment::c_strings(&called.env)?),
@@ -158,6 +162,15 @@ fn prepare(request: &SpawnRequest, daemon: &User, streams: &Streams) -> Result<P
     }
     signals::unblock().or_failed("unblock the signals")?;
     Ok(Prepared { argv, env })
+}
+
+/// Enters the configured directory. Without one, enters the home directory or, if that fails, `/`, as `login(1)` does.
+fn enter_directory(configured: Option<&Path>, home: &Path) -> Result<(), Failed> {
+    let enter = |path: &Path| rustix::process::chdir(path).or_failed_with(|| format!("enter the directory {path:?}"));
+    match configured {
+        Some(directory) => enter(directory),
+        None => enter(home).or_else(|_| enter(Path::new("/"))),
+    }
 }
 
 /// A session of its own, or the process group of a caller in the session that is theirs.

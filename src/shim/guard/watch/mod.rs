@@ -9,6 +9,7 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::lifetime::{Act, Lifetime};
+use super::terminating::Terminating;
 use super::{Shim, Started};
 use crate::clock::{BootInstant, human};
 use crate::shim::killing::Killing;
@@ -50,9 +51,9 @@ pub(super) struct Watch<'a, 'd> {
     job: Pid,
     exit: Option<Exit>,
     usage: Usage,
+    terminating: Option<Terminating>,
     killing: Option<Killing>,
     said_unkillable: bool,
-    said_left_behind: bool,
 }
 
 /// What there is to look at.
@@ -72,16 +73,16 @@ impl<'a, 'd> Watch<'a, 'd> {
             handed,
             streams: Some(streams),
             is_direct,
-            lifetime: Lifetime::new(request.deadline, request.kill_grace),
+            lifetime: Lifetime::new(request.deadline, request.kill_grace, request.linger()),
             phase: Phase::Preparing { link },
             prepared_by: BootInstant::now() + request.start_within,
             refusal: None,
             job,
             exit: None,
             usage: Usage::default(),
+            terminating: None,
             killing: None,
             said_unkillable: false,
-            said_left_behind: false,
         }
     }
 
@@ -90,6 +91,9 @@ impl<'a, 'd> Watch<'a, 'd> {
         loop {
             let act = self.lifetime.look(BootInstant::now());
             self.act(act);
+            if let Some(terminating) = &mut self.terminating {
+                terminating.poll();
+            }
             let ready = self.wait()?;
             if ready.daemon {
                 self.hear_daemon()?;
@@ -114,9 +118,10 @@ impl<'a, 'd> Watch<'a, 'd> {
             // A process that prepares has nothing of the job's to end in peace.
             Act::Terminate | Act::Kill if prepares => self.refuse(NotStarted::too_late()),
             Act::Terminate => {
-                tree::signal(Signal::TERM, &HashSet::new());
-                // Who is stopped gets no TERM before it goes on.
-                tree::signal(Signal::CONT, &HashSet::new());
+                if self.lifetime.exited_before_stop() {
+                    self.say_left_behind();
+                }
+                self.terminating = Some(Terminating::start());
             }
             Act::Kill => self.kill(),
         }
@@ -124,6 +129,7 @@ impl<'a, 'd> Watch<'a, 'd> {
 
     /// Kills the tree, now and as long as anything of it lives.
     fn kill(&mut self) {
+        self.terminating = None;
         let killing = self.killing.get_or_insert_with(Killing::new);
         if !killing.again_at().has_passed() {
             return;
@@ -133,8 +139,11 @@ impl<'a, 'd> Watch<'a, 'd> {
         }
         killing.walk(&HashSet::new());
         if !self.said_unkillable && BootInstant::now().since(killing.since()) > UNKILLABLE_AFTER {
-            self.said_unkillable = true;
-            self.shim.report(&Report::Unkillable(tree::survivors(&HashSet::new())));
+            let survivors = tree::unreaped();
+            if survivors.count > 0 {
+                self.said_unkillable = true;
+                self.shim.report(&Report::Unkillable(survivors));
+            }
         }
     }
 
@@ -172,18 +181,12 @@ impl<'a, 'd> Watch<'a, 'd> {
             self.say_end();
             return Ok(true);
         }
-        if self.exit.is_some() && !self.said_left_behind {
-            self.said_left_behind = true;
-            if !self.lifetime.is_over() {
-                self.say_left_behind();
-            }
-            let act = self.lifetime.left_behind(BootInstant::now());
-            self.act(act);
+        if self.exit.is_some() {
+            self.lifetime.main_exited(BootInstant::now());
         }
         Ok(false)
     }
 
-    /// Who only lives a moment longer than what it was told to end with is not worth a word.
     fn say_left_behind(&self) {
         let survivors = tree::survivors(&HashSet::new());
         if survivors.count > 0 {
@@ -209,6 +212,9 @@ impl<'a, 'd> Watch<'a, 'd> {
             },
             Report::NotStarted,
         );
+        if self.lifetime.exited_before_stop() {
+            self.shim.report(&Report::ExitedBeforeStop);
+        }
         self.shim.report(&last);
     }
 
@@ -219,7 +225,8 @@ impl<'a, 'd> Watch<'a, 'd> {
             _ => None,
         };
         let again = self.killing.as_ref().map(Killing::again_at);
-        self.shim.timer.set([self.lifetime.next(), give_up, again].into_iter().flatten().min())?;
+        let poll_at = self.terminating.as_ref().map(Terminating::next_poll);
+        self.shim.timer.set([self.lifetime.next(), give_up, again, poll_at].into_iter().flatten().min())?;
         let mut sources =
             vec![PollFd::new(&self.shim.timer, PollFlags::IN), PollFd::new(&self.shim.children, PollFlags::IN)];
         let channel = self.shim.channel.as_ref().map(|channel| {

@@ -1,1 +1,0 @@
-//! Ordinary scripts behave as they do in a shell.

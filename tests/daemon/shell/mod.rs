@@ -1,0 +1,6 @@
+//! Ordinary scripts behave under the daemon as they do in a shell.
+
+mod hidepid;
+mod linger;
+mod mail;
+mod users;
