@@ -15,7 +15,7 @@ const FOR_ALL: [&str; 7] = [
      (overlap = \"skip\"), or lets it wait (overlap = \"wait\")",
     "cron forgets a time at which the host was down; cronlatch runs the newest one late (catch_up = \"none\" doesn't)",
     "cron mails the output; cronlatch writes it to the log, and keeps its end with the run (cronlatch runs show JOB)",
-    "what a job leaves behind in its process group is ended with it",
+    "processes that a job leaves behind are stopped after 5s (linger)",
     "commands find LANG=C.UTF-8, not what PAM sets for those of cron",
     "remove the lines from the crontabs of all hosts before the daemons start, or both will run them",
 ];
