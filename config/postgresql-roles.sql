@@ -34,7 +34,7 @@ REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM cronlatch_daemon, cronlatch_re
 GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_schema, cronlatch_silences_v1, database_identity, distributed_locks, forced_releases,
     holds, host_drains, hosts, job_definitions, job_progress, jobs, notices, outages, pauses, requests, restores, runs,
-    scheduled_jobs, schedules_read, silences, trigger_ranges
+    scheduled_jobs, schedules_read, silences, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
@@ -42,7 +42,7 @@ GRANT INSERT, UPDATE, DELETE ON
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
-GRANT INSERT ON restores TO cronlatch_daemon;
+GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 
 -- To draw a token, and to see how many were drawn.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;

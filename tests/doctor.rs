@@ -61,7 +61,7 @@ impl Patient {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         // What this machine is like, and that no daemon runs, is not what these tests are about.
         let is_ours = |object: &&Value| {
-            let about_machine = ["clock", "cgroup", "limits", "time zones", "space", "hosts", "latency"];
+            let about_machine = ["clock", "cgroup", "limits", "time zones", "tzdata", "space", "hosts", "latency"];
             object["status"] != "ok" && !about_machine.contains(&object["check"].as_str().unwrap())
         };
         let objects = answer.objects();

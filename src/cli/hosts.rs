@@ -15,16 +15,18 @@ use super::{Failure, print, print_json, when};
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::RunOn;
 use crate::operator::reason;
+use crate::operator::time_zones::host_versions;
 use crate::store::{Drained, Draining, HostDrain, SharedStore, StoreError};
 
 /// The time between two looks of `--wait`.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
-const COLUMNS: [Column<'static>; 5] = [
+const COLUMNS: [Column<'static>; 6] = [
     ("HOST", Fit::Wraps),
     ("STATE", Fit::Whole),
     ("SEEN", Fit::Whole),
     ("RUNNING", Fit::Whole),
+    ("TZDATA", Fit::Whole),
     ("DRAINED", Fit::Wraps),
 ];
 
@@ -68,6 +70,7 @@ struct Known {
     name: HostName,
     newest: Option<HostRow>,
     is_alive: bool,
+    tzdata: Option<String>,
     running: u64,
     drain: Option<HostDrain>,
 }
@@ -162,7 +165,9 @@ async fn read(store: &SharedStore) -> Result<Vec<Known>, StoreError> {
         }
     }
     let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).cloned().collect();
+    let versions = host_versions(store).await?;
     let known = |name: HostName| Known {
+        tzdata: newest.get(&name).and_then(|host| versions.version_of(host.instance)),
         is_alive: newest.get(&name).is_some_and(|host| alive.contains(&host.instance)),
         newest: newest.remove(&name),
         running: under_way.remove(name.as_str()).unwrap_or_default(),
@@ -193,6 +198,7 @@ impl Known {
             self.state().to_owned(),
             self.newest.as_ref().map(|host| when::relative(host.seen_at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
+            self.tzdata.clone().unwrap_or_default(),
             drained.unwrap_or_default(),
         ]
     }
@@ -205,6 +211,7 @@ impl Known {
             "stopping": newest.is_some_and(|host| self.is_alive && host.draining),
             "seen_at": newest.map(|host| when::json(host.seen_at)),
             "running": self.running,
+            "tzdata": self.tzdata,
             "drained": drain.is_some(),
             "drained_since": drain.map(|drain| when::json(drain.from)),
             "drained_by": drain.map(|drain| drain.by.as_str()),

@@ -6,6 +6,7 @@ use clap::Args;
 use super::after_restore::AfterRestore;
 use super::store::Opened;
 use super::{Failure, print};
+use crate::operator::time_zones::load_shared_rules;
 
 #[derive(Args, Debug)]
 pub(super) struct Migrate {
@@ -47,6 +48,7 @@ impl Migrate {
     }
 
     fn after_restore(&self, opened: &Opened) -> Result<(), Failure> {
+        opened.ask(load_shared_rules)?;
         AfterRestore { above: self.above, hold: self.hold, dry_run: self.dry_run }.run(opened)
     }
 }

@@ -1,4 +1,5 @@
 mod check;
+mod time_zones;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,15 +15,17 @@ use super::watch::watch;
 use super::{Failure, asked, overdue, print, print_json, restored, when};
 use crate::fleet::{HostName, HostRow};
 use crate::operator::fate::why_of_attempt;
+use crate::operator::time_zones::TzdataReport;
 use crate::operator::{Situation, clock};
-use crate::store::{Disagreement, PausedJob, RunRow};
+use crate::store::{Disagreement, PausedJob, RunRow, SharedStore, StoreError};
 
-const HOSTS: [Column<'static>; 6] = [
+const HOSTS: [Column<'static>; 7] = [
     ("HOST", Fit::Wraps),
     ("SEEN", Fit::Whole),
     ("UP", Fit::Whole),
     ("CLOCK", Fit::Whole),
     ("VERSION", Fit::Whole),
+    ("TZDATA", Fit::Whole),
     ("LABELS", Fit::Wraps),
 ];
 
@@ -66,22 +69,27 @@ impl Status {
     }
 
     fn show(&self, path: &Path) -> Result<(), Failure> {
+        let opened = Opened::new(path)?;
+        let read = async |store: &SharedStore| -> Result<_, StoreError> {
+            Ok((Situation::read(store).await?, TzdataReport::read(store, &opened.loaded().jobs).await?))
+        };
         if self.watch {
-            let opened = Opened::new(path)?;
-            return watch(&opened, async |store| Ok(Situation::read(store).await?.text(Utc::now())));
+            return watch(&opened, async |store| {
+                read(store).await.map(|(situation, tzdata)| situation.text(&tzdata, Utc::now()))
+            });
         }
-        let situation = Opened::new(path)?.ask_known(async |store| Situation::read(store).await)?;
+        let (situation, tzdata) = opened.ask_known(read)?;
         if self.json {
-            return print_json(&situation.objects());
+            return print_json(&situation.objects(&tzdata));
         }
-        print(&situation.text(Utc::now()))
+        print(&situation.text(&tzdata, Utc::now()))
     }
 }
 
 impl Situation {
-    fn text(&self, now: DateTime<Utc>) -> String {
-        let gone = self.roll.gone.iter().map(|host| gone_cells(host, now));
-        let hosts: Vec<_> = self.roll.live.iter().map(|host| host_cells(host, now)).chain(gone).collect();
+    fn text(&self, tzdata: &TzdataReport, now: DateTime<Utc>) -> String {
+        let gone = self.roll.gone.iter().map(|host| gone_cells(host, tzdata, now));
+        let hosts: Vec<_> = self.roll.live.iter().map(|host| host_cells(host, tzdata, now)).chain(gone).collect();
         let asked = self.asked.iter().map(|open| asked::cells(open, now));
         let open: Vec<_> = self.open.iter().map(|run| run_cells(run, now)).chain(asked).collect();
         let disagreements: Vec<_> = self.disagreements.iter().flat_map(disagreement_cells).collect();
@@ -108,12 +116,13 @@ impl Situation {
         let paused = if paused.is_empty() { paused } else { format!("\n{paused}") };
         let warning = if disagreements.is_empty() { "" } else { warning };
         let restored = restored::in_words(&self.counter, now);
-        format!("{restored}{hosts}\n{open}{overdue}{paused}{drained}{warning}{disagreements}")
+        let zones = time_zones::text(tzdata);
+        format!("{restored}{hosts}\n{open}{overdue}{paused}{drained}{zones}{warning}{disagreements}")
     }
 
-    fn objects(&self) -> Vec<Value> {
-        let gone = self.roll.gone.iter().map(|host| host_object("dead_host", host));
-        let hosts = self.roll.live.iter().map(|host| host_object("host", host)).chain(gone);
+    fn objects(&self, tzdata: &TzdataReport) -> Vec<Value> {
+        let gone = self.roll.gone.iter().map(|host| host_object("dead_host", host, tzdata));
+        let hosts = self.roll.live.iter().map(|host| host_object("host", host, tzdata)).chain(gone);
         let open = self.open.iter().map(run_object).chain(self.asked.iter().map(asked::object));
         let paused = self.paused.iter().map(paused_object);
         let drained = self.drains.iter().map(drained::object);
@@ -124,11 +133,12 @@ impl Situation {
             .chain(drained)
             .chain(self.disagreements.iter().map(disagreement_object))
             .chain(restored::object(&self.counter))
+            .chain(time_zones::objects(tzdata))
             .collect()
     }
 }
 
-fn host_cells(host: &HostRow, now: DateTime<Utc>) -> Vec<String> {
+fn host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<String> {
     let labels: Vec<_> = host.labels.iter().map(crate::fleet::Label::as_str).collect();
     let seen = when::relative(host.seen_at.min(now), now);
     vec![
@@ -137,14 +147,15 @@ fn host_cells(host: &HostRow, now: DateTime<Utc>) -> Vec<String> {
         when::ago(host.started_at.min(now), now),
         clock(host.clock_offset_ms),
         host.version.clone(),
+        tzdata.version_of(host.instance).unwrap_or_default(),
         labels.join(", "),
     ]
 }
 
 /// Of one that is gone only what tells when and which it was.
-fn gone_cells(host: &HostRow, now: DateTime<Utc>) -> Vec<String> {
+fn gone_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<String> {
     let seen = when::relative(host.seen_at.min(now), now);
-    let mut cells = host_cells(host, now);
+    let mut cells = host_cells(host, tzdata, now);
     [cells[1], cells[2], cells[3]] = [format!("DEAD, {seen}"), String::new(), String::new()];
     cells
 }
@@ -198,12 +209,13 @@ fn disagreement_cells(found: &Disagreement) -> Vec<Vec<String>> {
     versions.chain(missing).collect()
 }
 
-fn host_object(kind: &str, host: &HostRow) -> Value {
+fn host_object(kind: &str, host: &HostRow, tzdata: &TzdataReport) -> Value {
     json!({
         "kind": kind,
         "host": host.name.as_str(),
         "instance": host.instance.to_string(),
         "version": host.version,
+        "tzdata": tzdata.version_of(host.instance),
         "labels": host.labels.iter().map(crate::fleet::Label::as_str).collect::<Vec<_>>(),
         "schedule_digest": host.schedule_digest,
         "clock_offset_ms": host.clock_offset_ms,

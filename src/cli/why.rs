@@ -17,6 +17,7 @@ use super::table::width;
 use super::{Failure, print, print_json, when};
 use crate::job::{Job, JobName};
 use crate::operator::overdue;
+use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{Evidence, Finding, Standing, local};
 use crate::store::{Attempt, Silence};
 
@@ -46,10 +47,17 @@ impl Why {
         let name = JobName::new(&self.job).map_err(|error| Failure::usage(error.to_string()))?;
         let instant: Typed = typed(&self.instant.join(" ")).map_err(Failure::usage)?;
         let opened = Opened::new(path)?;
-        let job = opened.loaded().job(&name);
-        let zone = zone(job, &opened);
-        let within = instant.span(zone, Utc::now()).map_err(Failure::usage)?;
-        let standing = opened.ask_known(async |store| Standing::gather(store, &name).await)?;
+        let zone = zone(opened.loaded().job(&name), &opened);
+        // Before the database is asked, so that a wrong time is a usage error even if the database is down.
+        instant.span(zone, Utc::now()).map_err(Failure::usage)?;
+        opened.ask_known(load_shared_rules)?;
+        let job = opened.loaded().job(&name).map(|job| Job {
+            schedule: job.schedule.by_shared_rules().unwrap_or_else(|| job.schedule.clone()),
+            ..job.clone()
+        });
+        let job = job.as_ref();
+        let within = under_earlier_rules(job, instant.span(zone, Utc::now()).map_err(Failure::usage)?);
+        let standing = opened.ask(async |store| Standing::gather(store, &name).await)?;
         let attempts = opened.ask(async |store| store.attempts(&name, &within).await)?;
         let mut attempts = by_instant(attempts);
         let mut instants = instants(job, &within, &attempts);
@@ -63,7 +71,8 @@ impl Why {
             if job.is_none() && evidence.is_empty() {
                 return Err(no_job(&opened, &self.job, path));
             }
-            all.push(Explained { at, findings: evidence.findings(job) });
+            let findings = evidence.findings(job).into_iter().chain(earlier_rules_finding(job, at));
+            all.push(Explained { at, findings: findings.collect() });
         }
         if let Some(newest) = all.last_mut().filter(|one| one.at <= standing.now) {
             newest.findings.extend(standing.overdue.iter().map(overdue_finding));
@@ -107,6 +116,19 @@ fn overdue_finding(silence: &Silence) -> Finding {
     Finding::new("overdue", overdue::sentence(silence))
         .with("target", silence.target.as_str())
         .with("last_success_at", silence.last_success.map(when::json))
+}
+
+/// If a single time names no trigger because earlier time zone rules set that trigger elsewhere, the time that they set.
+fn under_earlier_rules(job: Option<&Job>, asked: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
+    let second = TimeDelta::seconds(1);
+    let job = job.filter(|job| asked.end - asked.start == second && !job.schedule.has_trigger_at(asked.start));
+    job.and_then(|job| job.schedule.trigger_under_earlier_rules(asked.start)).map_or(asked, |at| at..at + second)
+}
+
+fn earlier_rules_finding(job: Option<&Job>, at: DateTime<Utc>) -> Option<Finding> {
+    let version = job?.schedule.earlier_rules_at(at)?.to_string();
+    let sentence = format!("its time was set by the time zone rules of tzdata {version}, which have since changed");
+    Some(Finding::new("earlier_rules", sentence).with("tzdata", version))
 }
 
 fn by_instant(attempts: Vec<Attempt>) -> BTreeMap<DateTime<Utc>, Vec<Attempt>> {

@@ -9,7 +9,7 @@ use super::site::{Peer, Site};
 use super::{Plan, Shared};
 use crate::clock::{BootInstant, Trust};
 use crate::fleet::{HostName, HostRow, InstanceId};
-use crate::job::{Job, JobName};
+use crate::job::{Job, JobName, tzdata};
 use crate::run::Stop;
 use crate::store::{Disagreement, HostBeat, StoreError};
 use crate::{events, telemetry};
@@ -114,21 +114,22 @@ pub(super) async fn beat(shared: &Shared, said: &mut Said) -> Result<Heard, Stor
     let schedule_digest = shared.registered.borrow().digest.clone();
     let draining = *shared.stop.borrow() != Stop::No;
     let highest_token = shared.tokens.highest();
-    let fleet = shared
-        .store
-        .beat(&HostBeat {
-            instance: shared.instance,
-            name: shared.site.host.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            labels: shared.site.labels.iter().map(|label| label.as_str().to_owned()).collect(),
-            // What the tables know, so that nobody looks for a difference before it is there.
-            schedule_digest,
-            clock_offset_ms: shared.clock.offset().map(|offset| offset.num_milliseconds()),
-            draining,
-            stale_after: shared.options.heartbeat * 3,
-            highest_token,
-        })
-        .await?;
+    let beat = HostBeat {
+        instance: shared.instance,
+        name: shared.site.host.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        labels: shared.site.labels.iter().map(|label| label.as_str().to_owned()).collect(),
+        // What the tables know, so that nobody looks for a difference before it is there.
+        schedule_digest,
+        clock_offset_ms: shared.clock.offset().map(|offset| offset.num_milliseconds()),
+        draining,
+        stale_after: shared.options.heartbeat * 3,
+        highest_token,
+    };
+    let fleet = match shared.store.time_zones() {
+        Some(store) => store.beat_with_tzdata(&beat, Some(&tzdata::host_data().version_in_use().to_string())).await?,
+        None => shared.store.beat(&beat).await?,
+    };
     shared.health.answered();
     let longest_ttl = plan.longest_ttl(shared.options.heartbeat);
     if let Trust::Stepped(off_ms) = shared.clock.sample(fleet.sample, longest_ttl) {

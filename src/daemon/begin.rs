@@ -94,6 +94,7 @@ impl Shared {
 
     /// Makes the jobs of a plan known in place of those of the one before; new ones are accounted for from `since` on.
     pub(super) async fn register(&self, plan: &Plan, before: &Plan, since: BootInstant) -> Result<(), StoreError> {
+        self.agree_on_zone_rules().await?;
         let known_for = BootInstant::now().since(since);
         self.store.register(self.instance, &plan.seen(&self.site, before), known_for).await?;
         self.store.watch(&plan.watched(&self.site)).await
@@ -119,8 +120,9 @@ impl Shared {
 
     /// Takes new plans on until it is dropped.
     pub(super) async fn reload_on(&self, plans: &mut Receiver<Arc<Plan>>) {
-        while let Some(plan) = plans.recv().await {
+        while let Some(mut plan) = plans.recv().await {
             let _round = self.runner.handover.round().await;
+            Plan::follow_shared_rules(&mut plan);
             events::count_jobs(plan.names());
             events::daemon_reloaded(plan.len(), &plan.digest);
             let before = self.plan.send_replace(plan.clone());

@@ -148,7 +148,7 @@ async fn sweep(shared: &Shared, names: &BTreeSet<JobName>, settle: Settle) -> BT
     while shared.clock.is_doubted() || !shared.is_firm() {
         tokio::time::sleep(DOUBT_STEP).await;
     }
-    let plan = shared.registered.borrow().clone();
+    let plan = shared.registered_plan();
     // Triggers of each host are settled by that host, the others by a host that may run them while
     // there is one.
     let takers = shared.takers();
@@ -255,7 +255,7 @@ async fn sweep_job(
     let decided = tokio::task::spawn_blocking(move || grounds.decide(&progress)).await;
     // A panic was said already, and the next sweep tries again.
     let Ok(Some(mut decided)) = decided else { return Ok(true) };
-    if shared.may_yet_start(job, &decided) {
+    if shared.may_yet_start(job, &decided) || !shared.has_final_triggers(job, decided.through).await {
         return Ok(false);
     }
     at_most_one_late(shared, job, &mut decided, waiting).await?;

@@ -14,6 +14,7 @@
 //! | `requests` | hears what somebody asks for: runs to be stopped, hosts to be drained (`drains`), triggers by hand; `listening` says when to look |
 //! | `starts` | claims what somebody triggers by hand |
 //! | `footing` | judges whether the tables are older than what was seen of them; `token_record` keeps that |
+//! | `time_zones` | keeps the jobs on the cluster's time zone rules, and offers newer ones |
 //! | `pinging` | says to a monitoring service that this daemon lives |
 //! | `silence` | finds jobs that have not succeeded for too long |
 //! | `pruning` | forgets what is older than it is kept |
@@ -60,6 +61,7 @@ mod stopping;
 mod test_job;
 mod tick;
 mod ticker;
+mod time_zones;
 mod token_record;
 mod under_way;
 mod upgrade;

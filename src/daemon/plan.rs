@@ -53,6 +53,19 @@ impl Plan {
         self.jobs.keys()
     }
 
+    /// Moves the jobs to the cluster's time zone rules, and returns the names of those that it changed.
+    pub(super) fn follow_shared_rules(plan: &mut Arc<Self>) -> Vec<JobName> {
+        let moved = |job: &Arc<Job>| Some(Job { schedule: job.schedule.by_shared_rules()?, ..Job::clone(job) });
+        let mut changed = Vec::new();
+        for job in plan.jobs().filter_map(moved).collect::<Vec<_>>() {
+            changed.push(job.name.clone());
+            if let Some(planned) = Arc::make_mut(plan).jobs.get_mut(&job.name) {
+                planned.job = Arc::new(job);
+            }
+        }
+        changed
+    }
+
     /// What a job's definition hashes to.
     pub(super) fn digest_of(&self, name: &JobName) -> Option<&String> {
         self.jobs.get(name).map(|planned| &planned.digest)

@@ -100,7 +100,15 @@ impl Pursuit {
                 },
                 _ => return Pursued::GivenUp,
             };
-            if may_send && let Some(answer) = self.send(shared).await {
+            let is_scheduled = may_send && self.claim.kind == TriggerKind::Schedule;
+            let exists = if is_scheduled { shared.confirm_trigger(due).await } else { Some(true) };
+            if exists == Some(false) {
+                return Pursued::GivenUp;
+            }
+            if may_send
+                && exists.is_some()
+                && let Some(answer) = self.send(shared).await
+            {
                 return Pursued::Answered(answer);
             }
             self.rest(shared).await;

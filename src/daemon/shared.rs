@@ -20,6 +20,7 @@ use super::held_off::HeldOff;
 use super::in_force::Definitions;
 use super::room::HeldLocks;
 use super::site::{Peer, Site};
+use super::time_zones::ZoneRules;
 use super::token_record::TokenRecord;
 use super::under_way::UnderWay;
 use super::{FilesFit, Manager, Options, Plan};
@@ -53,6 +54,7 @@ pub(super) struct Shared {
     pub(super) gates: ClaimGates,
     pub(super) tokens: Tokens,
     pub(super) unsettled: Unsettled,
+    pub(super) zone_rules: ZoneRules,
     /// Written by whoever attends to triggers while the daemon comes to rest; taken by whoever goes on.
     pub(super) put_by: PutBy,
     /// Written by `tick`; read for the next version.
@@ -145,6 +147,7 @@ impl Shared {
             gates: ClaimGates::default(),
             tokens,
             unsettled: Unsettled::default(),
+            zone_rules: ZoneRules::default(),
             put_by: PutBy::default(),
             handed_out: watch::Sender::new(DateTime::UNIX_EPOCH),
             plan: watch::Sender::new(plan.clone()),

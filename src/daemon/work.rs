@@ -8,7 +8,9 @@ use tokio::time::{Instant, timeout_at};
 use super::beat::{self, Heard};
 use super::handover::Departure;
 use super::stopping::Obeyed;
-use super::{Order, Plan, Shared, alone, catch_up, pinging, pruning, recovery, requests, silence, starts, tick};
+use super::{
+    Order, Plan, Shared, alone, catch_up, pinging, pruning, recovery, requests, silence, starts, tick, time_zones,
+};
 
 /// How long a beat that is under way at the end is waited for; a database that is away has no answer.
 const LAST_BEAT: Duration = Duration::from_secs(2);
@@ -61,6 +63,7 @@ impl Shared {
                 silence::listen_on(self),
                 pinging::ping_on(self),
                 pruning::prune_on(self),
+                time_zones::poll(self),
                 self.index_history(),
                 self.reload_on(plans),
                 self.health.remind_on(),

@@ -17,6 +17,7 @@ mod lock;
 mod output;
 mod run;
 mod silence;
+mod time_zones;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -54,6 +55,7 @@ pub use run::{
     run_withdrawn, triggers_left_out, triggers_missed,
 };
 pub use silence::{SilenceLabel, job_overdue, job_recovered};
+pub(crate) use time_zones::{tzdata_changed, tzdata_conflicted, tzdata_postponed};
 
 /// Who logs, in every line.
 static IDENTITY: OnceLock<(String, String)> = OnceLock::new();

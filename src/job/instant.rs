@@ -6,7 +6,7 @@ use std::ops::Range;
 use chrono::{DateTime, Datelike, NaiveTime, SubsecRound, TimeDelta, Utc};
 use chrono_tz::Tz;
 
-use super::Moment;
+use super::{Moment, tzdata};
 
 /// An instant that was typed. What it means is known together with a zone and the time of day.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,7 +119,7 @@ impl Typed {
             Meaning::Length(length) => return self.beyond(now, -length),
             Meaning::Calendar { days, time } => (days, time),
         };
-        let here = now.with_timezone(&zone).naive_local();
+        let here = tzdata::local_time(now, zone).naive_local();
         let nearest = |time: NaiveTime| match side {
             Side::Past if time > here.time() => -1,
             Side::Future if time <= here.time() => 1,

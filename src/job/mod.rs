@@ -1,4 +1,5 @@
-//! Floor 1: what a job is and when it ticks. Pure: the only user of `cron` is [`schedule`].
+//! Floor 1: what a job is and when it ticks. The only user of `cron` is [`schedule`]. Pure, except that
+//! `tzdata` reads the host's time zone files.
 
 mod definition;
 pub mod instant;
@@ -13,6 +14,7 @@ mod placement;
 mod process;
 pub mod schedule;
 mod splay;
+pub(crate) mod tzdata;
 
 pub use definition::{CatchUp, Command, Job, OnCrash, Overlap};
 pub use moment::{InvalidMoment, Moment};

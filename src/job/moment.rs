@@ -1,5 +1,7 @@
-use chrono::{DateTime, Datelike, LocalResult, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, TimeZone, Utc};
-use chrono_tz::{GapInfo, Tz};
+use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
+use chrono_tz::Tz;
+
+use super::tzdata::{self, Occurrence};
 
 /// A moment as people write it: an instant, or a time or a day of a calendar whose zone stands elsewhere.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +96,23 @@ impl Moment {
             _ => self.start_in(zone),
         }
     }
+
+    /// The local time that [`start_in`](Self::start_in) converts; `None` if the moment has an offset.
+    pub(crate) fn local_start(self) -> Option<NaiveDateTime> {
+        match self {
+            Self::Instant(_) => None,
+            Self::Local(local) => Some(local),
+            Self::Day(day) => Some(day.and_time(NaiveTime::MIN)),
+        }
+    }
+
+    /// The local time that [`end_in`](Self::end_in) converts; `None` if the moment has an offset.
+    pub(crate) fn local_end(self) -> Option<NaiveDateTime> {
+        match self {
+            Self::Day(day) => Self::Day(day.succ_opt()?).local_start(),
+            _ => self.local_start(),
+        }
+    }
 }
 
 /// Local times of other years may not even be computed with.
@@ -105,32 +124,20 @@ fn instant_of(local: NaiveDateTime, zone: Tz) -> Result<DateTime<Utc>, InvalidMo
     if !is_near(local.date()) {
         return Err(InvalidMoment::TooFar);
     }
-    let shown = |at: &DateTime<Tz>| at.to_rfc3339_opts(SecondsFormat::AutoSi, false);
-    match zone.from_local_datetime(&local) {
-        LocalResult::Single(at) => Ok(at.to_utc()),
-        LocalResult::Ambiguous(first, second) => {
-            Err(InvalidMoment::Doubled { zone, first: shown(&first), second: shown(&second) })
+    let offsets = tzdata::newest(zone).offsets;
+    let shown = |at| offsets.local_time(at).to_rfc3339_opts(SecondsFormat::AutoSi, false);
+    match offsets.find(local) {
+        Occurrence::Once(at) => Ok(at),
+        Occurrence::Twice(first, second) => {
+            Err(InvalidMoment::Doubled { zone, first: shown(first), second: shown(second) })
         }
-        LocalResult::None => {
-            let after = gap_end(local, zone).map_or_else(|| "2027-01-01T03:00:00+01:00".to_owned(), |at| shown(&at));
-            Err(InvalidMoment::Skipped { zone, after })
-        }
+        Occurrence::Skipped(gap_end) => Err(InvalidMoment::Skipped { zone, after: shown(gap_end) }),
     }
 }
 
 /// The first instant that shows this day; where the zone leaves it out, the one after it.
 fn start_of(day: NaiveDate, zone: Tz) -> Option<DateTime<Utc>> {
-    let midnight = day.and_time(NaiveTime::MIN);
-    let start = match zone.from_local_datetime(&midnight) {
-        _ if !is_near(day) => return None,
-        LocalResult::Single(at) | LocalResult::Ambiguous(at, _) => at,
-        LocalResult::None => gap_end(midnight, zone)?,
-    };
-    Some(start.to_utc())
-}
-
-fn gap_end(local: NaiveDateTime, zone: Tz) -> Option<DateTime<Tz>> {
-    GapInfo::new(&local, &zone)?.end
+    is_near(day).then(|| tzdata::newest(zone).offsets.find(day.and_time(NaiveTime::MIN)).first())
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use siphasher::sip::SipHasher13;
 
-use super::{JobName, OutputFile};
+use super::{JobName, OutputFile, tzdata};
 use crate::fleet::HostName;
 
 /// The longest text that stands for a name, in bytes: several of them, and the number of a rotated file,
@@ -38,7 +38,7 @@ impl OutputFile {
     /// `-_.@+=,` is written as `%2F`, and so is a dot at the front. Two names never give the same text,
     /// except that of a name beyond 100 bytes the end is a hash.
     pub fn path(&self, names: &OutputNames<'_>) -> PathBuf {
-        let at = names.scheduled_at.with_timezone(&names.zone);
+        let at = tzdata::local_time(names.scheduled_at, names.zone);
         let values = [
             safe(names.job.as_str()),
             safe(names.host.as_str()),

@@ -7,6 +7,7 @@
 //! | `verdict` | what of that somebody should know of, the worst first |
 //! | `history`, `entry`, `fate`, `told` | runs: which one is meant, how it fares, who held it off |
 //! | `held` | locks, and what they guard |
+//! | `time_zones` | tzdata versions, and the jobs that a difference affects |
 //! | `why` | what became of one trigger |
 //! | `overdue`, `restored`, `when` | words |
 //!
@@ -32,6 +33,7 @@ mod roll;
 mod situation;
 pub mod starting;
 pub mod stopping;
+pub(crate) mod time_zones;
 pub mod told;
 pub mod verdict;
 pub mod when;

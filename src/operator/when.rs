@@ -4,6 +4,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
 
 use crate::clock::human;
+use crate::job::tzdata;
 
 /// RFC 3339 in UTC, for programs.
 pub fn json(at: DateTime<Utc>) -> String {
@@ -17,7 +18,7 @@ pub fn people(at: DateTime<Utc>) -> String {
 
 /// By the clocks of a zone, for people.
 pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
-    at.with_timezone(&zone).format("%a %Y-%m-%d %H:%M:%S %:z").to_string()
+    tzdata::local_time(at, zone).format("%a %Y-%m-%d %H:%M:%S %:z").to_string()
 }
 
 /// How far an instant lies from now.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::{Counter, StoreError};
+use super::{Counter, StoreError, TimeZones};
 use crate::clock::Sample;
 use crate::fleet::{HostName, HostRow, InstanceId, Label};
 use crate::lock::FencingToken;
@@ -73,6 +73,12 @@ pub trait Hosts: Send + Sync {
     /// # Cancel safety
     /// Safe: it only reads.
     async fn hosts(&self) -> Result<Vec<HostRow>, StoreError>;
+
+    /// The time zone rules that the hosts share. Without them, a daemon keeps the rules that its jobs were read with.
+    #[doc(hidden)]
+    fn time_zones(&self) -> Option<&dyn TimeZones> {
+        None
+    }
 }
 
 /// The labels of a column. Words of another version that this one refuses are left out: no job of

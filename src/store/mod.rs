@@ -37,6 +37,7 @@ mod schema;
 mod silences;
 mod sqlite;
 mod starts;
+mod time_zones;
 mod timeline;
 
 use std::sync::Arc;
@@ -66,6 +67,7 @@ pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Due, Silence, Silences, Watched};
 pub use starts::{CancelledStart, MissedStart, OpenStart, StartWish, StartedBy, Starts};
+pub(crate) use time_zones::{HostTzdata, RulesRow, RulesStamp, StoredRules, TimeZones, zone_histories};
 pub use timeline::{BriefHolds, LockCount, Timeline, TimelineQuery, Timelines};
 
 pub use crate::trigger::RangeKind;

@@ -3,6 +3,7 @@
 
 mod check;
 mod next;
+pub mod time_zones;
 
 use std::fs::{self, File};
 use std::process::Command;

@@ -1,1 +1,217 @@
-//! Hosts with different time zone rules, and updates of the rules.
+//! Updates of the time zone rules while daemons run, on one host or across a restart.
+//!
+//! The test rules move Tokyo, which has no clock changes, by a few seconds. Sixty jobs each take one second of the
+//! local minute, so some of them lie between the old and the new time whenever the update arrives.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use chrono::{DateTime, Utc};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::cli::time_zones::install_tzdata;
+use crate::support::answer::Answer;
+use crate::support::asking::command;
+use crate::support::daemon::BINARY;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::Schedule;
+use crate::support::tables::{Database, Run};
+use crate::support::wait::{PATIENCE, eventually};
+
+const TOKYO: &str = "timezone = \"Asia/Tokyo\"";
+
+/// Changes of the UTC offset in seconds. A smaller offset makes a local time come later.
+const LATER: i64 = -3;
+const EARLIER: i64 = 3;
+
+fn tzdir(fleet: &Fleet, host: &str) -> PathBuf {
+    fleet.folder().join(format!("tzdata-{host}"))
+}
+
+fn jobs(fleet: &Fleet, database: &Database) -> Schedule {
+    let add = |all: Schedule, second| all.job(&format!("s{second}"), &format!("{second} * * * * *"), "true", &[TOKYO]);
+    (0..60).fold(Schedule::new(fleet, database), add).bare("once", "true", &["at = \"2099-01-01T09:00\"", TOKYO])
+}
+
+fn launch(fleet: &mut Fleet, host: &str, schedule: &Schedule) {
+    fleet.configure(host, &schedule.on(host));
+    let tzdir = tzdir(fleet, host);
+    fleet.launch_with(host, &[("TZDIR", tzdir.to_str().unwrap())]);
+}
+
+/// Starts hosts with the real offset, and waits for a run.
+fn start(fleet: &mut Fleet, database: &Database, hosts: &[&str]) {
+    let schedule = jobs(fleet, database);
+    for host in hosts {
+        install_tzdata(&tzdir(fleet, host), "9000a", 0);
+        launch(fleet, host, &schedule);
+    }
+    fleet.wait_until_up();
+    eventually("a job has run", PATIENCE, || database.runs().iter().any(|run| run.state == "succeeded"));
+}
+
+fn ask(fleet: &Fleet, host: &str, arguments: &[&str]) -> Answer {
+    command(&fleet.config_path(host), arguments).env("TZDIR", tzdir(fleet, host)).output().unwrap().into()
+}
+
+fn find(answer: &Answer, field: &str, value: &str) -> Value {
+    answer.objects().into_iter().find(|object| object[field] == value).unwrap_or_else(|| panic!("{answer:?}"))
+}
+
+/// The shift of the rules by which a run was scheduled.
+fn shift_of(run: &Run) -> i64 {
+    let second: i64 = run.job[1..].parse().unwrap();
+    (second - run.scheduled_at.timestamp() + 30).rem_euclid(60) - 30
+}
+
+/// Waits for runs under the new rules and for catch-up, then checks that every local time ran exactly once.
+#[track_caller]
+fn assert_each_local_time_ran_once(database: &Database, shift: i64, since: DateTime<Utc>) {
+    let local = |run: &Run| run.scheduled_at.timestamp() + shift_of(run);
+    let new = || {
+        let runs = database.runs().into_iter();
+        runs.filter(|run| shift_of(run) == shift && run.scheduled_at > since).map(|run| local(&run)).collect::<Vec<_>>()
+    };
+    eventually("jobs run by the new rules", PATIENCE, || new().len() >= 4);
+    let last = new().into_iter().max().unwrap();
+    let times = || {
+        let mut times: Vec<_> = database.runs().iter().map(local).filter(|time| *time <= last).collect();
+        times.sort_unstable();
+        times
+    };
+    eventually("no local time is left out", PATIENCE, || times().windows(2).all(|pair| pair[1] - pair[0] <= 1));
+    assert!(times().windows(2).all(|pair| pair[0] != pair[1]), "a local time ran twice: {:?}", times());
+    assert_eq!(database.rows("trigger_ranges"), Vec::<Value>::new());
+    assert!(database.runs().iter().all(|run| run.state != "missed"));
+}
+
+#[test]
+fn an_update_on_one_host_moves_jobs_later_on_all_hosts_and_outlives_that_host() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    start(&mut fleet, &database, &["a", "b"]);
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", LATER);
+    fleet["b"].wait_for_event("tzdata.changed", |event| event["version"] == "9000b");
+
+    let status = ask(&fleet, "b", &["status", "--json"]);
+    assert_eq!(find(&status, "host", "b")["tzdata"], "9000a");
+    assert_eq!(find(&status, "kind", "time_zone")["tzdata"], "9000b");
+    let check = find(&ask(&fleet, "b", &["doctor", "--json"]), "check", "time zone rules");
+    assert_eq!(check["status"], "warn", "{check}");
+    assert!(check["found"].as_str().unwrap().contains("b (9000a)"), "{check}");
+    assert!(status.objects().iter().all(|object| object["kind"] != "disagreement"), "{status:?}");
+
+    fleet["a"].kill9();
+    assert_each_local_time_ran_once(&database, LATER, Utc::now());
+}
+
+#[test]
+fn an_update_across_a_restart_moves_jobs_earlier_and_why_finds_a_run_under_the_old_rules() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    start(&mut fleet, &database, &["a"]);
+    fleet.drain(PATIENCE);
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", EARLIER);
+    let schedule = jobs(&fleet, &database);
+    launch(&mut fleet, "a", &schedule);
+    assert_each_local_time_ran_once(&database, EARLIER, Utc::now());
+
+    let old = database.runs().into_iter().find(|run| shift_of(run) == 0 && run.state == "succeeded").unwrap();
+    let local = (old.scheduled_at + chrono::TimeDelta::hours(9)).format("%Y-%m-%dT%H:%M:%S").to_string();
+    let why = ask(&fleet, "a", &["why", &old.job, &local, "--json"]);
+    let scheduled_at = old.scheduled_at.to_rfc3339_opts(chrono::SecondsFormat::Secs, true);
+    assert_eq!(find(&why, "kind", "ran")["scheduled_at"], scheduled_at);
+    assert_eq!(find(&why, "kind", "earlier_rules")["tzdata"], "9000a");
+}
+
+#[test]
+fn a_host_that_has_not_polled_since_the_update_claims_nothing_by_the_old_rules() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    start(&mut fleet, &database, &["a"]);
+    install_tzdata(&tzdir(&fleet, "b"), "9000a", 0);
+    let rarely_polling = jobs(&fleet, &database).on("b").replace("ttl = \"8000ms\"", "ttl = \"1h\"");
+    fleet.configure("b", &rarely_polling.replace("heartbeat = \"1200ms\"", "heartbeat = \"10m\""));
+    let directory = tzdir(&fleet, "b");
+    fleet.launch_with("b", &[("TZDIR", directory.to_str().unwrap())]);
+    fleet.wait_until_up();
+    // Without its row, the other host does not delay the switch for it, as after a network partition.
+    database.execute("DELETE FROM hosts WHERE name = 'b'");
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", LATER);
+    assert_each_local_time_ran_once(&database, LATER, Utc::now());
+}
+
+#[test]
+fn a_reload_reads_the_update_and_moves_a_one_off_job() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    install_tzdata(&tzdir(&fleet, "a"), "9000a", 0);
+    let due = Utc::now() + chrono::TimeDelta::hours(1);
+    let at = format!("at = \"{}\"", (due + chrono::TimeDelta::hours(9)).format("%Y-%m-%dT%H:%M:%S"));
+    let schedule = Schedule::new(&fleet, &database).timing(3_600_000, 600_000, 500);
+    launch(&mut fleet, "a", &schedule.bare("once", "true", &[&at, TOKYO]));
+    fleet.wait_until_up();
+    let shift = due.timestamp() - Utc::now().timestamp() - 8;
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", shift);
+    fleet["a"].signal(Signal::HUP);
+    let run = database.wait_for_run("once", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(run.scheduled_at.timestamp(), due.timestamp() - shift);
+}
+
+/// The row of a host that reports no version, as release 238661b writes it.
+const RELEASED_HOST: &str = "
+INSERT INTO hosts (instance, name, version, schedule_digest, stale_after_ms, started_at, seen_at)
+VALUES (gen_random_uuid(), 'old', '0.1.0', '', 3600000, now(), now())";
+
+#[test]
+fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    let schedule = Schedule::new(&fleet, &database)
+        .job("moved", "0 9 * * *", "true", &[TOKYO])
+        .job("hourly", "0 * * * *", "true", &[TOKYO])
+        .job("utc", "0 9 * * *", "true", &[]);
+    fleet.configure("a", &schedule.on("a"));
+    assert_eq!(ask(&fleet, "a", &["migrate"]).code, 0);
+    database.execute(RELEASED_HOST);
+    install_tzdata(&tzdir(&fleet, "a"), "9000a", 3_600);
+    launch(&mut fleet, "a", &schedule);
+    let expect_warning = |event: &str, may_run_twice: bool| {
+        let logged = fleet["a"].wait_for_event(event, |_| true);
+        assert_eq!((&logged["jobs"], &logged["hosts"]), (&"moved".into(), &"old".into()));
+        let status = find(&ask(&fleet, "a", &["status", "--json"]), "kind", "tzdata_mismatch");
+        assert_eq!((&status["jobs"], &status["may_run_twice"]), (&["moved"].into(), &may_run_twice.into()));
+        let check = find(&ask(&fleet, "a", &["doctor", "--json"]), "check", "time zone rules");
+        assert!(check["status"] == "warn" && check["found"].as_str().unwrap().contains("moved"), "{check}");
+        assert!(ask(&fleet, "a", &["status"]).stdout.contains("moved"));
+    };
+    expect_warning("tzdata.postponed", false);
+    assert_eq!(database.query("SELECT version FROM time_zone_rules"), ["2025b"]);
+
+    database.execute("DELETE FROM hosts WHERE name = 'old'");
+    fleet["a"].wait_for_event("tzdata.changed", |event| event["version"] == "9000a");
+    database.execute(RELEASED_HOST);
+    expect_warning("tzdata.conflicted", true);
+}
+
+#[test]
+#[ignore = "needs --long"]
+fn a_rolling_upgrade_from_the_release_runs_each_local_time_once() {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/build-release");
+    let built = Answer::from(Command::new(script).arg("238661b").output().unwrap());
+    assert_eq!(built.code, 0, "{built:?}");
+    for (shift, is_postgres) in [(LATER, true), (EARLIER, false), (EARLIER, true), (LATER, false)] {
+        let mut fleet = Fleet::new();
+        let database = if is_postgres { Database::postgres() } else { Database::sqlite_in(fleet.folder()) };
+        let schedule = jobs(&fleet, &database);
+        fleet.configure("old", &schedule.on("old"));
+        fleet.install("old", &Path::new(built.stdout.trim_end()).join("cronlatch"));
+        let old = fleet.start_installed("old", &[("TZDIR", tzdir(&fleet, "old").to_str().unwrap())]);
+        install_tzdata(&tzdir(&fleet, "new"), "9000a", shift);
+        launch(&mut fleet, "new", &schedule);
+        fleet["new"].wait_for_event("tzdata.postponed", |_| true);
+        assert_each_local_time_ran_once(&database, 0, Utc::now());
+        fleet.install("old", Path::new(BINARY));
+        old.signal(Signal::USR2);
+        assert_each_local_time_ran_once(&database, shift, Utc::now());
+        assert!(fleet["new"].log().events("schedule.disagreement").is_empty());
+    }
+}

@@ -64,6 +64,26 @@ fn every_import_points_down_and_every_crate_keeps_to_its_room() {
     assert!(found.is_empty(), "\n{}", found.join("\n"));
 }
 
+/// `chrono_tz::Tz` names zones, but its offsets are out of date. These are the ways to reach them.
+#[test]
+fn only_one_module_reads_the_offsets_of_chrono_tz() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let reads_offsets = |path: &PathBuf| {
+        let text = fs::read_to_string(path).unwrap();
+        let is_conversion = |mention: &Mention| {
+            mention.path.first().is_some_and(|name| name.starts_with("chrono"))
+                && mention.path.iter().any(|part| ["TimeZone", "GapInfo", "prelude", "*"].contains(&part.as_str()))
+        };
+        [".with_timezone(", ".and_local_timezone("].iter().any(|call| text.contains(call))
+            || Source::read(path.strip_prefix(&src).unwrap().to_str().unwrap(), &text)
+                .mentions
+                .iter()
+                .any(is_conversion)
+    };
+    let found: Vec<_> = rust_files(&src).into_iter().filter(reads_offsets).collect();
+    assert_eq!(found, [src.join("job/tzdata/released.rs")], "use job::tzdata::local_time, or DateTime::to_utc");
+}
+
 /// What is wrong in a file, given its path under `src`.
 fn violations(name: &str, text: &str) -> Vec<String> {
     let source = Source::read(name, text);

@@ -67,7 +67,7 @@ impl Finding {
     pub(super) fn area(&self) -> Area {
         match self.check {
             "configuration" | "permissions" | "cluster" => Area::Configuration,
-            "users" | "limits" | "clock" | "cgroup" | "time zones" => Area::Host,
+            "users" | "limits" | "clock" | "cgroup" | "time zones" | "tzdata" => Area::Host,
             _ => Area::Database,
         }
     }

@@ -4,6 +4,7 @@ use rustix::process::{Resource, geteuid, getrlimit};
 
 use super::finding::Finding;
 use crate::config::{Loaded, Settings};
+use crate::job::tzdata;
 use crate::shim::{current_user, is_cgroup_delegated, is_clock_synchronised};
 
 /// What a run takes of a daemon at most: its channel, its shim, two streams and the writer of its files.
@@ -86,17 +87,16 @@ fn clock(synchronised: std::io::Result<bool>) -> Finding {
     }
 }
 
-/// Zones of schedules are built in; `timezone = "local"` and the jobs themselves need those of the host.
+/// `timezone = "local"` needs the name of the host's zone, and the jobs' own programs need its zone files.
 fn zones() -> Finding {
-    let built_in = format!("{} built in", chrono_tz::IANA_TZDB_VERSION);
-    if !Path::new("/usr/share/zoneinfo/UTC").exists() {
-        return Finding::warn("time zones", format!("{built_in}, none on this host for the jobs"), "install tzdata");
+    if !tzdata::host_data().directory.join("UTC").exists() {
+        return Finding::warn("time zones", "this host has no time zone files for the jobs", "install tzdata");
     }
     match iana_time_zone::get_timezone() {
-        Ok(local) => Finding::ok("time zones", format!("{built_in}; this host is in {local}")),
+        Ok(local) => Finding::ok("time zones", format!("this host is in {local}")),
         Err(_) => {
             let remedy = "link /etc/localtime, or don't write timezone = \"local\"";
-            Finding::warn("time zones", format!("{built_in}; this host's own is unknown"), remedy)
+            Finding::warn("time zones", "the time zone of this host is unknown", remedy)
         }
     }
 }

@@ -10,6 +10,7 @@ mod fleet;
 mod host;
 mod postgres;
 mod sqlite;
+mod time_zones;
 
 use std::path::Path;
 
@@ -68,7 +69,13 @@ fn check_up(path: &Path, loaded: &Loaded) -> Vec<Finding> {
             // It says what to do, as for a file on a network file system.
             Err(failure) => findings.push(Finding::fail("database", failure.message().to_owned(), "")),
         }
+        if findings.iter().any(|finding| finding.check == "schema" && finding.status == Status::Ok) {
+            // A store of its own, because connections belong to the runtime that opened them.
+            let store = open_store(settings, timing.call_timeout(), Missing::IsRefused);
+            findings.extend(store.ok().and_then(|store| time_zones::shared(&store, loaded)));
+        }
         findings.extend(host::findings(loaded, settings));
+        findings.push(time_zones::installed(loaded));
     }
     findings
 }

@@ -15,10 +15,11 @@
 //! What it leaves out: that cron starts jobs a second after the minute, and that the runs of several
 //! minutes in between are 10 seconds apart.
 
-use chrono::{DateTime, Offset, TimeDelta, TimeZone, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use super::times::{Shown, ShownDate, Times};
+use crate::job::tzdata;
 
 /// One look at the jobs.
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +54,8 @@ impl CronClock {
         let end = until.timestamp().div_euclid(60);
         let mut looks = Vec::new();
         let mut shown = LocalClock::default();
-        let mut virtual_minute = local_minute(zone, begin);
+        let offsets = tzdata::newest(zone).offsets;
+        let mut virtual_minute = local_minute(&offsets, begin);
         for minute in begin + 1..=end {
             let at = instant(minute);
             let mut look = |local: i64, jobs| {
@@ -61,7 +63,7 @@ impl CronClock {
                     looks.push(Look { at, shown: shown.at(local), jobs });
                 }
             };
-            let now = local_minute(zone, minute);
+            let now = local_minute(&offsets, minute);
             let ahead = now - virtual_minute;
             if (1..=LATE).contains(&ahead) {
                 (virtual_minute + 1..=now).for_each(|local| look(local, Jobs::All));
@@ -110,9 +112,8 @@ fn instant(minute: i64) -> DateTime<Utc> {
     DateTime::from_timestamp(minute * 60, 0).expect("a minute of a calendar year")
 }
 
-fn local_minute(zone: Tz, minute: i64) -> i64 {
-    let offset = zone.offset_from_utc_datetime(&instant(minute).naive_utc()).fix().local_minus_utc();
-    (minute * 60 + i64::from(offset)).div_euclid(60)
+fn local_minute(offsets: &tzdata::Offsets, minute: i64) -> i64 {
+    (minute * 60 + offsets.at(minute * 60)).div_euclid(60)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use super::compare::{Difference, Span, Starts};
 use super::note::{Kind, Note};
 use super::{Compared, Imported};
 use crate::cli::table::{Column, Fit, table};
+use crate::job::tzdata;
 
 /// What differs for every job, and is no line's fault.
 const FOR_ALL: [&str; 7] = [
@@ -32,7 +33,7 @@ pub(super) fn text(files: &[Imported], span: Span, zone: Tz, width: Option<usize
     if jobs.is_empty() {
         return text + "\nno job was made\n";
     }
-    let local = |at: DateTime<Utc>| at.with_timezone(&zone).format("%Y-%m-%d %H:%M %:z");
+    let local = |at: DateTime<Utc>| tzdata::local_time(at, zone).format("%Y-%m-%d %H:%M %:z");
     text += &format!("\nold and new times from {} to {} ({zone}):\n", local(span.from), local(span.until));
     text += &times(&jobs, files.len() > 1, zone, width);
     text += &differences(&jobs);
@@ -100,7 +101,7 @@ fn times(jobs: &[(&Imported, &Compared)], has_files: bool, zone: Tz, width: Opti
 
 fn first(starts: &Starts, zone: Tz) -> String {
     let shown: Vec<String> =
-        starts.first.iter().map(|at| at.with_timezone(&zone).format("%a %m-%d %H:%M").to_string()).collect();
+        starts.first.iter().map(|at| tzdata::local_time(*at, zone).format("%a %m-%d %H:%M").to_string()).collect();
     let more = if starts.count > starts.first.len() { ", .." } else { "" };
     shown.join(", ") + more
 }
@@ -123,7 +124,7 @@ fn differences(jobs: &[(&Imported, &Compared)]) -> String {
 
 fn instants(difference: &Difference, zone: Tz) -> String {
     let one = |(at, times): &(DateTime<Utc>, usize)| {
-        let at = at.with_timezone(&zone).format("%a %Y-%m-%d %H:%M %:z");
+        let at = tzdata::local_time(*at, zone).format("%a %Y-%m-%d %H:%M %:z");
         if *times == 1 { at.to_string() } else { format!("{at} ({times} times)") }
     };
     let named: Vec<String> = difference.first.iter().map(one).collect();

@@ -12,6 +12,8 @@ use chrono::{DateTime, Utc};
 use super::super::store::Opened;
 use super::super::{Failure, print, when};
 use crate::clock::{counted, human};
+use crate::config::Loaded;
+use crate::operator::time_zones::{Mismatch, TzdataReport};
 use crate::operator::verdict::{Finding, Severity, failed, findings};
 use crate::operator::{Jobs, Situation};
 use crate::store::{SharedStore, StoreError};
@@ -29,6 +31,7 @@ struct Facts {
     jobs: Jobs,
     /// Problems of this host's schedule files.
     problems: usize,
+    mismatches: Vec<Mismatch>,
 }
 
 /// Prints the verdict, and gives its exit code; never another than 0 to 3.
@@ -52,11 +55,11 @@ pub(super) fn run(path: &Path, only: &[String]) -> ExitCode {
 
 fn gather(path: &Path) -> Result<Facts, Failure> {
     let opened = Opened::new(path)?;
-    let problems = opened.loaded().problems.len();
-    let facts = opened.work(async |store| match tokio::time::timeout(WITHIN, Facts::read(store, problems)).await {
-        Ok(facts) => Ok(facts?),
-        Err(_) => Err(Failure::unavailable(format!("no answer from the database within {}", human(WITHIN)))),
-    });
+    let facts =
+        opened.work(async |store| match tokio::time::timeout(WITHIN, Facts::read(store, opened.loaded())).await {
+            Ok(facts) => Ok(facts?),
+            Err(_) => Err(Failure::unavailable(format!("no answer from the database within {}", human(WITHIN)))),
+        });
     // A look-up of a name that hangs is not waited for.
     opened.abandon();
     facts
@@ -69,9 +72,14 @@ fn unknown_job(facts: &Facts, only: &[String]) -> Option<String> {
 }
 
 impl Facts {
-    async fn read(store: &SharedStore, problems: usize) -> Result<Self, StoreError> {
+    async fn read(store: &SharedStore, loaded: &Loaded) -> Result<Self, StoreError> {
         store.check_schema().await?;
-        Ok(Self { situation: Situation::read(store).await?, jobs: Jobs::read(store).await?, problems })
+        Ok(Self {
+            situation: Situation::read(store).await?,
+            jobs: Jobs::read(store).await?,
+            problems: loaded.problems.len(),
+            mismatches: TzdataReport::read(store, &loaded.jobs).await?.mismatches,
+        })
     }
 
     /// As if there were these jobs alone; all if none is named.
@@ -82,6 +90,7 @@ impl Facts {
         let is_meant = |job: &str| names.iter().any(|name| name == job);
         self.jobs.names.retain(|job| is_meant(job.as_str()));
         self.jobs.outcomes.retain(|run| is_meant(&run.job));
+        self.mismatches.retain(|mismatch| mismatch.jobs.iter().any(|job| is_meant(job)));
         let situation = &mut self.situation;
         situation.silences.retain(|silence| is_meant(&silence.job));
         situation.open.retain(|run| is_meant(&run.job));
@@ -117,6 +126,9 @@ impl Facts {
             let text = format!("the schedule files of this host have {}", counted(self.problems, "problem"));
             findings.push(Finding::new(Severity::Warning, text.clone(), format!("{text}; see `cronlatch check`")));
         }
+        findings.extend(self.mismatches.iter().map(|mismatch| {
+            Finding::new(Severity::Warning, format!("outdated rules for {}", mismatch.zone), mismatch.to_string())
+        }));
         findings
     }
 

@@ -5,7 +5,7 @@ use super::typed::{read_moment, whole_seconds};
 use crate::config::document::{BLACKOUT, Field, Refused, Section, Typed, Value};
 use crate::config::problem::Problem;
 use crate::job::Moment;
-use crate::job::schedule::{Blackout, InvalidBlackout, Reading};
+use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, Reading};
 
 const REMEDY: &str = "write { from = \"2027-12-24\", until = \"2027-12-26\" } or { schedule = \"0 22 * * FRI\", lasts = \"58h\" } in the list";
 
@@ -16,6 +16,15 @@ pub enum TypedBlackout {
     Between(Typed<Moment>, Typed<Moment>),
     /// `schedule` and `lasts`.
     Recurring(Typed<String>, Typed<Duration>),
+}
+
+impl TypedBlackout {
+    pub(super) fn local_bounds(&self) -> LocalBounds {
+        match self {
+            Self::Between(from, until) => (from.value.local_start(), until.value.local_end()),
+            Self::Recurring(..) => (None, None),
+        }
+    }
 }
 
 /// Reads the list.

@@ -8,7 +8,7 @@ use super::blackouts::blackout_of;
 use super::typed::{Ticks, TypedTicking};
 use crate::config::document::{Field, Typed};
 use crate::config::problem::Problem;
-use crate::job::schedule::{Blackout, InvalidEvery, InvalidSchedule, Reading, Schedule};
+use crate::job::schedule::{Blackout, InvalidEvery, InvalidSchedule, LocalTimes, Reading, Schedule};
 use crate::job::{InvalidMoment, JobName, Moment};
 
 /// How many periods are looked at, of which the shortest counts. More than one, so that hosts which read an uneven
@@ -54,7 +54,17 @@ impl Ticking<'_> {
         else {
             return Err(problems);
         };
-        self.without(schedule.within(from, until), blackouts)
+        Ok(self.without(schedule.within(from, until), blackouts)?.with_local_times(self.local_times(&ticks.value)))
+    }
+
+    fn local_times(&self, ticks: &Ticks) -> LocalTimes {
+        let (from, until) = (self.keys.active_from.typed(), self.keys.active_until.typed());
+        let blackouts = self.keys.blackouts.typed().into_iter().flat_map(|all| &all.value);
+        LocalTimes {
+            at: if let Ticks::At(moment) = ticks { moment.local_start() } else { None },
+            window: (from.and_then(|it| it.value.local_start()), until.and_then(|it| it.value.local_end())),
+            blackouts: blackouts.map(|blackout| blackout.value.local_bounds()).collect(),
+        }
     }
 
     fn without(&self, schedule: Schedule, blackouts: Vec<Blackout>) -> Result<Schedule, Vec<Problem>> {

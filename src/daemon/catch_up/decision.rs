@@ -119,7 +119,8 @@ pub(super) fn decide(
 
 /// The triggers of a job that a database that came from a backup knows nothing of; `None` if there are none.
 pub fn unknown_triggers(job: &Job, unknown: &Unknown) -> Option<TriggerRange> {
-    let found = gaps(&job.schedule, unknown.after, unknown.through, &unknown.with_row, 1).filter(|_| job.enabled)?;
+    let schedule = job.schedule.by_shared_rules().unwrap_or_else(|| job.schedule.clone());
+    let found = gaps(&schedule, unknown.after, unknown.through, &unknown.with_row, 1).filter(|_| job.enabled)?;
     range(&found, 0, RangeKind::Missed, MissedReason::Restored)
 }
 

@@ -21,6 +21,7 @@ use super::{Page, Place, Viewer, forms};
 use crate::clock::human;
 use crate::http::app::App;
 use crate::http::problem::Problem;
+use crate::job::tzdata;
 use crate::job::{Job, JobName};
 use crate::operator::when::{json, people};
 use crate::store::PausedJob;
@@ -138,7 +139,7 @@ fn schedule(viewer: &Viewer, known: &Known<'_>, now: DateTime<Utc>) -> Markup {
 
 /// By the clocks of the job, with the year where it is another one.
 fn told(at: DateTime<Utc>, now: DateTime<Utc>, zone: Tz) -> String {
-    let (at, now) = (at.with_timezone(&zone), now.with_timezone(&zone));
+    let (at, now) = (tzdata::local_time(at, zone), tzdata::local_time(now, zone));
     let format = if at.year() == now.year() { "%a %-d %b, %H:%M:%S" } else { "%a %-d %b %Y, %H:%M:%S" };
     at.format(format).to_string()
 }

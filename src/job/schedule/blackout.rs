@@ -9,6 +9,7 @@ use super::first_instant;
 use super::reading::Reading;
 use super::rfc3339;
 use super::source::Crontab;
+use crate::job::tzdata::Zone;
 
 /// The longest that a recurring blackout may last: a year.
 const MAX_LASTS: Duration = Duration::from_secs(366 * 24 * 60 * 60);
@@ -26,7 +27,7 @@ pub(super) enum Recurrence {
     /// From its start, up to but not including its end.
     Once { from: DateTime<Utc>, until: DateTime<Utc> },
     /// From each instant of an expression on.
-    Recurring { starts: Crontab, zone: Tz, lasts: TimeDelta },
+    Recurring { starts: Crontab, zone: Zone, lasts: TimeDelta },
 }
 
 /// Why a blackout can't be.
@@ -56,7 +57,11 @@ impl Blackout {
             return Err(InvalidBlackout::Lasts);
         }
         let lasts = TimeDelta::from_std(lasts).map_err(|_| InvalidBlackout::Lasts)?;
-        Ok(Self(Recurrence::Recurring { starts: Crontab::read([expression], how)?, zone: how.zone, lasts }))
+        Ok(Self(Recurrence::Recurring {
+            starts: Crontab::read([expression], how)?,
+            zone: Zone::current(how.zone),
+            lasts,
+        }))
     }
 
     /// When it is.
@@ -68,8 +73,8 @@ impl Blackout {
     /// expression are alike on each of its days, so the first tell.
     fn is_dense(&self) -> bool {
         let Recurrence::Recurring { starts, zone, lasts } = &self.0 else { return false };
-        let next = |start: &DateTime<Utc>| starts.next_after(*zone, *start).filter(|next| *next - *start <= *lasts);
-        let first = starts.next_after(*zone, first_instant());
+        let next = |start: &DateTime<Utc>| starts.next_after(zone, *start).filter(|next| *next - *start <= *lasts);
+        let first = starts.next_after(zone, first_instant());
         std::iter::successors(first, next).nth(MOST_IN_A_ROW).is_some()
     }
 
@@ -78,7 +83,7 @@ impl Blackout {
         match &self.0 {
             Recurrence::Once { from, until } => (*from <= instant && instant < *until).then_some(*until),
             Recurrence::Recurring { starts, zone, lasts } => {
-                let start = starts.next_after(*zone, instant.checked_sub_signed(*lasts)?)?;
+                let start = starts.next_after(zone, instant.checked_sub_signed(*lasts)?)?;
                 (start <= instant).then(|| start + *lasts)
             }
         }
@@ -88,7 +93,7 @@ impl Blackout {
     fn next_start(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
         match &self.0 {
             Recurrence::Once { from, until } => (*from > after && from < until).then_some(*from),
-            Recurrence::Recurring { starts, zone, .. } => starts.next_after(*zone, after),
+            Recurrence::Recurring { starts, zone, .. } => starts.next_after(zone, after),
         }
     }
 
@@ -99,7 +104,7 @@ impl Blackout {
             }
             Recurrence::Recurring { starts, zone, lasts } => {
                 let mut canon = vec![("blackout_lasts_s", lasts.num_seconds().to_string())];
-                canon.extend(starts.canon(*zone));
+                canon.extend(starts.canon(zone.name));
                 canon
             }
         }
@@ -117,6 +122,32 @@ impl Blackouts {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Blackout> {
         self.0.iter()
+    }
+
+    /// The zone of the first recurring blackout.
+    pub(super) fn zone(&self) -> Option<Tz> {
+        self.iter().find_map(|blackout| match &blackout.0 {
+            Recurrence::Recurring { zone, .. } => Some(zone.name),
+            Recurrence::Once { .. } => None,
+        })
+    }
+
+    /// The same blackouts under other rules of a zone. `bounds` has the start and end of each, where they move.
+    pub(super) fn under(
+        &self,
+        rules: &Zone,
+        mut bounds: impl Iterator<Item = (Option<DateTime<Utc>>, Option<DateTime<Utc>>)>,
+    ) -> Self {
+        let mut blackouts = self.0.to_vec();
+        for Blackout(recurrence) in &mut blackouts {
+            let (start, end) = bounds.next().unwrap_or_default();
+            match recurrence {
+                Recurrence::Once { from, until } => (*from, *until) = (start.unwrap_or(*from), end.unwrap_or(*until)),
+                Recurrence::Recurring { zone, .. } if zone.name == rules.name => zone.clone_from(rules),
+                Recurrence::Recurring { .. } => {}
+            }
+        }
+        Self::new(blackouts)
     }
 
     /// The latest end of the windows that `instant` lies in.

@@ -1,7 +1,8 @@
-use chrono::{DateTime, LocalResult, NaiveDateTime, Offset, TimeDelta, TimeZone, Utc};
-use chrono_tz::{GapInfo, Tz, TzOffset};
+use chrono::{DateTime, NaiveDateTime, TimeDelta, Utc};
 
 use super::reading::{FoldRule, GapRule};
+use super::stretch::instant;
+use crate::job::tzdata::{Occurrence, Zone};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 
@@ -24,7 +25,7 @@ impl ClockChange {
 /// `ticks` answers the first local time strictly later than the one given. It is asked once, and
 /// once more for each gap that is left out or fold that is passed.
 pub(super) fn next_instant(
-    zone: Tz,
+    zone: &Zone,
     rule: ClockChange,
     after: DateTime<Utc>,
     ticks: impl Fn(NaiveDateTime) -> Option<NaiveDateTime>,
@@ -46,15 +47,17 @@ pub(super) fn next_instant(
     }
     loop {
         from = ticks(from)?;
-        let instant = match (zone.offset_from_local_datetime(&from), rule.gap) {
-            (LocalResult::Single(offset), _) => instant_of(from, offset),
-            (LocalResult::Ambiguous(before, since), _) => {
-                let first = instant_of(from, before);
-                if first > after && rule.fold != FoldRule::Second { first } else { instant_of(from, since) }
+        let instant = match (zone.offsets.find(from), rule.gap) {
+            (Occurrence::Once(at), _) | (Occurrence::Skipped(at), GapRule::Run) => at,
+            (Occurrence::Twice(first, second), _) => {
+                if first > after && rule.fold != FoldRule::Second {
+                    first
+                } else {
+                    second
+                }
             }
-            (LocalResult::None, GapRule::Run) => gap_end(zone, from),
-            (LocalResult::None, GapRule::Skip) => {
-                from = local_of(zone, gap_end(zone, from)) - SECOND;
+            (Occurrence::Skipped(gap_end), GapRule::Skip) => {
+                from = local_of(zone, gap_end) - SECOND;
                 continue;
             }
         };
@@ -65,28 +68,12 @@ pub(super) fn next_instant(
     }
 }
 
-fn offset_at(zone: Tz, instant: DateTime<Utc>) -> TimeDelta {
-    length(&zone.offset_from_utc_datetime(&instant.naive_utc()))
+fn offset_at(zone: &Zone, at: DateTime<Utc>) -> TimeDelta {
+    TimeDelta::seconds(zone.offsets.at(at.timestamp()))
 }
 
-fn local_of(zone: Tz, instant: DateTime<Utc>) -> NaiveDateTime {
-    instant.naive_utc() + offset_at(zone, instant)
-}
-
-fn instant_of(local: NaiveDateTime, offset: TzOffset) -> DateTime<Utc> {
-    (local - length(&offset)).and_utc()
-}
-
-fn length(offset: &TzOffset) -> TimeDelta {
-    TimeDelta::seconds(offset.fix().local_minus_utc().into())
-}
-
-/// The instant at which the clocks jump over `local`.
-fn gap_end(zone: Tz, local: NaiveDateTime) -> DateTime<Utc> {
-    let (begin, offset) = GapInfo::new(&local, &zone)
-        .and_then(|gap| gap.begin)
-        .expect("a local time without an offset lies between two offsets");
-    instant_of(begin, offset)
+fn local_of(zone: &Zone, at: DateTime<Utc>) -> NaiveDateTime {
+    at.naive_utc() + offset_at(zone, at)
 }
 
 /// Local times that a zone has twice: once before its `turn`, once since.
@@ -98,25 +85,11 @@ struct Fold {
 }
 
 impl Fold {
-    /// The fold that `instant` lies in, in its first or its second pass.
-    fn around(zone: Tz, instant: DateTime<Utc>) -> Option<Self> {
-        let local = local_of(zone, instant);
-        let LocalResult::Ambiguous(before, since) = zone.offset_from_local_datetime(&local) else {
-            return None;
-        };
-        // chrono-tz tells both offsets but not when they change: halve the time between the two
-        // instants that show this local time, twelve steps for an hour.
-        let (mut low, mut turn) = (instant_of(local, before), instant_of(local, since));
-        let (before, since) = (length(&before), length(&since));
-        while turn - low > SECOND {
-            let middle = low + TimeDelta::seconds((turn - low).num_seconds() / 2);
-            if offset_at(zone, middle) == before {
-                low = middle;
-            } else {
-                turn = middle;
-            }
-        }
-        Some(Self { turn, before, since })
+    /// The fold that `at` lies in, in its first or its second pass.
+    fn around(zone: &Zone, at: DateTime<Utc>) -> Option<Self> {
+        let Occurrence::Twice(first, second) = zone.offsets.find(local_of(zone, at)) else { return None };
+        let turn = zone.offsets.changes(first.timestamp() + 1, second.timestamp() + 1).next()?;
+        Some(Self { turn: instant(turn), before: offset_at(zone, first), since: offset_at(zone, second) })
     }
 
     /// The first tick after `from`, a local time of the first pass, that lies in the fold: in the

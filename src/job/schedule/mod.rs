@@ -50,8 +50,10 @@
 //!
 //! # What it does not do
 //! It doesn't know the present: whether an expression has any instant *left* is asked by
-//! [`Schedule::spent`]. Years end with 2100, and the clock changes with those that
-//! the compiled-in tz database knows. It knows no holidays.
+//! [`Schedule::spent`]. Years end with 2100. It knows no holidays.
+//!
+//! A schedule keeps the time zone rules that were current when it was created: the host's tzdata or the bundled copy,
+//! whichever is newer.
 
 mod blackout;
 mod cautions;
@@ -60,8 +62,10 @@ mod error;
 mod every;
 mod expression;
 mod local;
+mod local_times;
 mod passed;
 mod reading;
+mod rule_changes;
 mod source;
 mod stored;
 mod stretch;
@@ -71,11 +75,13 @@ mod zone;
 pub(super) mod zone_alone;
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, NaiveDate, NaiveTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
 use chrono_tz::Tz;
 
+use super::tzdata::{self, Zone};
 use blackout::Blackouts;
 use every::Every;
 use source::{Crontab, Source};
@@ -87,6 +93,7 @@ pub use cautions::Caution;
 pub use error::{FieldProblem, InvalidSchedule};
 pub use every::InvalidEvery;
 pub use expression::{Field, MAX_BYTES};
+pub(crate) use local_times::{LocalBounds, LocalTimes};
 pub use passed::{Passed, Span};
 pub use reading::{FoldRule, GapRule, Reading};
 pub use zone::{InvalidZone, parse_zone};
@@ -94,10 +101,13 @@ pub use zone::{InvalidZone, parse_zone};
 /// When a job ticks, and in which zone that is told. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    zone: Tz,
+    zone: Zone,
     source: Source,
     window: Window,
     blackouts: Blackouts,
+    local_times: Option<Arc<LocalTimes>>,
+    /// Present if the schedule follows the rules of a cluster.
+    past: Option<Arc<rule_changes::Past>>,
 }
 
 /// After so many blackout windows in a row that took every instant, no more are looked for.
@@ -154,13 +164,15 @@ impl Schedule {
     }
 
     fn of(source: Source, zone: Tz) -> Self {
-        Self { zone, source, window: Window::default(), blackouts: Blackouts::default() }
+        let (zone, window, blackouts) = (Zone::current(zone), Window::default(), Blackouts::default());
+        Self { zone, source, window, blackouts, local_times: None, past: None }
     }
 
     /// Ticks from `from` on, up to but not including `until`, instead of what it was told before.
     #[must_use]
     pub fn within(self, from: Option<DateTime<Utc>>, until: Option<DateTime<Utc>>) -> Self {
-        Self { window: Window { from, until }, ..self }
+        let local_times = self.local_times_except(|times| times.window = (None, None));
+        Self { window: Window { from, until }, local_times, past: None, ..self }
     }
 
     /// Doesn't tick in these times, instead of those it was told before. [`within`](Self::within)
@@ -170,7 +182,8 @@ impl Schedule {
     /// [`InvalidSchedule::DenseBlackout`] when the windows of one are too many in a row,
     /// [`InvalidSchedule::BlackedOut`] when they leave no instant.
     pub fn without(self, blackouts: Vec<Blackout>) -> Result<Self, InvalidSchedule> {
-        let bare = Self { blackouts: Blackouts::default(), ..self };
+        let local_times = self.local_times_except(|times| times.blackouts.clear());
+        let bare = Self { blackouts: Blackouts::default(), local_times, past: None, ..self };
         let ticks = |schedule: &Self| schedule.next_after(DateTime::<Utc>::MIN_UTC).is_some();
         let schedule = Self { blackouts: Blackouts::new(blackouts), ..bare.clone() };
         match ticks(&bare) {
@@ -185,14 +198,14 @@ impl Schedule {
     /// accounted for.
     pub fn spent(&self, now: DateTime<Utc>) -> Vec<usize> {
         match &self.source {
-            Source::Crontab(crontab) => crontab.all_spent_at(self.zone, now).collect(),
+            Source::Crontab(crontab) => crontab.all_spent_at(&self.zone, now).collect(),
             Source::Every(_) | Source::At(_) | Source::ByHand => Vec::new(),
         }
     }
 
     /// The zone whose local time the expressions speak of.
     pub fn zone(&self) -> Tz {
-        self.zone
+        self.zone.name
     }
 
     /// Whether it never ticks by itself.
@@ -210,9 +223,13 @@ impl Schedule {
     /// About a microsecond, and bounded for any expression: the search ends with the year 2100, or
     /// after 10,000 blackout windows that took every instant.
     pub fn next_after(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        self.next_across_periods(after)
+    }
+
+    fn next_by_present_rules(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
         let mut after = self.window.enter(after);
         for _ in 0..MAX_WINDOWS {
-            let next = self.source.next_after(self.zone, after)?;
+            let next = self.source.next_after(&self.zone, after)?;
             if self.window.is_left_at(next) {
                 return None;
             }
@@ -230,27 +247,38 @@ impl Schedule {
     ///
     /// It is exact but for windows and blackouts that begin and end tens of thousands of times.
     pub fn passed(&self, after: DateTime<Utc>, through: DateTime<Utc>) -> Passed {
+        self.passed_across_periods(after, through)
+    }
+
+    fn passed_by_present_rules(&self, after: DateTime<Utc>, through: DateTime<Utc>) -> Passed {
         let stretch = Stretch::later_than(after, through).common(self.window.stretch());
-        passed::passed(&self.source, self.zone, &self.blackouts, stretch)
+        passed::passed(&self.source, &self.zone, &self.blackouts, stretch)
     }
 
     /// What it means, in plain English: `at 02:15 on Monday to Friday, Europe/Berlin`.
     pub fn words(&self) -> String {
-        words::words(&self.source, self.zone, self.window, self.blackouts.iter())
+        words::words(&self.source, self.zone.name, self.window, self.blackouts.iter())
     }
 
     /// What is surprising about its expressions, each thing once: clock changes within the 366 days
     /// from `from` on, steps that don't divide their range, days that months lack, day fields that
     /// are joined in another way than it seems.
     pub fn cautions(&self, from: DateTime<Utc>) -> Vec<Caution> {
-        let setting = cautions::Setting { zone: self.zone, window: self.window, blackouts: &self.blackouts, from };
+        let setting = cautions::Setting { zone: &self.zone, window: self.window, blackouts: &self.blackouts, from };
         cautions::cautions(self.source.expressions(), setting)
     }
 
     /// Names and values of all that decides when it ticks, for a digest: two schedules with the same
     /// tick at the same instants.
+    ///
+    /// It does not depend on the time zone rules in use. Local times in a configuration file are converted with the
+    /// fixed rules of tzdata 2025b, so the times in the result identify the schedule but may not be its triggers.
     pub fn canon(&self) -> Vec<(&'static str, String)> {
-        let mut canon = self.source.canon(self.zone);
+        if self.local_times.is_some() {
+            let frozen = Zone { name: self.zone.name, offsets: tzdata::released::rules(self.zone.name).offsets };
+            return Self { local_times: None, ..self.under(&frozen) }.canon();
+        }
+        let mut canon = self.source.canon(self.zone.name);
         let bounds = [("active_from", self.window.from), ("active_until", self.window.until)];
         canon.extend(bounds.into_iter().filter_map(|(name, bound)| Some((name, rfc3339(bound?)))));
         canon.extend(self.blackouts.canon());
@@ -279,7 +307,7 @@ const fn utc_midnight(year: i32, month: u32, day: u32) -> DateTime<Utc> {
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.source {
-            Source::Crontab(crontab) => write!(f, "{crontab} ({})", self.zone),
+            Source::Crontab(crontab) => write!(f, "{crontab} ({})", self.zone.name),
             Source::Every(every) if every.offset() == 0 => write!(f, "every {}s", every.period()),
             Source::Every(every) => write!(f, "every {}s, offset {}s", every.period(), every.offset()),
             Source::At(instant) => write!(f, "at {}", rfc3339(*instant)),

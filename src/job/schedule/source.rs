@@ -8,6 +8,7 @@ use super::every::Every;
 use super::expression::Expression;
 use super::reading::{FoldRule, GapRule, Reading};
 use super::{InvalidSchedule, first_instant, last_instant, local, rfc3339};
+use crate::job::tzdata::Zone;
 
 /// Where the instants of a schedule come from, windows and blackouts aside.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +25,7 @@ pub(super) enum Source {
 
 impl Source {
     /// The first instant later than `after`.
-    pub(super) fn next_after(&self, zone: Tz, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    pub(super) fn next_after(&self, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
         match self {
             Self::Crontab(crontab) => crontab.next_after(zone, after),
             Self::Every(every) => every.next_after(bounded(after)?).filter(|next| *next <= last_instant()),
@@ -78,7 +79,7 @@ impl Crontab {
             return Err(InvalidSchedule::NoExpression);
         }
         let crontab = Self { expressions, gap: how.gap, fold: how.fold };
-        match crontab.spent_at(how.zone, first_instant()) {
+        match crontab.spent_at(&Zone::current(how.zone), first_instant()) {
             Some(spent) => Err(InvalidSchedule::NeverFires { expression: spent.to_owned(), zone: how.zone }),
             None => Ok(crontab),
         }
@@ -90,12 +91,12 @@ impl Crontab {
     }
 
     /// The first expression that names nothing later than `after`.
-    pub(super) fn spent_at(&self, zone: Tz, after: DateTime<Utc>) -> Option<&str> {
+    pub(super) fn spent_at(&self, zone: &Zone, after: DateTime<Utc>) -> Option<&str> {
         self.all_spent_at(zone, after).next().map(|spent| self.expressions[spent].text())
     }
 
     /// The places of all such expressions.
-    pub(super) fn all_spent_at(&self, zone: Tz, after: DateTime<Utc>) -> impl Iterator<Item = usize> + '_ {
+    pub(super) fn all_spent_at(&self, zone: &Zone, after: DateTime<Utc>) -> impl Iterator<Item = usize> {
         let fires =
             move |expression: &Expression| bounded(after).and_then(|after| next_of(expression, zone, after)).is_some();
         let places = self.expressions.iter().enumerate();
@@ -103,7 +104,7 @@ impl Crontab {
     }
 
     /// The first instant later than `after`.
-    pub(super) fn next_after(&self, zone: Tz, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    pub(super) fn next_after(&self, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
         let after = bounded(after)?;
         self.expressions.iter().filter_map(|expression| next_of(expression, zone, after)).min()
     }
@@ -124,7 +125,7 @@ fn bounded(after: DateTime<Utc>) -> Option<DateTime<Utc>> {
     (after <= last_instant()).then_some(after)
 }
 
-fn next_of(expression: &Expression, zone: Tz, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+fn next_of(expression: &Expression, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
     local::next_instant(zone, expression.clock_change(), after, |local| expression.next_local(local))
 }
 

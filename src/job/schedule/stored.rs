@@ -1,27 +1,59 @@
 //! A schedule as the shared tables keep it: what was due before an edit is told by it when no host has the definition any
 //! more.
 
+use std::hash::Hasher;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
+use siphasher::sip::SipHasher13;
 
-use super::{Blackout, FoldRule, GapRule, Reading, Schedule};
+use super::{Blackout, FoldRule, GapRule, LocalTimes, Reading, Schedule};
 use crate::job::JobName;
+use crate::job::tzdata::Zone;
 
 /// Names and values, as [`Schedule::canon`] gives them: what tells when it ticks, then its bounds, then its blackouts.
 type Pairs = [(String, String)];
 
+/// The name of an optional last pair. Its value is JSON: the zone and the schedule's [`LocalTimes`].
+const LOCAL_TIMES: &str = "local_times";
+
 impl Schedule {
     /// Writes it down, for [`from_stored`](Self::from_stored).
     pub fn to_stored(&self) -> String {
-        serde_json::to_string(&self.canon()).expect("texts can be written as JSON")
+        let mut pairs = self.canon();
+        let local_times = self.local_times.as_deref().map(|times| serde_json::json!([self.zone.name.name(), times]));
+        pairs.extend(local_times.map(|json| (LOCAL_TIMES, json.to_string())));
+        serde_json::to_string(&pairs).expect("texts can be written as JSON")
+    }
+
+    /// Identifies the schedule in the history of a zone. The value is stored, so it must never change.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        fingerprint(self.canon().iter().map(|(name, value)| (*name, value.as_str())))
+    }
+
+    /// The [`fingerprint`](Self::fingerprint) of a stored schedule, including one that release 238661b wrote.
+    pub(crate) fn fingerprint_of_stored(stored: &str) -> Option<u64> {
+        let pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
+        let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        Some(fingerprint(pairs.filter(|(name, _)| *name != LOCAL_TIMES)))
     }
 
     /// Reads what was written down for the job of that name. `None`: another version wrote it, and this one doesn't
     /// understand it.
     pub fn from_stored(stored: &str, job: &JobName) -> Option<Self> {
-        let pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
+        let mut pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
+        let local_times = pairs.pop_if(|(name, _)| name == LOCAL_TIMES);
+        let mut schedule = Self::from_canon(&pairs, job)?;
+        if let Some((_, json)) = local_times {
+            let (zone, times): (String, LocalTimes) = serde_json::from_str(&json).ok()?;
+            let zone = Zone::current(zone.parse().ok()?);
+            schedule = Self { zone: zone.clone(), ..schedule }.with_local_times(times).under(&zone);
+        }
+        Some(schedule.by_shared_rules().unwrap_or(schedule))
+    }
+
+    fn from_canon(pairs: &Pairs, job: &JobName) -> Option<Self> {
         let begins = |names: [&str; 2]| pairs.iter().position(|(name, _)| names.contains(&name.as_str()));
         let blackouts_at = begins(["blackout_from", "blackout_lasts_s"]).unwrap_or(pairs.len());
         let bounds_at = begins(["active_from", "active_until"]).unwrap_or(blackouts_at);
@@ -34,6 +66,15 @@ impl Schedule {
         };
         if blackouts.is_empty() { Some(schedule) } else { schedule.without(read_blackouts(blackouts, job)?).ok() }
     }
+}
+
+fn fingerprint<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
+    let mut hasher = SipHasher13::new();
+    for text in pairs.flat_map(|(name, value)| [name, value]) {
+        hasher.write(text.as_bytes());
+        hasher.write(&[0xff]);
+    }
+    hasher.finish()
 }
 
 fn read_ticks(ticks: &Pairs, job: &JobName) -> Option<Schedule> {

@@ -7,11 +7,11 @@ mod steps;
 use std::fmt;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::blackout::Blackouts;
 use super::expression::{Expression, Tokens, tokenise};
 use super::window::Window;
+use crate::job::tzdata::Zone;
 
 /// Something surprising about one expression, and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl fmt::Display for Caution {
 /// When a schedule with expressions ticks at all.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Setting<'a> {
-    pub zone: Tz,
+    pub zone: &'a Zone,
     pub window: Window,
     pub blackouts: &'a Blackouts,
     /// From when on clock changes matter.
@@ -45,7 +45,7 @@ pub(super) fn cautions(expressions: &[Expression], setting: Setting<'_>) -> Vec<
         let mut texts = days::trap(expression.fields(), &tokens);
         texts.extend(days::lacking(expression.fields(), &tokens));
         texts.extend(steps::uneven(expression.fields(), &tokens));
-        texts.extend(clock::met(expression, setting.zone, &changes));
+        texts.extend(clock::met(expression, setting.zone.name, &changes));
         texts
     };
     let numbered = expressions.iter().enumerate();

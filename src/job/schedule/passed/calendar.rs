@@ -1,13 +1,12 @@
 use std::collections::HashMap;
 
-use chrono_tz::Tz;
-
-use super::super::change::{Change, offset_at};
+use super::super::change::Change;
 use super::super::expression::Expression;
 use super::super::reading::{FoldRule, GapRule};
 use super::super::stretch::{Stretch, instant};
 use super::counted::Counted;
 use super::day::{Day, local_times};
+use crate::job::tzdata::Zone;
 
 /// Counts what expressions name, without asking them for one instant after the other.
 ///
@@ -16,7 +15,7 @@ use super::day::{Day, local_times};
 /// parts of days, and those near a clock change, where each expression has its rule.
 #[derive(Debug)]
 pub struct Calendar<'a> {
-    zone: Tz,
+    zone: &'a Zone,
     expressions: &'a [Expression],
     /// All that lie in what is counted, and some around it.
     changes: Vec<Change>,
@@ -29,7 +28,7 @@ const MARGIN: i64 = 2 * Day::LENGTH;
 
 impl<'a> Calendar<'a> {
     /// For counting inside a stretch.
-    pub fn new(zone: Tz, expressions: &'a [Expression], stretch: Stretch) -> Self {
+    pub fn new(zone: &'a Zone, expressions: &'a [Expression], stretch: Stretch) -> Self {
         let around = Stretch { from: stretch.from - MARGIN, to: stretch.to + MARGIN };
         Self { zone, expressions, changes: Change::of(zone, around), whole_days: HashMap::new() }
     }
@@ -38,7 +37,7 @@ impl<'a> Calendar<'a> {
     pub fn count(&mut self, stretch: Stretch) -> Option<Counted> {
         let (mut counted, mut from) = (None, stretch.from);
         while from < stretch.to {
-            let offset = offset_at(self.zone, from);
+            let offset = self.zone.offsets.at(from);
             let midnight = ((from + offset).div_euclid(Day::LENGTH) + 1) * Day::LENGTH - offset;
             let next_change = self.changes.get(self.changes.partition_point(|change| change.at <= from));
             let to = next_change.map_or(midnight, |change| change.at.min(midnight)).min(stretch.to);

@@ -9,12 +9,12 @@ mod counted;
 mod day;
 
 use chrono::{DateTime, Utc};
-use chrono_tz::Tz;
 
 use super::blackout::Blackouts;
 use super::every::Every;
 use super::source::Source;
 use super::stretch::{Stretch, ceiling, instant};
+use crate::job::tzdata::Zone;
 use calendar::Calendar;
 
 pub(super) use counted::Counted;
@@ -27,6 +27,19 @@ pub struct Passed {
     pub live: Option<Span>,
     /// The instants that a blackout took; `None`: none.
     pub blacked_out: Option<Span>,
+}
+
+impl Passed {
+    /// Adds what passed in a later period.
+    pub(super) fn followed_by(self, later: Self) -> Self {
+        let join = |one: Option<Span>, later: Option<Span>| match (one, later) {
+            (Some(a), Some(b)) => {
+                Some(Span { first: a.first, last: b.last, count: a.count + b.count, exact: a.exact && b.exact })
+            }
+            _ => one.or(later),
+        };
+        Self { live: join(self.live, later.live), blacked_out: join(self.blacked_out, later.blacked_out) }
+    }
 }
 
 /// Instants that have passed: from which to which, and how many.
@@ -46,7 +59,7 @@ pub struct Span {
 const MAX_STEPS: u32 = 20_000;
 
 /// What passed of a source in a stretch.
-pub(super) fn passed(source: &Source, zone: Tz, blackouts: &Blackouts, stretch: Stretch) -> Passed {
+pub(super) fn passed(source: &Source, zone: &Zone, blackouts: &Blackouts, stretch: Stretch) -> Passed {
     let inside = stretch.common(Stretch::of_all_instants());
     let mut counter = match source {
         Source::At(at) if stretch.contains(at.timestamp()) => return once(*at, blackouts),
@@ -67,7 +80,7 @@ pub(super) fn passed(source: &Source, zone: Tz, blackouts: &Blackouts, stretch: 
 }
 
 /// Asks for one instant after the other.
-fn walk(source: &Source, zone: Tz, blackouts: &Blackouts, stretch: Stretch) -> Progress {
+fn walk(source: &Source, zone: &Zone, blackouts: &Blackouts, stretch: Stretch) -> Progress {
     let mut progress = Progress { live: None, blacked_out: None, reached: stretch.from };
     while let Some(next) = source.next_after(zone, instant(progress.reached - 1)) {
         let second = next.timestamp();

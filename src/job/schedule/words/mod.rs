@@ -17,6 +17,7 @@ use super::every::Every;
 use super::expression::Fields;
 use super::source::{Crontab, Source};
 use super::window::Window;
+use crate::job::tzdata;
 
 pub(super) use date::month;
 pub(super) use list::list;
@@ -84,7 +85,7 @@ fn every_words(every: Every) -> String {
 /// With the offset, because a time of the zone's clocks may come twice.
 fn instant_words(instant: DateTime<Utc>, zone: Tz) -> String {
     let seconds = if instant.second() == 0 && instant.nanosecond() == 0 { "" } else { ":%S%.f" };
-    instant.with_timezone(&zone).format(&format!("%Y-%m-%d %H:%M{seconds} %:z")).to_string()
+    tzdata::local_time(instant, zone).format(&format!("%Y-%m-%d %H:%M{seconds} %:z")).to_string()
 }
 
 fn blackout_words(blackout: &Blackout, zone: Tz) -> String {
@@ -96,7 +97,7 @@ fn blackout_words(blackout: &Blackout, zone: Tz) -> String {
             let starts = crontab_words(starts);
             let starts = starts.strip_prefix("at ").map_or(starts.clone(), |times| format!("from {times}"));
             let lasts = length_words(lasts.to_std().unwrap_or_default());
-            let own = if *own == zone { String::new() } else { format!(" ({own})") };
+            let own = if own.name == zone { String::new() } else { format!(" ({})", own.name) };
             format!("not for {lasts} {starts}{own}")
         }
     }

@@ -16,12 +16,13 @@ WITH swift AS MATERIALIZED (
     SELECT set_config('synchronous_commit', 'off', true)
 ), beat AS (
     INSERT INTO hosts (instance, name, version, labels, schedule_digest, clock_offset_ms, draining, stale_after_ms,
-                       highest_token, started_at, seen_at)
-    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, cronlatch_now_v1(), cronlatch_now_v1())
+                       highest_token, tzdata_version, started_at, seen_at, tzdata_seen_at)
+    SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, c.now, c.now, c.now FROM cronlatch_now_v1() AS c (now)
     ON CONFLICT (instance) DO UPDATE
     SET version = excluded.version, labels = excluded.labels, schedule_digest = excluded.schedule_digest,
         clock_offset_ms = excluded.clock_offset_ms, draining = excluded.draining,
-        stale_after_ms = excluded.stale_after_ms, highest_token = excluded.highest_token, seen_at = cronlatch_now_v1()
+        stale_after_ms = excluded.stale_after_ms, highest_token = excluded.highest_token, seen_at = excluded.seen_at,
+        tzdata_version = excluded.tzdata_version, tzdata_seen_at = excluded.seen_at
     RETURNING ",
     host_columns!(),
     "
@@ -48,3 +49,19 @@ pub(in crate::store::postgres) const HOSTS: &str = concat!(
     host_columns!(),
     " FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond' ORDER BY instance"
 );
+
+pub(in crate::store::postgres) const HOST_TZDATA: &str = "
+SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
+FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+ORDER BY name COLLATE \"C\", instance";
+
+pub(in crate::store::postgres) const RULES_STAMP: &str =
+    "SELECT total, latest, now FROM cronlatch_zone_rules_stamp_v1()";
+
+pub(in crate::store::postgres) const RULES: &str = "
+SELECT zone, revision, version, offsets, schedules, effective_from, switch_from FROM time_zone_rules ORDER BY zone, revision";
+
+pub(in crate::store::postgres) const ADD_RULES: &str = "SELECT cronlatch_add_zone_rules_v1($1, $2, $3, $4, $5, $6, $7)";
+
+pub(in crate::store::postgres) const REGISTERED_SCHEDULES: &str =
+    "SELECT DISTINCT schedule FROM job_progress WHERE schedule IS NOT NULL AND digest <> ''";

@@ -1,0 +1,229 @@
+//! Keeps this daemon on the cluster's time zone rules, and offers the cluster newer ones.
+//!
+//! Every daemon schedules by the histories in `time_zone_rules`, whatever tzdata its own host has, so all hosts compute
+//! the same triggers. A host with newer tzdata appends a revision that takes effect at least [`MIN_DELAY`] later. A read
+//! of the table therefore settles all triggers up to that long after the read, and no trigger is claimed or caught up
+//! before such a read. Polling only makes a host learn of a revision in good time; safety does not depend on it.
+//!
+//! Not covered: daemons of release 238661b, which ignore the table, and runs that start without the database.
+
+mod proposal;
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
+use tokio::sync::{Mutex, watch};
+
+use super::queue::Due;
+use super::{Plan, Shared};
+use crate::clock::BootInstant;
+use crate::events;
+use crate::job::schedule::Schedule;
+use crate::job::tzdata::{self, History, Rules};
+use crate::job::{Job, JobName};
+use crate::operator::time_zones::{Mismatch, mismatches};
+use crate::store::{HostTzdata, RulesRow, RulesStamp, StoreError, TimeZones, zone_histories};
+use proposal::{Facts, propose};
+
+/// Longer than the one second by which a claim may precede its trigger.
+const MIN_DELAY: Duration = Duration::from_secs(2);
+
+/// How often the jobs affected by an old daemon are determined again if nothing has changed.
+const RECHECK: Duration = Duration::from_secs(3_600);
+
+#[derive(Debug, Default)]
+pub(super) struct ZoneRules {
+    /// Locked during a read, so that triggers that are due together share it.
+    known: Mutex<Known>,
+    /// The latest installed rules of each zone that were also the cluster's. Locked while rules are offered.
+    agreed: Mutex<HashMap<Tz, Rules>>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    stamp: RulesStamp,
+    /// No unread revision can affect a trigger up to this time.
+    settled_through: Option<DateTime<Utc>>,
+    failed_at: Option<BootInstant>,
+}
+
+impl Shared {
+    /// Reads the host's tzdata and the cluster's rules, and adds the revisions that this host can offer.
+    ///
+    /// Must precede the registration of jobs: a schedule that is registered in a zone without a history is taken to
+    /// have run under release 238661b.
+    pub(super) async fn agree_on_zone_rules(&self) -> Result<Vec<HostTzdata>, StoreError> {
+        // A panic was logged by the hook, and the rules read before stay in use.
+        tokio::task::spawn_blocking(tzdata::refresh).await.unwrap_or_default();
+        let zones: HashSet<Tz> = self.plan().jobs().filter_map(|job| job.schedule.rules_zone()).collect();
+        let Some(store) = self.store.time_zones().filter(|_| !zones.is_empty()) else { return Ok(Vec::new()) };
+        let mut agreed = self.zone_rules.agreed.lock().await;
+        let mut others = store.host_tzdata().await?;
+        others.retain(|host| host.instance != self.instance);
+        self.read_zone_rules(store, &mut *self.zone_rules.known.lock().await).await?;
+        for zone in zones {
+            // The first round may only record the rules of release 238661b, or lose to another host.
+            for _ in 0..3 {
+                if !self.offer(store, zone, &others, &mut agreed).await? {
+                    break;
+                }
+                self.read_zone_rules(store, &mut *self.zone_rules.known.lock().await).await?;
+            }
+        }
+        Ok(others)
+    }
+
+    /// Whether a trigger exists under the cluster's rules; `None` if that cannot be determined now.
+    pub(super) async fn confirm_trigger(&self, due: &Due) -> Option<bool> {
+        let Some(zone) = due.job.schedule.rules_zone().filter(|_| self.store.time_zones().is_some()) else {
+            return Some(true);
+        };
+        self.settle_zone_rules(due.at).await?;
+        // A reload may have added a zone that is about to be recorded.
+        tzdata::shared(zone)?;
+        let current = due.job.schedule.by_shared_rules();
+        Some(current.as_ref().unwrap_or(&due.job.schedule).has_trigger_at(due.at))
+    }
+
+    /// The registered plan, moved to the rules that were read last.
+    pub(super) fn registered_plan(&self) -> Arc<Plan> {
+        follow_shared_rules(&self.registered);
+        self.registered.borrow().clone()
+    }
+
+    /// Whether the triggers of `job` up to `through` are certain to be those of the cluster.
+    pub(super) async fn has_final_triggers(&self, job: &Job, through: DateTime<Utc>) -> bool {
+        job.schedule.rules_zone().is_none()
+            || self.settle_zone_rules(through).await.is_some() && job.schedule.by_shared_rules().is_none()
+    }
+
+    async fn settle_zone_rules(&self, through: DateTime<Utc>) -> Option<()> {
+        let Some(store) = self.store.time_zones() else { return Some(()) };
+        let asked_at = BootInstant::now();
+        let mut known = self.zone_rules.known.lock().await;
+        // Callers that waited for a failed read do not each wait for another timeout.
+        if known.settled_through < Some(through)
+            && known.failed_at < Some(asked_at)
+            && let Err(error) = self.read_zone_rules(store, &mut known).await
+        {
+            known.failed_at = Some(BootInstant::now());
+            self.health.failed(&error);
+        }
+        (known.settled_through >= Some(through)).then_some(())
+    }
+
+    async fn read_zone_rules(&self, store: &dyn TimeZones, known: &mut Known) -> Result<(), StoreError> {
+        let (stamp, now) = store.rules_stamp().await?;
+        if stamp != known.stamp {
+            let histories = zone_histories(store).await?;
+            histories.iter().for_each(|history| log_change(history, now));
+            tzdata::share(histories);
+            known.stamp = stamp;
+        }
+        // A host that learns of a revision late has not handed out the triggers that moved earlier.
+        self.unsettled.add(follow_shared_rules(&self.plan));
+        known.settled_through = Some(now + MIN_DELAY);
+        Ok(())
+    }
+
+    /// Returns whether it tried to add a revision.
+    async fn offer(
+        &self,
+        store: &dyn TimeZones,
+        zone: Tz,
+        others: &[HostTzdata],
+        agreed: &mut HashMap<Tz, Rules>,
+    ) -> Result<bool, StoreError> {
+        let (history, installed) = (tzdata::shared(zone), tzdata::installed(zone));
+        let latest = history.as_ref().map(|history| &history.latest().rules);
+        if latest == Some(&installed) {
+            agreed.insert(zone, installed);
+            return Ok(false);
+        }
+        let has_old_daemon = others.iter().any(|host| host.version.is_none());
+        let facts = Facts { zone, latest, installed: &installed, agreed: agreed.get(&zone), has_old_daemon };
+        let Some(mut rules) = propose(&facts) else { return Ok(false) };
+        let registered = store.registered_schedules().await?;
+        let mut schedules: BTreeSet<_> =
+            registered.iter().filter_map(|it| Schedule::fingerprint_of_stored(it)).collect();
+        if history.is_none() {
+            let plan = self.plan();
+            let mut in_zone = plan.jobs().filter(|job| job.schedule.rules_zone() == Some(zone));
+            // The stored form of an `at` job does not name its zone.
+            if registered.iter().any(|stored| stored.contains(zone.name()))
+                || in_zone.any(|job| schedules.contains(&job.schedule.fingerprint()))
+            {
+                rules = tzdata::released::rules(zone);
+            }
+        }
+        if latest.is_none_or(|latest| latest.offsets == rules.offsets) {
+            // No schedule has to switch.
+            schedules.clear();
+        }
+        let row = RulesRow {
+            zone: zone.name().to_owned(),
+            revision: history.map_or(0, |history| i64::try_from(history.revisions().len()).unwrap_or(i64::MAX)),
+            version: rules.version.to_string(),
+            offsets: rules.offsets.to_json(),
+            schedules: serde_json::json!(schedules).to_string(),
+        };
+        // The other daemons poll once per heartbeat, a third of `stale_after`.
+        let slowest_poll = others.iter().map(|host| host.stale_after / 3).max().unwrap_or_default();
+        store.add_rules(&row, MIN_DELAY, slowest_poll).await?;
+        Ok(true)
+    }
+}
+
+/// Looks for new rules once per heartbeat, and warns about daemons that cannot follow them. Cancel safe.
+pub(super) async fn poll(shared: &Shared) {
+    let (mut checked, mut checked_at, mut warned) = (None, BootInstant::now(), Vec::new());
+    loop {
+        shared.wait_until_not_behind().await;
+        match shared.agree_on_zone_rules().await {
+            Ok(mut hosts) => {
+                hosts.retain(|host| host.version.is_none());
+                let plan = shared.plan();
+                let stamp = shared.zone_rules.known.lock().await.stamp;
+                let inputs = Some((hosts.clone(), plan.digest.clone(), stamp, tzdata::host_data().version));
+                if inputs != checked || BootInstant::now().since(checked_at) > RECHECK {
+                    (checked, checked_at) = (inputs, BootInstant::now());
+                    let now = shared.clock.now();
+                    let find = move || mismatches(plan.jobs().map(|job| &**job), &hosts, now);
+                    let found = tokio::task::spawn_blocking(find).await.unwrap_or_default();
+                    found.iter().filter(|mismatch| !warned.contains(*mismatch)).for_each(warn);
+                    warned = found;
+                }
+            }
+            Err(error) => shared.health.failed(&error),
+        }
+        tokio::time::sleep(shared.options.heartbeat).await;
+    }
+}
+
+/// Moves the jobs of a plan to the cluster's rules, and returns the names of those that it changed.
+fn follow_shared_rules(plan: &watch::Sender<Arc<Plan>>) -> Vec<JobName> {
+    let mut changed = Vec::new();
+    plan.send_if_modified(|plan| {
+        changed = Plan::follow_shared_rules(plan);
+        !changed.is_empty()
+    });
+    changed
+}
+
+/// Logs a revision that moves local times, unless it was known or had taken effect before this daemon read the zone.
+fn log_change(history: &History, now: DateTime<Utc>) {
+    let [.., old, new] = history.revisions() else { return };
+    let is_news = tzdata::shared(history.zone()).map_or(new.switch_from > now, |known| known.latest() != new);
+    if is_news && old.rules.offsets.differs_from(&new.rules.offsets, now.timestamp()) {
+        let versions = [old, new].map(|revision| revision.rules.version.to_string());
+        events::tzdata_changed(history.zone().name(), &versions[0], &versions[1], new.switch_from);
+    }
+}
+
+fn warn(mismatch: &Mismatch) {
+    let log = if mismatch.may_run_twice { events::tzdata_conflicted } else { events::tzdata_postponed };
+    log(mismatch.zone.name(), &mismatch.hosts.join(", "), &mismatch.jobs.join(", "), &mismatch.to_string());
+}

@@ -1,0 +1,21 @@
+use chrono::{DateTime, Utc};
+
+use super::{at, event};
+
+/// The cluster has new rules for a zone, which move future local times.
+pub(crate) fn tzdata_changed(zone: &str, previous: &str, version: &str, switch_from: DateTime<Utc>) {
+    let switch_from = at(switch_from);
+    event!(info, "tzdata.changed", {
+        zone, previous, version, switch_from,
+    }, "the rules of {zone} change from tzdata {previous} to {version}; jobs switch from {switch_from}");
+}
+
+/// Jobs stay on outdated rules until some daemons are upgraded.
+pub(crate) fn tzdata_postponed(zone: &str, hosts: &str, jobs: &str, message: &str) {
+    event!(warn, "tzdata.postponed", { zone, hosts, jobs, }, "{message}");
+}
+
+/// Some daemons ignore the cluster's rules, so jobs may run twice.
+pub(crate) fn tzdata_conflicted(zone: &str, hosts: &str, jobs: &str, message: &str) {
+    event!(warn, "tzdata.conflicted", { zone, hosts, jobs, }, "{message}");
+}

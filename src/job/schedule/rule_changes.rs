@@ -1,0 +1,174 @@
+//! A schedule across changes of its zone's rules.
+//!
+//! The schedule follows the old rules up to a *switch time* and the new rules after it. The switch time is the first
+//! moment, from the revision's `switch_from` on, at which both rules have the same local time next. No local time
+//! has then passed under one set of rules and not under the other, so none is repeated or dropped. The time depends
+//! only on the schedule and the zone's [`History`], so every host computes the same triggers, for the past as well.
+//!
+//! A schedule that triggers more often than the offsets differ has no such moment. It switches at `switch_from` and
+//! keeps its pace, as it does at a daylight saving change.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
+
+use super::source::Source;
+use super::{Passed, Schedule};
+use crate::job::tzdata::{self, History, Offsets, Version, Zone};
+
+/// More than two rule sets can move one local time.
+const MAX_SHIFT: TimeDelta = TimeDelta::days(2);
+
+/// The limit of the search for a switch time. With the minimum step it covers 50 times the change of the offset.
+const MAX_STEPS: usize = 200;
+
+const SECOND: TimeDelta = TimeDelta::seconds(1);
+const HOUR: i64 = 3_600;
+
+/// The rules that a schedule followed before its present ones.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Past {
+    history: Arc<History>,
+    /// Oldest first.
+    pub periods: Vec<Period>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Period {
+    pub schedule: Schedule,
+    version: Version,
+    /// The switch time. A trigger at exactly this time belongs to this period.
+    pub through: DateTime<Utc>,
+}
+
+impl Schedule {
+    /// The zone whose rules decide the triggers; `None` if no tzdata release can move them.
+    pub(crate) fn rules_zone(&self) -> Option<Tz> {
+        let is_local = matches!(self.source, Source::Crontab(_)) || self.local_times.is_some();
+        let zone = if is_local { Some(self.zone.name) } else { self.blackouts.zone() };
+        zone.filter(|zone| !tzdata::is_fixed(*zone))
+    }
+
+    /// The schedule by the cluster's rules; `None` if it follows them already or the cluster has none for it.
+    pub(crate) fn by_shared_rules(&self) -> Option<Self> {
+        let history = tzdata::shared(self.rules_zone()?)?;
+        let is_current = self.past.as_ref().is_some_and(|past| Arc::ptr_eq(&past.history, &history));
+        (!is_current).then(|| self.following(history))
+    }
+
+    /// Whether `at` is one of the triggers.
+    pub(crate) fn has_trigger_at(&self, at: DateTime<Utc>) -> bool {
+        self.next_after(at - SECOND) == Some(at)
+    }
+
+    /// The version of the rules that set the trigger `at`, if they have since been replaced by rules that differ there.
+    pub(crate) fn earlier_rules_at(&self, at: DateTime<Utc>) -> Option<&Version> {
+        let period = self.periods().iter().find(|period| at <= period.through)?;
+        (self.has_trigger_at(at) && !self.under(&self.zone).has_trigger_at(at)).then_some(&period.version)
+    }
+
+    /// The trigger that earlier rules set for the local time that `at` has under the newest rules.
+    pub(crate) fn trigger_under_earlier_rules(&self, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let local = tzdata::local_time(at, self.zone.name).naive_local();
+        let schedules = self.periods().iter().map(|period| &period.schedule).chain([self]);
+        schedules.enumerate().find_map(|(index, schedule)| {
+            let offsets = &schedule.zone.offsets;
+            let moved = offsets.find(local).first();
+            let is_in_period = self.periods().partition_point(|period| period.through < moved) == index;
+            let rules_differ = offsets.local_time(at).naive_local() != local;
+            (rules_differ && is_in_period && self.has_trigger_at(moved)).then_some(moved)
+        })
+    }
+
+    /// Whether two sets of rules give different triggers in `from..to`.
+    pub(crate) fn differs_between(&self, rules: [&Zone; 2], from: DateTime<Utc>, to: DateTime<Utc>) -> bool {
+        let [one, other] = rules.map(|zone| &*zone.offsets);
+        let (from, to) = (from.timestamp(), to.timestamp());
+        let mut bounds: Vec<_> = one.changes(from, to).chain(other.changes(from, to)).chain([from, to]).collect();
+        bounds.sort_unstable();
+        bounds.windows(2).filter(|part| one.at(part[0]) != other.at(part[0])).any(|part| {
+            let [one, other] = rules.map(|zone| self.under(zone));
+            // A shifted block of frequent triggers has the same count, first and last unless a bound cuts it unevenly.
+            let ends = (1..24).map(|hours| (part[0] + hours * HOUR).min(part[1])).chain([part[1]]);
+            let after = super::stretch::instant(part[0]);
+            ends.map(super::stretch::instant).any(|end| one.passed(after, end).live != other.passed(after, end).live)
+        })
+    }
+
+    pub(super) fn periods(&self) -> &[Period] {
+        self.past.as_ref().map_or(&[], |past| &past.periods)
+    }
+
+    /// [`Schedule::next_after`] over all periods.
+    pub(super) fn next_across_periods(&self, mut after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        for period in self.periods() {
+            if after < period.through {
+                match period.schedule.next_after(after) {
+                    Some(next) if next <= period.through => return Some(next),
+                    _ => after = period.through,
+                }
+            }
+        }
+        self.next_by_present_rules(after)
+    }
+
+    /// [`Schedule::passed`] over all periods.
+    pub(super) fn passed_across_periods(&self, mut after: DateTime<Utc>, through: DateTime<Utc>) -> Passed {
+        let mut passed = Passed::default();
+        for period in self.periods() {
+            passed = passed.followed_by(period.schedule.passed(after, through.min(period.through)));
+            after = after.max(period.through);
+        }
+        passed.followed_by(self.passed_by_present_rules(after, through))
+    }
+
+    fn following(&self, history: Arc<History>) -> Self {
+        let under = |offsets: &Arc<Offsets>| self.under(&Zone { name: history.zone(), offsets: offsets.clone() });
+        let mut present = under(&history.revisions()[0].rules.offsets);
+        let mut periods: Vec<Period> = Vec::new();
+        for pair in history.revisions().windows(2).filter(|pair| pair[0].rules.offsets != pair[1].rules.offsets) {
+            let (old, new) = (&pair[0], &pair[1]);
+            let schedule = std::mem::replace(&mut present, under(&new.rules.offsets));
+            // A schedule added after the revision has no runs under the old rules to continue.
+            let existed = new.schedules.contains(&self.fingerprint());
+            let from = if existed { new.switch_from } else { new.effective_from };
+            let from = periods.last().map_or(from, |last| last.through.max(from));
+            let through = if existed { switch_time(&schedule, &present, from) } else { from };
+            periods.push(Period { schedule, version: old.rules.version.clone(), through });
+        }
+        Self { past: Some(Arc::new(Past { history, periods })), ..present }
+    }
+
+    /// The next time that the source names, in UTC and as a local Unix time. Windows and blackouts are ignored.
+    fn next_local(&self, after: DateTime<Utc>) -> Option<(DateTime<Utc>, i64)> {
+        let at = self.source.next_after(&self.zone, after)?;
+        Some((at, at.timestamp() + self.zone.offsets.at(at.timestamp())))
+    }
+}
+
+fn switch_time(old: &Schedule, new: &Schedule, from: DateTime<Utc>) -> DateTime<Utc> {
+    let expressions = old.source.expressions();
+    if expressions.is_empty() && old.local_times.as_ref().is_none_or(|times| times.at.is_none()) {
+        return from;
+    }
+    let is_hourly = !expressions.is_empty() && expressions.iter().all(|it| it.fields().hour.is_any());
+    let mut time = from;
+    for _ in 0..MAX_STEPS {
+        let next = [old.next_local(time), new.next_local(time)];
+        let Some(soonest) = next.iter().flatten().map(|(at, _)| *at).min() else { return time };
+        let shift = (old.zone.offsets.at(time.timestamp()) - new.zone.offsets.at(time.timestamp())).abs();
+        // Whole hours do not move the triggers of an hourly schedule.
+        let agree = |a: (DateTime<Utc>, i64), b: (DateTime<Utc>, i64)| {
+            a.1 == b.1 || is_hourly && a.0 == b.0 && shift % HOUR == 0
+        };
+        if soonest - time > MAX_SHIFT || matches!(next, [Some(a), Some(b)] if agree(a, b)) {
+            return time;
+        }
+        time = soonest.max(time + TimeDelta::seconds(shift / 4));
+    }
+    from
+}
+
+#[cfg(test)]
+mod tests;

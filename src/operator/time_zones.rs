@@ -1,0 +1,119 @@
+//! The tzdata versions of the hosts and of the cluster, and the jobs that a difference affects.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::sync::Arc;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
+
+use crate::fleet::InstanceId;
+use crate::job::Job;
+use crate::job::tzdata::{self, History, Version, Zone, released};
+use crate::store::{HostTzdata, SharedStore, StoreError, zone_histories};
+
+/// A job is affected if one of its triggers moves within this time.
+const AHEAD: TimeDelta = TimeDelta::days(366);
+
+/// Messages name this many jobs. JSON and log fields have all of them.
+const MAX_NAMED: usize = 20;
+
+/// Jobs whose triggers differ on daemons of release 238661b.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Mismatch {
+    pub zone: Tz,
+    pub hosts: Vec<String>,
+    pub jobs: Vec<String>,
+    /// Whether the other daemons have already switched. If not, all daemons use the outdated rules.
+    pub may_run_twice: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TzdataReport {
+    /// The live daemons.
+    pub hosts: Vec<HostTzdata>,
+    /// The zones of this host's jobs for which the cluster has rules.
+    pub zones: Vec<Arc<History>>,
+    pub mismatches: Vec<Mismatch>,
+}
+
+/// Makes the cluster's rules known to this process, for a command that looks at past or future triggers.
+pub(crate) async fn load_shared_rules(store: &SharedStore) -> Result<(), StoreError> {
+    if let Some(store) = store.time_zones() {
+        tzdata::share(zone_histories(store).await?);
+    }
+    Ok(())
+}
+
+/// The tzdata versions of the live daemons.
+pub(crate) async fn host_versions(store: &SharedStore) -> Result<TzdataReport, StoreError> {
+    let Some(store) = store.time_zones() else { return Ok(TzdataReport::default()) };
+    Ok(TzdataReport { hosts: store.host_tzdata().await?, ..TzdataReport::default() })
+}
+
+impl TzdataReport {
+    pub(crate) async fn read(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
+        load_shared_rules(store).await?;
+        let hosts = host_versions(store).await?.hosts;
+        let mut zones = tzdata::all_shared();
+        zones.retain(|history| jobs.iter().any(|job| job.schedule.rules_zone() == Some(history.zone())));
+        Ok(Self { mismatches: mismatches(jobs.iter().map(|job| &**job), &hosts, Utc::now()), hosts, zones })
+    }
+
+    /// The version of a daemon; `None` if it is not alive.
+    pub(crate) fn version_of(&self, instance: InstanceId) -> Option<String> {
+        self.hosts.iter().find(|host| host.instance == instance).map(|host| version(host).to_string())
+    }
+
+    /// The hosts whose tzdata is older than that of another host or of the cluster, as `web-1 (2026f)`.
+    pub(crate) fn outdated_hosts(&self) -> Vec<String> {
+        let newest = self.newest_version();
+        let outdated = self.hosts.iter().filter(|host| Some(version(host)) < newest);
+        outdated.map(|host| format!("{} ({})", host.name, version(host))).collect()
+    }
+
+    pub(crate) fn newest_version(&self) -> Option<Version> {
+        let of_zones = self.zones.iter().map(|history| history.latest().rules.version.clone());
+        self.hosts.iter().map(version).chain(of_zones).max()
+    }
+}
+
+fn version(host: &HostTzdata) -> Version {
+    host.version.as_deref().and_then(Version::parse).unwrap_or_else(released::version)
+}
+
+/// One entry for each zone in which daemons that report no version put some of these jobs at other times.
+pub(crate) fn mismatches<'a>(
+    jobs: impl Iterator<Item = &'a Job>,
+    hosts: &[HostTzdata],
+    now: DateTime<Utc>,
+) -> Vec<Mismatch> {
+    let old = hosts.iter().filter(|host| host.version.is_none());
+    let hosts: Vec<_> = old.map(|host| host.name.to_string()).collect();
+    let (mut found, mut judged) = (BTreeMap::new(), HashMap::new());
+    for job in jobs.filter(|job| job.enabled && !hosts.is_empty()) {
+        let Some(zone) = job.schedule.rules_zone() else { continue };
+        let outdated = Zone { name: zone, offsets: released::rules(zone).offsets };
+        let differs = || job.schedule.differs_between([&outdated, &Zone::current(zone)], now, now + AHEAD);
+        if *judged.entry(job.schedule.to_stored()).or_insert_with(differs) {
+            let may_run_twice = tzdata::shared(zone).is_some_and(|it| it.latest().rules.version != released::version());
+            let new = || Mismatch { zone, hosts: hosts.clone(), jobs: Vec::new(), may_run_twice };
+            found.entry(zone.name()).or_insert_with(new).jobs.push(job.name.to_string());
+        }
+    }
+    found.into_values().collect()
+}
+
+impl fmt::Display for Mismatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (hosts, old, zone) = (self.hosts.join(", "), released::version(), self.zone);
+        let effect = if self.may_run_twice { "may run twice" } else { "run by those rules on all hosts" };
+        let named = self.jobs[..self.jobs.len().min(MAX_NAMED)].join(", ");
+        write!(f, "cronlatch on {hosts} knows only the outdated rules of tzdata {old} for {zone}; ")?;
+        write!(f, "until it is upgraded or stopped there, these jobs {effect}: {named}")?;
+        match self.jobs.len().saturating_sub(MAX_NAMED) {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The time zone rules that the hosts of a cluster share.
+//!
+//! The types are `pub` only because [`Hosts::time_zones`](super::Hosts::time_zones) mentions them. They are not
+//! exported.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::{Fleet, HostBeat, StoreError};
+use crate::fleet::{HostName, InstanceId};
+use crate::job::tzdata::{History, Offsets, Revision, Rules, Version};
+
+/// A row of `time_zone_rules`, without the times that the database sets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RulesRow {
+    pub zone: String,
+    /// The position in the zone's history, from 0.
+    pub revision: i64,
+    pub version: String,
+    pub offsets: String,
+    pub schedules: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct StoredRules {
+    pub row: RulesRow,
+    pub effective_from: DateTime<Utc>,
+    pub switch_from: DateTime<Utc>,
+}
+
+/// A value that changes whenever `time_zone_rules` does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RulesStamp {
+    pub rows: i64,
+    pub latest: Option<DateTime<Utc>>,
+}
+
+/// The tzdata version of a live daemon.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HostTzdata {
+    pub instance: InstanceId,
+    pub name: HostName,
+    /// `None` for release 238661b, which ignores the shared rules.
+    pub version: Option<String>,
+    pub stale_after: Duration,
+}
+
+/// All methods are cancel safe, except that a cancelled write may have been committed.
+#[async_trait]
+pub trait TimeZones: Send + Sync {
+    /// [`Hosts::beat`](super::Hosts::beat), also reporting the daemon's tzdata version.
+    async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError>;
+
+    /// The live daemons, by name.
+    async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError>;
+
+    /// The stamp and the database's time. Excludes [`add_rules`](Self::add_rules), so a row that the stamp does not
+    /// cover takes effect no earlier than that time plus the row's `delay`.
+    async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError>;
+
+    /// All rows, by zone and revision.
+    async fn rules(&self) -> Result<Vec<StoredRules>, StoreError>;
+
+    /// Adds a row with `effective_from` after `delay`, and `switch_from` another `notice` later.
+    ///
+    /// Does nothing if another host has added this revision.
+    async fn add_rules(&self, row: &RulesRow, delay: Duration, notice: Duration) -> Result<(), StoreError>;
+
+    /// The distinct stored schedules of all registered jobs.
+    async fn registered_schedules(&self) -> Result<Vec<String>, StoreError>;
+}
+
+/// Reads the history of every zone. Zones that this version does not know are left out, since no job here can use them.
+pub(crate) async fn zone_histories(store: &dyn TimeZones) -> Result<Vec<History>, StoreError> {
+    let rows = store.rules().await?;
+    let mut histories = Vec::new();
+    for rows in rows.chunk_by(|one, next| one.row.zone == next.row.zone) {
+        let Ok(zone) = rows[0].row.zone.parse() else { continue };
+        let revisions = rows.iter().map(revision).collect::<Option<_>>().ok_or_else(|| malformed(zone))?;
+        histories.extend(History::new(zone, revisions));
+    }
+    Ok(histories)
+}
+
+fn revision(stored: &StoredRules) -> Option<Revision> {
+    let StoredRules { ref row, effective_from, switch_from } = *stored;
+    let rules = Rules { version: Version::parse(&row.version)?, offsets: Arc::new(Offsets::from_json(&row.offsets)?) };
+    Some(Revision { rules, effective_from, switch_from, schedules: serde_json::from_str(&row.schedules).ok()? })
+}
+
+fn malformed(zone: chrono_tz::Tz) -> StoreError {
+    StoreError::Malformed { operation: "read the time zone rules", what: format!("time_zone_rules for {zone}") }
+}
