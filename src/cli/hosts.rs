@@ -21,12 +21,11 @@ use crate::store::{Drained, Draining, HostDrain, SharedStore, StoreError};
 /// The time between two looks of `--wait`.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
-const COLUMNS: [Column<'static>; 6] = [
+const COLUMNS: [Column<'static>; 5] = [
     ("HOST", Fit::Wraps),
     ("STATE", Fit::Whole),
     ("SEEN", Fit::Whole),
     ("RUNNING", Fit::Whole),
-    ("TZDATA", Fit::Whole),
     ("DRAINED", Fit::Wraps),
 ];
 
@@ -198,7 +197,6 @@ impl Known {
             self.state().to_owned(),
             self.newest.as_ref().map(|host| when::relative(host.seen_at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
-            self.tzdata.clone().unwrap_or_default(),
             drained.unwrap_or_default(),
         ]
     }

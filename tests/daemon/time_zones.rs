@@ -134,6 +134,8 @@ fn a_host_that_has_not_polled_since_the_update_claims_nothing_by_the_old_rules()
     let directory = tzdir(&fleet, "b");
     fleet.launch_with("b", &[("TZDIR", directory.to_str().unwrap())]);
     fleet.wait_until_up();
+    let has_beaten_again = "SELECT name FROM hosts WHERE name = 'b' AND seen_at > started_at";
+    eventually("b has sent its last heartbeat", PATIENCE, || !database.query(has_beaten_again).is_empty());
     // Without its row, the other host does not delay the switch for it, as after a network partition.
     database.execute("DELETE FROM hosts WHERE name = 'b'");
     install_tzdata(&tzdir(&fleet, "a"), "9000b", LATER);
@@ -155,6 +157,21 @@ fn a_reload_reads_the_update_and_moves_a_one_off_job() {
     fleet["a"].signal(Signal::HUP);
     let run = database.wait_for_run("once", "succeeds", |run| run.state == "succeeded");
     assert_eq!(run.scheduled_at.timestamp(), due.timestamp() - shift);
+}
+
+#[test]
+fn the_migration_gives_existing_roles_the_rights_that_they_have_on_jobs() {
+    let database = Database::postgres();
+    database.execute(concat!(
+        "CREATE TABLE hosts (); CREATE TABLE jobs ();
+         GRANT SELECT, INSERT, UPDATE ON jobs TO pg_monitor; GRANT SELECT ON jobs TO pg_signal_backend;\n",
+        include_str!("../../migrations/postgres/0007_time_zones.sql")
+    ));
+    let granted = database.query(
+        "SELECT grantee || ' ' || privilege_type FROM information_schema.role_table_grants
+         WHERE table_name = 'time_zone_rules' AND grantee LIKE 'pg%' ORDER BY 1",
+    );
+    assert_eq!(granted, ["pg_monitor INSERT", "pg_monitor SELECT", "pg_signal_backend SELECT"]);
 }
 
 /// The row of a host that reports no version, as release 238661b writes it.
