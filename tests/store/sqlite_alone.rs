@@ -72,7 +72,7 @@ async fn an_instant_in_any_other_shape_is_refused_by_every_table(db: &TestDb) {
     host.register("backup", "digest").await;
     host.run(&host.claim("backup", db.now().await)).await;
     db.sql(format!(
-        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL);
+        "INSERT INTO hosts VALUES ('i', 'n', 'v', '[]', 'd', 0, 0, 0, '{now}', '{now}', NULL, NULL, NULL);
          INSERT INTO restores (noticed_at, restored_at, held_until) VALUES ('{now}', '{now}', '{now}');
          INSERT INTO trigger_ranges VALUES (1, 'j', 'missed', 'r', '{now}', '{now}', 1, '{now}', '', NULL, NULL);
          INSERT INTO outages VALUES (1, 'h', 'i', '{now}', '{now}');

@@ -7,7 +7,7 @@ use crate::store::connections::Call;
 use crate::store::{Checkup, Examined, PostgresFacts, StoreError};
 
 /// What a daemon and the commands do with each table and view, and no more: `config/postgresql-roles.sql` grants it.
-const RIGHTS: [(&str, &str); 22] = [
+const RIGHTS: [(&str, &str); 23] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -29,6 +29,7 @@ const RIGHTS: [(&str, &str); 22] = [
     ("scheduled_jobs", "SELECT INSERT DELETE"),
     ("schedules_read", "SELECT INSERT UPDATE DELETE"),
     ("silences", "SELECT INSERT UPDATE DELETE"),
+    ("time_zone_rules", "SELECT INSERT"),
     ("trigger_ranges", "SELECT INSERT DELETE"),
 ];
 
