@@ -8,11 +8,12 @@ use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use sqlx::{ConnectOptions, Connection, Database, Postgres};
+use sqlx::{Database, Postgres};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
 use super::StoreError;
+use super::connect::Connection;
 use crate::events::{self, DatabaseFailure};
 
 /// How long a connection may lie idle and still be used: firewalls and address translators forget
@@ -25,7 +26,7 @@ const PING_AFTER: Duration = Duration::from_millis(500);
 
 /// Lends connections.
 pub(super) struct Connections<C: Connection> {
-    options: C::Options,
+    options: C::Target,
     /// Connected and unused; the last used on top. Written by calls that end.
     idle: Mutex<Vec<(C, Instant)>>,
     permits: Semaphore,
@@ -51,13 +52,13 @@ pub(super) struct Call<'a, C: Connection> {
 }
 
 impl<C: Connection> Connections<C> {
-    pub(super) fn new(options: C::Options, most: u32, timeout: Duration) -> Self {
+    pub(super) fn new(options: C::Target, most: u32, timeout: Duration) -> Self {
         let most = usize::try_from(most.max(1)).unwrap_or(1);
         Self { options, idle: Mutex::default(), permits: Semaphore::new(most), timeout }
     }
 
     /// With what connections are made.
-    pub(super) fn options(&self) -> &C::Options {
+    pub(super) fn options(&self) -> &C::Target {
         &self.options
     }
 
@@ -86,7 +87,7 @@ impl<C: Connection> Connections<C> {
         let reused = timeout_at(deadline, self.reuse()).await;
         let connection = match reused.map_err(|_| counted(StoreError::TimedOut { operation, after: timeout }))? {
             Some(connection) => connection,
-            None => timeout_at(deadline, self.options.connect())
+            None => timeout_at(deadline, C::open(&self.options))
                 .await
                 .map_err(|_| counted(StoreError::NotSent { operation, source: late() }))?
                 .map_err(|source| counted(not_sent(operation, source)))?,

@@ -1,7 +1,5 @@
 use std::time::Duration;
 
-use rustls::CertificateError;
-
 use crate::fleet::ClusterName;
 
 /// Why the store gave no answer. An expected answer is never an error: see the outcome enums.
@@ -113,23 +111,10 @@ pub enum SchemaError {
 
 /// What a driver's error says, without the line of PostgreSQL's source that said it.
 fn said(error: &sqlx::Error) -> String {
-    match (error.as_database_error(), remedy(error)) {
-        (Some(database), _) => database.message().to_owned(),
-        (None, Some(remedy)) => format!("{error}; {remedy}"),
-        (None, None) => error.to_string(),
-    }
-}
-
-/// What to do about a server whose certificate is not believed.
-fn remedy(error: &sqlx::Error) -> Option<&'static str> {
-    let sqlx::Error::Io(error) = error else { return None };
-    let Some(rustls::Error::InvalidCertificate(why)) = error.get_ref()?.downcast_ref() else { return None };
-    match why {
-        CertificateError::UnknownIssuer => Some("name the authority's certificate by sslrootcert=FILE in database.url"),
-        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            Some("write the server's name in database.url as its certificate has it")
-        }
-        _ => None,
+    match error {
+        sqlx::Error::Database(database) => database.message().to_owned(),
+        sqlx::Error::Tls(cause) => format!("TLS: {cause}"),
+        _ => error.to_string(),
     }
 }
 

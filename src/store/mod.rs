@@ -14,6 +14,7 @@
 mod catch_up;
 mod checkup;
 mod claims;
+mod connect;
 mod connections;
 mod drains;
 mod endings;

@@ -3,14 +3,13 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection};
 
+use super::postgres::Endpoint;
 use super::{Location, StoreError};
 
 const OPERATION: &str = "use a sandbox";
@@ -30,7 +29,7 @@ pub struct Sandbox {
 #[derive(Clone)]
 enum Place {
     /// The URL as it is configured, the password if that has none, and how to connect.
-    Postgres(String, Option<String>, Box<PgConnectOptions>),
+    Postgres(String, Option<String>, Box<Endpoint>),
     Sqlite(PathBuf),
 }
 
@@ -59,23 +58,17 @@ impl Sandbox {
         let place = match location {
             Location::Sqlite { path } => Place::Sqlite(path.with_file_name(format!("{name}.db"))),
             Location::Postgres { url, password, pooler, direct_url } => {
-                let url = match (pooler, direct_url) {
-                    (_, Some(direct)) => direct,
-                    (false, None) => url,
+                let (setting, url) = match (pooler, direct_url) {
+                    (_, Some(direct)) => ("database.direct_url", direct),
+                    (false, None) => ("database.url", url),
                     (true, None) => {
                         let why = "a schema of its own can't be chosen through a pooler: set database.direct_url";
                         return Err(StoreError::Unusable(why.to_owned()));
                     }
                 };
-                let options = PgConnectOptions::from_str(url)
-                    .map_err(|_| StoreError::Unusable("the database's url can't be read".to_owned()))?
-                    .application_name("cronlatch selftest")
-                    .disable_statement_logging();
-                let options = match password {
-                    Some(password) => options.password(password),
-                    None => options,
-                };
-                Place::Postgres(url.clone(), password.clone(), Box::new(options))
+                let endpoint = Endpoint::new(setting, url, password.as_deref())?;
+                let options = endpoint.options().clone().application_name("cronlatch selftest");
+                Place::Postgres(url.clone(), password.clone(), Box::new(endpoint.with_options(options)))
             }
         };
         Ok(Self { name: name.to_owned(), place })
@@ -84,7 +77,8 @@ impl Sandbox {
     /// What it is, for people.
     pub fn in_words(&self) -> String {
         match &self.place {
-            Place::Postgres(.., options) => {
+            Place::Postgres(.., endpoint) => {
+                let options = endpoint.options();
                 let database = options.get_database().unwrap_or(options.get_username());
                 format!("schema {} of database {database}", self.name)
             }
@@ -151,10 +145,11 @@ impl Sandbox {
 
     /// The server, if its clients can be led there by another way: not if they ask it for the name in its certificate.
     pub fn server(&self) -> Option<Server> {
-        let Place::Postgres(.., options) = &self.place else { return None };
-        if matches!(options.get_ssl_mode(), PgSslMode::VerifyFull) {
+        let Place::Postgres(.., endpoint) = &self.place else { return None };
+        if endpoint.verifies_host_name() {
             return None;
         }
+        let options = endpoint.options();
         let port = options.get_port();
         let socket = options.get_socket().cloned().or_else(|| {
             let host = options.get_host();
@@ -220,8 +215,8 @@ impl Sandbox {
     }
 }
 
-async fn connect(options: &PgConnectOptions) -> Result<PgConnection, StoreError> {
-    in_time(CONNECTION, options.connect()).await
+async fn connect(endpoint: &Endpoint) -> Result<PgConnection, StoreError> {
+    in_time(CONNECTION, endpoint.connect()).await
 }
 
 async fn end(connection: PgConnection) -> Result<(), StoreError> {

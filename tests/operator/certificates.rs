@@ -6,22 +6,32 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::operator::ask;
+use crate::support::answer::Answer;
+use crate::support::asking;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
+const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+
 /// Makes keys and certificates in a folder.
-struct Authority<'a> {
+pub(super) struct Authority<'a> {
     folder: &'a Path,
     name: &'static str,
 }
 
 impl<'a> Authority<'a> {
-    fn new(folder: &'a Path, name: &'static str) -> Self {
+    pub(super) fn new(folder: &'a Path, name: &'static str) -> Self {
+        Self::self_signed(folder, name, name)
+    }
+
+    /// An authority whose own certificate is valid for a host.
+    pub(super) fn self_signed(folder: &'a Path, name: &'static str, host: &str) -> Self {
         let authority = Self { folder, name };
-        authority.openssl("req -x509 -newkey rsa:2048 -nodes -days 2 -keyout NAME.key -out NAME.crt -subj /CN=NAME");
+        let subject = format!("-subj /CN=NAME -addext subjectAltName=DNS:{host}");
+        authority.openssl(&format!("req -x509 {NEW_KEY} -days 2 -keyout NAME.key -out NAME.crt {subject}"));
         authority
     }
 
@@ -29,14 +39,14 @@ impl<'a> Authority<'a> {
         self.folder.join(format!("{}.crt", self.name))
     }
 
-    /// `server.key` and `server.crt`, for a host of this name.
-    fn certify(&self, host: &str) {
+    /// Writes `FILE.key` and `FILE.crt` for a host.
+    pub(super) fn certify(&self, file: &str, host: &str) {
         let extension = format!("subjectAltName=DNS:{host}\nbasicConstraints=CA:FALSE\n");
         fs::write(self.folder.join("extension"), extension).unwrap();
-        self.openssl("req -newkey rsa:2048 -nodes -keyout server.key -out server.csr -subj /CN=server");
-        self.openssl(
-            "x509 -req -in server.csr -CA NAME.crt -CAkey NAME.key -CAcreateserial -days 2 -extfile extension -out server.crt",
-        );
+        self.openssl(&format!("req {NEW_KEY} -keyout {file}.key -out {file}.csr -subj /CN={file}"));
+        self.openssl(&format!(
+            "x509 -req -in {file}.csr -CA NAME.crt -CAkey NAME.key -CAcreateserial -days 2 -extfile extension -out {file}.crt",
+        ));
     }
 
     fn openssl(&self, arguments: &str) {
@@ -46,16 +56,15 @@ impl<'a> Authority<'a> {
     }
 }
 
-/// Has the server show `server.crt` from now on.
-fn serve_with(cluster: &Cluster, database: &Database, folder: &Path) {
-    for name in ["server.crt", "server.key"] {
-        let own = cluster.folder().join(name);
-        fs::copy(folder.join(name), &own).unwrap();
+/// Enables TLS with `STEM.crt` and `STEM.key`.
+pub(super) fn serve_with(cluster: &Cluster, database: &Database, stem: &Path) {
+    for (extension, setting) in [("crt", "ssl_cert_file"), ("key", "ssl_key_file")] {
+        let own = cluster.folder().join("server").with_extension(extension);
+        fs::copy(stem.with_extension(extension), &own).unwrap();
         fs::set_permissions(&own, fs::Permissions::from_mode(0o600)).unwrap();
         if let Some(user) = cluster.user() {
             chown(&own, Some(user.uid), Some(user.gid)).unwrap();
         }
-        let setting = if name == "server.crt" { "ssl_cert_file" } else { "ssl_key_file" };
         database.query(&format!("ALTER SYSTEM SET {setting} = '{}'", own.display()));
     }
     database.query("ALTER SYSTEM SET ssl = on");
@@ -71,8 +80,8 @@ fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
     let folder = tempfile::tempdir().unwrap();
     let ours = Authority::new(folder.path(), "ours");
     let theirs = Authority::new(folder.path(), "theirs");
-    ours.certify("localhost");
-    serve_with(&cluster, &database, folder.path());
+    ours.certify("server", "localhost");
+    serve_with(&cluster, &database, &folder.path().join("server"));
     let schedule = Schedule::new(&fleet, &database).job("works", EVERY_SECOND, "true", &[]);
     let url = |host: &str, authority: Option<&Authority<'_>>| {
         let root = authority.map(|one| format!("&sslrootcert={}", one.certificate().display())).unwrap_or_default();
@@ -82,9 +91,29 @@ fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
 
     fleet.start(&["a"], |host| schedule.clone().url(url("localhost", Some(&ours))).on(host));
     database.wait_for_run("works", "ends", |run| run.state == "succeeded");
+    let listening = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a listening'";
+    eventually("the daemon listens", PATIENCE, || !database.query(listening).is_empty());
     let sessions = "SELECT DISTINCT s.ssl::text FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) \
                     WHERE a.application_name LIKE 'cronlatch%'";
     assert_eq!(database.query(sessions), ["true"]);
+
+    let ended = database.query(listening);
+    database
+        .query("SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity WHERE application_name LIKE 'cronlatch%'");
+    eventually("the daemon listens again", PATIENCE, || {
+        database.query(listening).iter().any(|pid| !ended.contains(pid))
+    });
+    assert_eq!(database.query(sessions), ["true"]);
+
+    // Each URL has its own roots. `--after-restore` always uses the direct one.
+    for (direct, code) in [(&ours, 0), (&theirs, 69)] {
+        let key = format!("[database]\npooler = true\ndirect_url = {:?}\n", url("localhost", Some(direct)));
+        fleet
+            .configure("b", &schedule.clone().url(url("localhost", Some(&ours))).on("b").replace("[database]\n", &key));
+        let mut migrate = asking::command(&fleet.config_path("b"), &["migrate", "--after-restore", "--dry-run"]);
+        let answer = Answer::from(migrate.env("SSL_CERT_FILE", ours.certificate()).output().unwrap());
+        assert_eq!((answer.code, answer.stderr.contains("in database.direct_url")), (code, code != 0), "{answer:?}");
+    }
 
     for (host, authority, why) in [
         ("127.0.0.1", Some(&ours), "write the server's name in database.url as its certificate has it"),

@@ -6,6 +6,7 @@ mod cluster;
 mod contention;
 mod dead_hosts;
 mod instants;
+mod libpq;
 mod names;
 mod roles;
 mod secrets;

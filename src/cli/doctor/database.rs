@@ -70,7 +70,7 @@ fn unreachable(error: &StoreError) -> Finding {
         let remedy = "it is a pooler: write pooler = true, and direct_url for migrations, in [database]";
         return Finding::fail("pooler", text, remedy);
     }
-    if text.contains("peer certificate") {
+    if matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ") {
         // It says itself what to do.
         return Finding::fail("database", text, "");
     }

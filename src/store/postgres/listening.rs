@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::requests::read_asked_for;
-use super::{PostgresStore, sql};
+use super::{Endpoint, PostgresStore, sql};
 use crate::fleet::InstanceId;
 use crate::store::connections::{Call, classify};
 use crate::store::{AskedFor, Listener, Notified, StoreError};
@@ -63,7 +63,7 @@ impl PostgresStore {
         }
         let within = self.work.timeout();
         let late = |_| StoreError::TimedOut { operation: OPERATION, after: within };
-        let connected = timeout(within, connect(self.work.options().clone(), within)).await.map_err(late)?;
+        let connected = timeout(within, connect(self.work.options(), within)).await.map_err(late)?;
         let Some((listener, schema, pool)) = connected.map_err(|error| classify(OPERATION, error))? else {
             return Ok(None);
         };
@@ -113,16 +113,9 @@ impl PostgresStore {
 
 /// A connection that listens; `None` if its session is older than it, and so a pooler's, who lends it to others: they would
 /// hear what they never asked for, and take it for a broken connection.
-async fn connect(
-    options: PgConnectOptions,
-    within: Duration,
-) -> Result<Option<(PgListener, String, PgPool)>, sqlx::Error> {
-    let name = format!("{} listening", options.get_application_name().unwrap_or("cronlatch"));
-    // The driver's listener wants a pool; this one is its alone.
-    let pool = PgPoolOptions::new().max_connections(1).idle_timeout(None).max_lifetime(None).acquire_timeout(within);
-    let pool = pool.connect_lazy_with(options.application_name(&name));
+async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<(PgListener, String, PgPool)>, sqlx::Error> {
     let begun = Instant::now();
-    let mut listener = PgListener::connect_with(&pool).await?;
+    let (mut listener, pool) = endpoint.establish(|options| open_listener(options, within)).await?;
     listener.eager_reconnect(false);
     let session = listener.fetch_one(sqlx::raw_sql(sql::LISTENING)).await?;
     let age = Duration::from_micros(u64::try_from(session.try_get::<i64, _>("age_us")?).unwrap_or_default());
@@ -131,6 +124,17 @@ async fn connect(
     }
     listener.listen(sql::CHANNEL).await?;
     Ok(Some((listener, session.try_get("schema")?, pool)))
+}
+
+async fn open_listener(options: PgConnectOptions, within: Duration) -> Result<(PgListener, PgPool), sqlx::Error> {
+    let name = format!("{} listening", options.get_application_name().unwrap_or("cronlatch"));
+    // The driver's listener wants a pool; this one is its alone.
+    let pool = PgPoolOptions::new().max_connections(1).idle_timeout(None).max_lifetime(None).acquire_timeout(within);
+    let pool = pool.connect_lazy_with(options.application_name(&name));
+    let listener = PgListener::connect_with(&pool).await?;
+    // The options are valid for one connection, so the pool must not reconnect. No socket can exist below this path.
+    pool.set_connect_options(PgConnectOptions::new_without_pgpass().socket("/dev/null"));
+    Ok((listener, pool))
 }
 
 /// As it is sent.

@@ -12,6 +12,7 @@ mod claims;
 mod decode;
 mod drains;
 mod encoding;
+mod endpoint;
 mod fleet;
 mod forcing;
 mod holds;
@@ -31,18 +32,19 @@ mod silences;
 mod sql;
 mod starts;
 mod timeline;
+mod tls;
 
-use std::str::FromStr;
 use std::sync::Mutex;
 
 use chrono::{DateTime, Utc};
-use sqlx::postgres::{PgArguments, PgConnectOptions, PgConnection, PgRow};
+use sqlx::postgres::{PgArguments, PgConnection, PgRow};
 use sqlx::query::Query;
-use sqlx::{ConnectOptions, Executor, PgPool, Postgres};
+use sqlx::{Executor, PgPool, Postgres};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
 
+pub(super) use self::endpoint::Endpoint;
 use super::connections::{Call, Connections};
 use super::{Location, OpenOptions, StoreError};
 use crate::clock::{BootInstant, Expected};
@@ -95,32 +97,29 @@ impl PostgresStore {
         let Location::Postgres { url, password, pooler, direct_url } = &options.location else {
             return Err(StoreError::Unusable("not a place of PostgreSQL".to_owned()));
         };
-        let connect = |url: &str, pooler: bool| -> Result<PgConnectOptions, StoreError> {
-            // The driver's error may quote the URL, and with it the password.
-            let mut connect = PgConnectOptions::from_str(url)
-                .map_err(|_| StoreError::Unusable("the database's url can't be read".to_owned()))?
-                .application_name(&options.application)
-                .disable_statement_logging();
-            if let Some(password) = password {
-                connect = connect.password(password);
-            }
+        let connect = |setting: &'static str, url: &str, pooler: bool| -> Result<Endpoint, StoreError> {
+            let endpoint = Endpoint::new(setting, url, password.as_deref())?;
+            let connect = endpoint.options().clone().application_name(&options.application);
             if pooler {
                 // Poolers refuse startup parameters that they don't know.
-                return Ok(connect.statement_cache_capacity(0).extra_float_digits(None));
+                return Ok(endpoint.with_options(connect.statement_cache_capacity(0).extra_float_digits(None)));
             }
             // What is asked here is over before it would be compiled, or before others came to help: of a large history the
             // server expects more work than there is.
-            Ok(connect.options([
+            Ok(endpoint.with_options(connect.options([
                 ("default_transaction_isolation", "read committed"),
                 ("lock_timeout", sql::LOCK_TIMEOUT),
                 ("jit", "off"),
                 ("max_parallel_workers_per_gather", "0"),
-            ]))
+            ])))
         };
-        let through = connect(url, *pooler)?;
+        let through = connect("database.url", url, *pooler)?;
         let listens = options.listens && !pooler && options.max_connections >= LEAST_TO_LISTEN;
         let kept = 1 + u32::from(listens);
-        let direct = connect(direct_url.as_deref().unwrap_or(url), direct_url.is_none() && *pooler)?;
+        let direct = match direct_url {
+            Some(url) => connect("database.direct_url", url, false)?,
+            None => through.clone(),
+        };
         Ok(Self {
             work: Connections::new(through.clone(), options.max_connections.saturating_sub(kept), options.call_timeout),
             heartbeat: Connections::new(through, 1, options.heartbeat_timeout),
