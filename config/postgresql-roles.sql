@@ -33,7 +33,7 @@ REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM cronlatch_daemon, cronlatch_re
 
 GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_schema, cronlatch_silences_v1, database_identity, distributed_locks, forced_releases,
-    holds, host_drains, hosts, job_definitions, job_progress, jobs, notices, outages, pauses, requests, restores, runs,
+    grant_log, holds, host_drains, hosts, job_definitions, job_progress, jobs, notices, outages, pauses, requests, restores, runs,
     scheduled_jobs, schedules_read, silences, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 

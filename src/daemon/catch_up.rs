@@ -181,6 +181,10 @@ async fn sweep_batch(shared: &Shared, jobs: &[Arc<Job>], settle: Settle) -> Resu
     let mut again = Vec::new();
     let mut failed = None;
     let known = shared.store.progress(&jobs.iter().map(query).collect::<Vec<_>>()).await?;
+    // After lost commits, triggers that ran would be recorded as missed.
+    if !shared.confirm_intact(None).await? {
+        return Ok(jobs.iter().map(|job| job.name.clone()).collect());
+    }
     for (job, progress) in unsettled_of(shared, jobs, known, settle).await {
         match sweep_job(shared, &job, progress, settle, &mut waiting).await {
             Ok(true) => {}

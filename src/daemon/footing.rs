@@ -3,6 +3,8 @@
 //! Tokens only rise. Tables whose counter stands below a token that somebody has seen are older than that: their locks
 //! and triggers would be claimed again. So nothing is claimed until somebody has put them right, which each beat looks
 //! for. What this host has seen survives it in its `token_record`; what others have seen they tell in `hosts`.
+//!
+//! On PostgreSQL, new grants can raise the counter above the lost ones, so `audit` also looks for specific grants.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -12,18 +14,22 @@ use chrono::{DateTime, Utc};
 use tokio::sync::watch;
 
 use super::Shared;
+use super::audit::Auditor;
 use super::token_record::TokenRecord;
 use crate::clock::BootInstant;
 use crate::events;
 use crate::lock::FencingToken;
 use crate::run::Assignment;
-use crate::store::{Counter, Grant, StoreError};
+use crate::store::{Counter, Grant, Receipt, StoreError};
 
 /// How often whoever waits for a firm footing looks at the clock.
 const STEP: Duration = Duration::from_secs(1);
 
 /// Why a run is given back whose token is too low.
 const BEHIND: &str = "database_behind";
+
+/// Why a run is given back if the check for lost commits failed. A host takes it again when the database answers.
+const UNVERIFIED: &str = "database_unverified";
 
 /// What the tables are to this host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,12 +52,19 @@ pub(super) struct Tokens {
     footing: watch::Sender<Footing>,
     /// When the tables were put right last. Written and read by beats.
     restored_at: Mutex<Option<Option<DateTime<Utc>>>>,
-    record: TokenRecord,
+    pub(super) record: TokenRecord,
+    pub(super) auditor: Auditor,
 }
 
 impl Tokens {
     pub(super) fn new(record: TokenRecord) -> Self {
-        Self { highest: AtomicI64::new(0), footing: watch::Sender::default(), restored_at: Mutex::default(), record }
+        Self {
+            highest: AtomicI64::new(0),
+            footing: watch::Sender::default(),
+            restored_at: Mutex::default(),
+            record,
+            auditor: Auditor::default(),
+        }
     }
 
     /// The highest token seen so far; 0 for none.
@@ -131,11 +144,15 @@ impl Shared {
         let recorded = self.tokens.record.open(&counter.identity).await;
         let before = before.max(recorded.unwrap_or(before));
         self.tokens.raise(before);
+        let audit = self.audit_counter(counter, before).await?;
+        // A record written by an older daemon may hold a token that never committed, so compare it with the sequence.
+        let drawn = Counter { last: audit.map_or(counter.last, |audit| audit.drawn), ..counter.clone() };
+        let has_lost = audit.is_some_and(|audit| audit.has_lost);
         let was_behind = self.tokens.is_behind();
         let were_restored = self.tokens.were_restored(counter.restored_at);
         // Tokens that others draw of older tables don't make them younger.
-        let still_behind = (was_behind && !were_restored).then(|| self.tokens.highest());
-        if let Some(highest) = counter.behind(before).or(still_behind) {
+        let still_behind = (has_lost || was_behind && !were_restored).then(|| self.tokens.highest());
+        if let Some(highest) = drawn.behind(before).or(still_behind) {
             self.tokens.raise(highest);
             if !was_behind {
                 self.tokens.note_restored(counter.restored_at);
@@ -155,6 +172,10 @@ impl Shared {
         }
         self.tokens.note_restored(counter.restored_at);
         self.tokens.raise(counter.last);
+        if let Some(newest) = audit.and_then(|audit| audit.newest) {
+            self.tokens.raise(newest.token);
+            self.tokens.record.add(newest);
+        }
         self.tokens.record.keep(self.tokens.highest()).await;
         let footing = counter.held_until.map_or(Footing::Firm, Footing::HeldUntil);
         if self.tokens.stand(footing) {
@@ -169,21 +190,46 @@ impl Shared {
         }
     }
 
-    /// Whether a run may start under its token. `before`: the highest token seen before its claim was sent. One that
-    /// is not above it is of tables that are older: the run is given back.
+    async fn report_loss(&self, last: FencingToken, highest: FencingToken) {
+        self.fall_behind(last, highest);
+        if let Err(error) = self.store.note_behind(highest, self.tokens.restored_at()).await {
+            self.health.failed(&error);
+        }
+    }
+
+    /// Whether the answer just read from the database came from one that has lost no grant. Reports a loss if not.
+    /// `received` is the grant in that answer, if any.
+    pub(super) async fn confirm_intact(&self, received: Option<Receipt>) -> Result<bool, StoreError> {
+        let Some(audit) = self.audit_if_reconnected(received).await?.filter(|audit| audit.has_lost) else {
+            return Ok(true);
+        };
+        let last = audit.newest.map_or(FencingToken::new(0), |newest| newest.token);
+        self.report_loss(last, self.tokens.highest()).await;
+        Ok(false)
+    }
+
+    /// Whether a run may start under its token. `before`: the highest token seen before its claim was sent. The run
+    /// is given back if its token is not above that, or if the database has lost an earlier grant.
     ///
     /// # Cancel safety
     /// Not to be dropped: the run is this host's.
     pub(super) async fn admits(&self, assignment: &Assignment, grant: &Grant, before: FencingToken) -> bool {
-        if grant.token <= before {
-            self.fall_behind(grant.token, before);
-            if let Err(error) = self.store.note_behind(before, self.tokens.restored_at()).await {
-                self.health.failed(&error);
-            }
-            self.runner.decline(assignment, grant, BEHIND).await;
+        let receipt = Receipt::new(grant.token, &assignment.owner);
+        let is_intact = if grant.token <= before {
+            self.report_loss(grant.token, before).await;
+            Ok(false)
+        } else {
+            self.confirm_intact(Some(receipt)).await
+        };
+        if !matches!(is_intact, Ok(true)) {
+            let reason = is_intact.inspect_err(|error| self.health.failed(error)).map_or(UNVERIFIED, |_| BEHIND);
+            self.runner.decline(assignment, grant, reason).await;
             return false;
         }
         self.tokens.raise(grant.token);
+        if self.store.connection_epoch().is_some() {
+            self.tokens.record.add(receipt);
+        }
         self.tokens.record.keep(grant.token).await;
         true
     }

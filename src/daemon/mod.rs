@@ -15,6 +15,7 @@
 //! | `starts` | claims what somebody triggers by hand |
 //! | `footing` | judges whether the tables are older than what was seen of them; `token_record` keeps that |
 //! | `time_zones` | keeps the jobs on the cluster's time zone rules, and offers newer ones |
+//! | `audit` | checks that the database still has the grants in `receipts` |
 //! | `pinging` | says to a monitoring service that this daemon lives |
 //! | `silence` | finds jobs that have not succeeded for too long |
 //! | `pruning` | forgets what is older than it is kept |
@@ -28,6 +29,7 @@
 
 mod alone;
 mod attend;
+mod audit;
 mod beat;
 mod begin;
 mod catch_up;
@@ -47,6 +49,7 @@ mod plan;
 mod pruning;
 mod pursuit;
 mod queue;
+mod receipts;
 mod recovery;
 mod report;
 mod requests;

@@ -205,8 +205,8 @@ pub fn database_recovered(away: Duration) {
 pub fn database_behind(last: FencingToken, highest: FencingToken) {
     event!(error, "database.behind", {
         token = last.get(), highest_token = highest.get(),
-    }, "the database has drawn tokens up to {last}, and {highest} was seen: it was restored from a backup, or lost \
-        commits; nothing is claimed until somebody runs `cronlatch migrate --after-restore`");
+    }, "the database lacks grants that a daemon has seen (tokens up to {highest}; it is now at {last}): it was restored \
+        from a backup or lost commits in a failover; nothing is claimed until an operator runs `cronlatch migrate --after-restore`");
 }
 
 /// The database was put right after it had been restored from a backup.

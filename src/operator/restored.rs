@@ -18,8 +18,8 @@ pub fn highest(counter: &Counter) -> Option<FencingToken> {
 pub fn behind(counter: &Counter) -> Option<String> {
     let (last, highest) = (counter.last, highest(counter)?);
     Some(format!(
-        "the database has drawn tokens up to {last}, and a daemon has seen {highest}: it was restored from a backup, or \
-         lost commits, and nothing is claimed"
+        "the database has drawn tokens up to {last}, but lacks grants that a daemon has seen (tokens up to {highest}): it \
+         was restored from a backup or lost commits in a failover, and nothing is claimed"
     ))
 }
 

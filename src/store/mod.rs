@@ -29,6 +29,7 @@ mod locks;
 mod notices;
 mod open;
 mod postgres;
+mod receipts;
 mod reports;
 mod requests;
 mod restores;
@@ -60,6 +61,7 @@ pub use locks::{
 };
 pub use notices::{EndOf, Notices, Standing, Telling, Told};
 pub use open::{Location, OpenOptions, open, open_pair};
+pub(crate) use receipts::{Audit, Receipt};
 pub use reports::{Attempt, HeldBy, HoldRow, JobStanding, LastSuccess, LockUse, Outage, PauseTold, RangeAt, Reports};
 pub use requests::{Asked, AskedFor, Cancel, CancelAsked, Listener, Notified, OpenCancel, Requests};
 pub use restores::{Counter, Judge, Restore, Restored, Restores, Unknown};

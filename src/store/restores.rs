@@ -10,7 +10,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{StoreError, TriggerRange};
+use super::{Audit, Receipt, StoreError, TriggerRange};
 use crate::lock::FencingToken;
 use crate::trigger::{RunId, Target};
 
@@ -22,7 +22,7 @@ const JUMP: i64 = 1 << 32;
 pub struct Counter {
     /// Which database it is; a copy of it has the same.
     pub identity: String,
-    /// The last token that was drawn, or a later one; 0 for none.
+    /// The highest committed token; 0 for none. Lower if the token sequence was set back below it.
     pub last: FencingToken,
     /// The highest that any daemon has told of, if one has.
     pub told: Option<FencingToken>,
@@ -131,6 +131,19 @@ pub trait Restores: Send + Sync {
     /// # Cancel safety
     /// Safe: it only reads.
     async fn counter(&self) -> Result<Counter, StoreError>;
+
+    /// A number above 0 that rises whenever later calls may reach a different server. `None` if the store keeps no log
+    /// of grants, in which case [`Counter`] alone shows lost commits.
+    #[doc(hidden)]
+    fn connection_epoch(&self) -> Option<u64> {
+        None
+    }
+
+    /// Looks for the receipts in the log of grants. `None` if the store keeps no such log. Only reads.
+    #[doc(hidden)]
+    async fn audit(&self, _receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
+        Ok(None)
+    }
 
     /// Notes that the tables are older than a token that was seen: nothing is granted until they are put right. Nothing is
     /// noted if that was done since whoever noticed it has looked: `restored_at` is what [`Counter`] said then.

@@ -20,6 +20,7 @@ on_postgres!(
     a_claim_and_an_end_read_their_own_rows_however_long_the_history_has_grown,
     many_leases_are_renewed_by_a_session_that_has_known_one,
     a_daemon_makes_a_long_schedule_known_to_tables_that_have_not_seen_it,
+    the_grant_log_is_pruned_and_read_without_a_scan_or_a_right_on_it,
 );
 
 const HUNDRED_YEARS: Duration = Duration::from_secs(100 * 365 * 86_400);
@@ -102,6 +103,28 @@ async fn many_leases_are_renewed_by_a_session_that_has_known_one(db: &TestDb) {
     });
     let read = read.await;
     assert!(read < 10 * LEASES, "{read}");
+}
+
+async fn the_grant_log_is_pruned_and_read_without_a_scan_or_a_right_on_it(db: &TestDb) {
+    const LOG: &str = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'grant_log'";
+    // The roles script of the release grants nothing on this table.
+    db.sql("REVOKE ALL ON grant_log FROM cronlatch_daemon; ANALYZE grant_log").await;
+    let read = read_by(db, LOG, async |host| {
+        for number in 0..OFTEN {
+            acquire(&host.store, &format!("early-{number}"), "a").await;
+            host.beat().await;
+        }
+        // The next token is a multiple of 128, at which the log is pruned.
+        db.sql("INSERT INTO grant_log SELECT generate_series(13, 100223), 0; SELECT setval('fencing_tokens', 100223)")
+            .await;
+        let grant = acquire(&host.store, "late", "a").await;
+        db.sql("SELECT nextval('fencing_tokens')").await;
+        let counter = host.store.beat(&beat(host)).await.unwrap().counter;
+        assert_eq!(counter.last, grant.token, "a draw without a grant does not count");
+    });
+    let read = read.await;
+    assert!(read < 1_000, "{read} rows");
+    assert_eq!(db.count("grant_log", "true").await, 100_000);
 }
 
 async fn a_listing_that_is_asked_often_reads_what_it_lists(db: &TestDb) {

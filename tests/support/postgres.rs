@@ -106,9 +106,8 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a server that has all that this one has, and gets whatever is written from now on. From then on this one
-    /// answers no commit that the other doesn't have.
-    pub async fn start_standby(&self) -> Self {
+    /// Starts a streaming standby that commits do not wait for.
+    pub fn start_asynchronous_standby(&self) -> Self {
         let installation = Installation::find();
         let scratch = Scratch::new("pg", Farewell::Quit);
         if let Some(user) = &installation.user {
@@ -121,6 +120,12 @@ impl Cluster {
         let (setup, port) = (self.setup.clone(), Port::reserve());
         let mut standby = Self { scratch, postmaster: None, installation, setup, port };
         standby.boot(true);
+        standby
+    }
+
+    /// Starts a synchronous streaming standby.
+    pub async fn start_standby(&self) -> Self {
+        let standby = self.start_asynchronous_standby();
         self.psql("postgres", "ALTER SYSTEM SET synchronous_standby_names = '*'").await;
         self.psql("postgres", "SELECT pg_reload_conf()").await;
         let is_synchronous = async || {

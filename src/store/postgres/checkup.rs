@@ -14,6 +14,7 @@ const RIGHTS: [(&str, &str); 23] = [
     ("database_identity", "SELECT"),
     ("distributed_locks", "SELECT INSERT UPDATE DELETE"),
     ("forced_releases", "SELECT INSERT DELETE"),
+    ("grant_log", "SELECT"),
     ("holds", "SELECT INSERT UPDATE DELETE"),
     ("host_drains", "SELECT INSERT UPDATE DELETE"),
     ("hosts", "SELECT INSERT UPDATE DELETE"),

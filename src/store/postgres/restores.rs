@@ -10,7 +10,7 @@ use super::decode::{column, malformed};
 use super::{PostgresStore, Statement, sql};
 use crate::lock::FencingToken;
 use crate::store::connections::Call;
-use crate::store::{Counter, Restore, Restored, Restores, StoreError, Unknown};
+use crate::store::{Audit, Counter, Receipt, Restore, Restored, Restores, StoreError, Unknown};
 use crate::trigger::{RunId, Target};
 
 /// It may wait for whoever uses the tables.
@@ -24,6 +24,24 @@ impl Restores for PostgresStore {
     async fn counter(&self) -> Result<Counter, StoreError> {
         let call = self.work.call("read where the tokens stand").await?;
         counter(&self.one(call, self.query(sql::COUNTER)).await?)
+    }
+
+    fn connection_epoch(&self) -> Option<u64> {
+        let epoch = self.work.options().epoch();
+        // A pooler can switch servers without closing the connection to it.
+        Some(if self.pooler { epoch.advance() } else { epoch.get() })
+    }
+
+    async fn audit(&self, receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
+        let (tokens, hashes): (Vec<_>, Vec<_>) = receipts.iter().map(|it| (it.token.get(), it.owner_hash)).unzip();
+        let call = self.work.call("check for lost commits").await?;
+        let row = self.one(call, self.query(sql::AUDIT).bind(tokens).bind(hashes)).await?;
+        let newest = column::<Option<i64>>(&row, "newest_token")?.zip(column(&row, "newest_owner_hash")?);
+        Ok(Some(Audit {
+            has_lost: column(&row, "has_lost")?,
+            newest: newest.map(|(token, owner_hash)| Receipt { token: FencingToken::new(token), owner_hash }),
+            drawn: FencingToken::new(column(&row, "drawn")?),
+        }))
     }
 
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {

@@ -57,13 +57,18 @@ SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains 
     };
 }
 
-/// Where the tokens stand. The hosts are read first: a token that one of them tells of was drawn before.
+/// The highest committed token, and the highest that a daemon has reported. Older daemons report the position of the
+/// sequence, which includes uncommitted draws, so a report shows a loss only if it is above the sequence. The sequence
+/// is read after the statement's snapshot, so it covers every token in that snapshot.
 macro_rules! counter {
     () => {
         "
-SELECT coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS last, h.told, r.noticed, i.identity,
-       r.restored_at, CASE WHEN r.held_until > cronlatch_now_v1() THEN r.held_until END AS held_until
+SELECT least(t.committed, t.drawn) AS last,
+       CASE WHEN h.told BETWEEN t.committed AND t.drawn THEN t.committed ELSE h.told END AS told,
+       r.noticed, i.identity, r.restored_at, CASE WHEN r.held_until > cronlatch_now_v1() THEN r.held_until END AS held_until
 FROM (SELECT max(highest_token) AS told FROM hosts) AS h
+CROSS JOIN (SELECT cronlatch_committed_token_v1() AS committed,
+                   coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS drawn OFFSET 0) AS t
 CROSS JOIN (SELECT max(restored_at) AS restored_at, max(held_until) AS held_until,
                    max(seen_token) FILTER (WHERE restored_at IS NULL) AS noticed FROM restores) AS r
 CROSS JOIN database_identity AS i"

@@ -2,6 +2,10 @@
 
 pub(in crate::store::postgres) const COUNTER: &str = counter!();
 
+pub(in crate::store::postgres) const AUDIT: &str = "
+SELECT has_lost, newest_token, newest_owner_hash, coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS drawn
+FROM cronlatch_audit_grants_v1($1, $2)";
+
 /// Once for all daemons.
 pub(in crate::store::postgres) const NOTE_BEHIND: &str = "
 INSERT INTO restores (noticed_at, seen_token)
