@@ -16,6 +16,10 @@ CREATE FUNCTION cronlatch_grant_log_span_v1() RETURNS bigint LANGUAGE sql IMMUTA
 CREATE FUNCTION cronlatch_log_grant_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
+    -- Any role could attach this function to a table of its own. Revoking EXECUTE would fail `doctor` on older hosts.
+    IF TG_RELID <> 'distributed_locks'::regclass THEN
+        RAISE EXCEPTION 'only grants of distributed_locks are logged';
+    END IF;
     INSERT INTO grant_log (token, owner_hash)
     VALUES (NEW.token, ('x' || encode(sha256(convert_to(NEW.owner, 'UTF8')), 'hex'))::bit(60)::bigint)
     ON CONFLICT (token) DO NOTHING;
@@ -79,6 +83,3 @@ BEGIN
         EXECUTE format('GRANT SELECT ON grant_log TO %s', item);
     END LOOP;
 END $$;
-
--- Only the trigger above may write the log.
-REVOKE EXECUTE ON FUNCTION cronlatch_log_grant_v1 FROM PUBLIC;

@@ -18,8 +18,7 @@ SELECT 'USAGE on fencing_tokens'
 WHERE to_regclass('fencing_tokens') IS NOT NULL AND NOT has_sequence_privilege('fencing_tokens', 'USAGE')
 UNION ALL
 SELECT 'EXECUTE on ' || proname FROM pg_proc
-WHERE proname LIKE 'cronlatch\\_%' AND prorettype <> 'trigger'::regtype AND pg_function_is_visible(oid)
-  AND NOT has_function_privilege(oid, 'EXECUTE')";
+WHERE proname LIKE 'cronlatch\\_%' AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')";
 
 /// A session's own number, sent as simple as can be: what stands between may know no other form.
 pub(in crate::store::postgres) const SESSION: &str = "SELECT pg_backend_pid() AS session";
