@@ -54,6 +54,14 @@ BEGIN
     RETURN released OR own.ending IS NOT DISTINCT FROM 'released';
 END $$;
 
+-- Whether a run's job has on_crash = "rerun". Without reruns left, an earlier rerun shows it.
+CREATE FUNCTION cronlatch_is_at_least_once_v1(r runs) RETURNS boolean LANGUAGE sql STABLE AS $$
+    SELECT r.reruns_left > 0 OR EXISTS (
+        SELECT FROM runs o
+        WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
+          AND o.trigger = 'rerun')
+$$;
+
 -- Queues the next attempt of an at-least-once run that a daemon's shutdown stopped.
 --
 -- A shutdown is no crash, so it does not use up a rerun. The attempt waits for seven days instead of the job's
@@ -69,13 +77,27 @@ BEGIN
            t + interval '168 hours', r.resource, r.start_deadline_ms, t + interval '168 hours', r.reruns_left, r.retries
     FROM runs r
     WHERE r.id = p_run AND r.state = 'cancelled' AND r.reason = 'drained' AND NOT cronlatch_is_cancelled_v1(p_run)
-      -- Without reruns left, an earlier rerun shows that the job has on_crash = "rerun".
-      AND (r.reruns_left > 0 OR EXISTS (
-          SELECT FROM runs o
-          WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
-            AND o.trigger = 'rerun'))
+      AND cronlatch_is_at_least_once_v1(r)
     ON CONFLICT DO NOTHING;
     RETURN FOUND;
+END $$;
+
+-- Requeues a run that was not started. A later attempt of an at-least-once run that a shutdown interrupts, typically
+-- during the delay before a retry, waits for seven days as well.
+CREATE FUNCTION cronlatch_give_back_v3(
+    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text
+) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    until timestamptz := cronlatch_now_v1() + interval '168 hours';
+BEGIN
+    IF NOT cronlatch_give_back_v2(p_run, p_owner, p_public_owner, p_resource, p_token, p_reason) THEN
+        RETURN false;
+    END IF;
+    UPDATE runs r SET wait_until = greatest(start_by, until), start_by = greatest(start_by, until)
+    WHERE r.id = p_run AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt > 1
+      AND cronlatch_is_at_least_once_v1(r);
+    RETURN true;
 END $$;
 
 -- An edit ends catch-up only if it changes the schedule. For any other edit, this undoes what the registration

@@ -308,7 +308,10 @@ async fn at_most_one_late(
         Some(waiting) => waiting,
         None => waiting.insert(shared.store.waiting(&shared.site.host).await?),
     };
-    if waiting.iter().any(|waiting| waiting.trigger.job == job.name && waiting.trigger.target == decided.target) {
+    // A further attempt of an earlier trigger does not stand in for a later trigger.
+    let stands_in =
+        |run: &WaitingRun| run.trigger.job == job.name && run.trigger.target == decided.target && run.attempt == 1;
+    if waiting.iter().any(stands_in) {
         let single =
             |at| TriggerRange { kind: RangeKind::Missed, from: at, to: at, count: 1, reason: MissedReason::Superseded };
         decided.ranges.extend(decided.late.drain(..).map(|late| single(late.scheduled_at)));

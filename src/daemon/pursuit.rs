@@ -83,8 +83,10 @@ impl Pursuit {
                 return Pursued::PutBy;
             }
             // A claim that may have been granted cannot change; its definition is checked again after the grant.
-            if self.unknown.is_none() && !self.follow_reload(shared, due) {
-                return Pursued::GivenUp;
+            if self.unknown.is_none()
+                && let Some(outcome) = self.follow_reload(shared, due)
+            {
+                return outcome;
             }
             // An earlier try that was granted is the same run, and is found again when that is recorded.
             if self.may_run_alone && self.is_unheard(shared) && !shared.is_stopping() {
@@ -115,22 +117,26 @@ impl Pursuit {
         }
     }
 
-    /// Updates the trigger and its claim to the job's current definition; `false` if the trigger no longer applies.
-    fn follow_reload(&mut self, shared: &Shared, due: &mut Due) -> bool {
+    /// Updates the trigger and its claim to the job's current definition. Returns an outcome if the claim must not be sent.
+    fn follow_reload(&mut self, shared: &Shared, due: &mut Due) -> Option<Pursued> {
         if self.claim.kind == TriggerKind::Manual {
             // The request stays open and is considered again, with its parameters, under the new definition.
-            return shared.is_current(&due.job);
+            return (!shared.is_current(&due.job)).then_some(Pursued::GivenUp);
         }
         let Some(current) = shared.revalidate(due) else {
             tracing::debug!(job = due.job.name.as_str(), "a reload has removed the waiting trigger");
-            return false;
+            return Some(Pursued::GivenUp);
         };
-        if !Arc::ptr_eq(&current.job, &due.job) {
-            self.claim = shared.new_claim(&current);
-            self.may_run_alone &= current.job.runs_alone();
-            *due = current;
+        if Arc::ptr_eq(&current.job, &due.job) {
+            return None;
         }
-        true
+        let added_splay = current.job.start_delay.saturating_sub(due.job.start_delay);
+        self.claim = shared.new_claim(&current);
+        self.may_run_alone &= current.job.runs_alone();
+        self.begun = self.begun + added_splay;
+        *due = current;
+        let by = shared.early(due);
+        (!added_splay.is_zero() && !by.is_zero()).then_some(Pursued::Answered(Claimed::TooEarly { by }))
     }
 
     /// Whether the database is away, or leaves this claim without an answer: behind a writer of SQLite that stands still,

@@ -1,14 +1,14 @@
-//! Applies reloads to triggers that waited: for their rank, for a run slot or for the database.
+//! Applies reloads to triggers that waited: for their rank, for a run slot, for the database or for their lock.
 //!
 //! Pauses, drained hosts and cancellations need no check here, because the claim itself tests them in the database.
 
 use std::sync::Arc;
 
-use chrono::TimeDelta;
-
 use super::Shared;
 use super::queue::Due;
-use crate::job::Job;
+use crate::job::{Job, OnCrash};
+use crate::store::{Cancel, StoreError, WaitingRun};
+use crate::trigger::{Origin, TriggerKind};
 
 impl Shared {
     /// Returns a scheduled trigger with its job's current definition, or `None` if this host must not run it any more:
@@ -18,7 +18,7 @@ impl Shared {
         let still_applies = || {
             self.site.may_run(&job)
                 && job.placement.run_on == due.job.placement.run_on
-                && job.schedule.next_after(due.at - TimeDelta::seconds(1)) == Some(due.at)
+                && job.schedule.has_trigger_at(due.at)
         };
         (Arc::ptr_eq(&job, &due.job) || still_applies()).then_some(Due { job, at: due.at })
     }
@@ -28,5 +28,42 @@ impl Shared {
         // The serialized form is what a running job needs: everything except the schedule.
         let execution = |job: &Job| serde_json::to_value(job).ok();
         self.plan().get(&job.name).is_some_and(|now| Arc::ptr_eq(now, job) || execution(now) == execution(job))
+    }
+
+    /// Returns why a run that waits in the database must not start under its job's current definition.
+    pub(super) fn why_obsolete(&self, waiting: &WaitingRun) -> Option<&'static str> {
+        let plan = self.plan();
+        let (job, trigger) = (plan.find(&waiting.trigger.job)?, &waiting.trigger);
+        match waiting.kind {
+            TriggerKind::Rerun if !job.enabled => Some("the job was disabled"),
+            TriggerKind::Rerun if job.on_crash == OnCrash::Record => Some("the job no longer has on_crash = \"rerun\""),
+            TriggerKind::Schedule | TriggerKind::CatchUp
+                if trigger.origin == Origin::schedule()
+                    && !(job.schedule.has_trigger_at(trigger.scheduled_at)
+                        && trigger.target == self.site.target(job)) =>
+            {
+                Some("the job's schedule no longer includes this time")
+            }
+            _ => None,
+        }
+    }
+
+    /// Cancels obsolete runs, which would otherwise block newer triggers from waiting. While hosts disagree about a job,
+    /// its runs are left to the hosts whose definition still wants them.
+    pub(super) async fn cancel_obsolete(&self, waiting: &[WaitingRun]) -> Result<(), StoreError> {
+        let obsolete: Vec<_> = waiting.iter().filter_map(|run| Some((run, self.why_obsolete(run)?))).collect();
+        // The database can compare the hosts' definitions only once this host has registered its own.
+        let is_registered = self.plan().digest == self.registered.borrow().digest;
+        if obsolete.is_empty() || !is_registered {
+            return Ok(());
+        }
+        let disputed = self.store.disagreements().await?;
+        for (run, why) in obsolete {
+            if disputed.iter().all(|dispute| dispute.job != run.trigger.job.as_str()) {
+                let cancel = Cancel { by: self.site.host.to_string(), reason: Some(why.to_owned()) };
+                self.store.request_cancel(run.run, &cancel).await?;
+            }
+        }
+        Ok(())
     }
 }

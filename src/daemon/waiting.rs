@@ -136,6 +136,7 @@ async fn look(shared: &Arc<Shared>, unanswered: &mut Vec<Attempt>, line: &mut Li
     let waiting = shared.store.waiting(&shared.site.host).await?;
     shared.crowd.see_runs(waiting.len());
     shared.follow_held_off(&waiting).await?;
+    shared.cancel_obsolete(&waiting).await?;
     if shared.is_drained() || !shared.runner.exhaustion.remaining().is_zero() {
         return Ok(());
     }
@@ -182,6 +183,9 @@ fn new_attempt(shared: &Shared, line: &mut Line, waiting: WaitingRun) -> Option<
     if waiting.wait_until <= shared.clock.now() {
         // Open, it would hold the next trigger of its job off.
         shared.look_for_lost.notify_one();
+        return None;
+    }
+    if shared.why_obsolete(&waiting).is_some() {
         return None;
     }
     let may_run = |job: &&Arc<Job>| {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use sqlx::{Database, Postgres};
 use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout_at};
 
 use super::StoreError;
@@ -84,8 +85,11 @@ impl<C: Connection> Connections<C> {
             .await
             .map_err(|_| counted(StoreError::Busy { operation, source: late() }))?
             .expect("the semaphore is never closed");
-        let reused = timeout_at(deadline, self.reuse()).await;
-        let connection = match reused.map_err(|_| counted(StoreError::TimedOut { operation, after: timeout }))? {
+        let connection = match self
+            .reuse(deadline)
+            .await
+            .map_err(|_| counted(StoreError::TimedOut { operation, after: timeout }))?
+        {
             Some(connection) => connection,
             None => timeout_at(deadline, C::open(&self.options))
                 .await
@@ -95,21 +99,23 @@ impl<C: Connection> Connections<C> {
         Ok(Call { home: self, connection: Some(connection), operation, deadline, timeout, _permit: permit })
     }
 
-    /// Takes the most recently used connection that is still open. Dropped, it closes all idle connections, because a
-    /// ping that hangs suggests that the others are dead too.
-    async fn reuse(&self) -> Option<C> {
-        let (mut connection, since) = {
+    /// Takes the most recently used connection if it is still open. If not, the older ones are discarded with it.
+    async fn reuse(&self, deadline: Instant) -> Result<Option<C>, Elapsed> {
+        let newest = {
             let mut idle = self.idle();
             idle.retain(|(_, since)| since.elapsed() < LONGEST_IDLE);
-            idle.pop()?
+            idle.pop()
         };
+        let Some((mut connection, since)) = newest else { return Ok(None) };
         if C::Database::NAME != Postgres::NAME || since.elapsed() < PING_AFTER {
-            return Some(connection);
+            return Ok(Some(connection));
         }
-        let older = std::mem::take(&mut *self.idle());
-        connection.ping().await.ok()?;
-        self.idle().splice(..0, older);
-        Some(connection)
+        let pinged = timeout_at(deadline, connection.ping()).await;
+        if matches!(pinged, Ok(Ok(()))) {
+            return Ok(Some(connection));
+        }
+        self.idle().clear();
+        pinged.map(|_| None)
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<(C, Instant)>> {

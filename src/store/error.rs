@@ -112,6 +112,10 @@ pub enum SchemaError {
 /// What a driver's error says, without the line of PostgreSQL's source that said it.
 fn said(error: &sqlx::Error) -> String {
     match error {
+        // untranslatable_character
+        sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {
+            format!("{}; remove the character from the name or text, or use a UTF8 database", database.message())
+        }
         sqlx::Error::Database(database) => database.message().to_owned(),
         sqlx::Error::Tls(cause) => format!("TLS: {cause}"),
         _ => error.to_string(),

@@ -77,3 +77,29 @@ fn an_edit_that_keeps_the_schedule_keeps_catch_up_on_sqlite() {
     let database = Database::sqlite_in(fleet.folder());
     an_edit_that_keeps_the_schedule_keeps_catch_up(fleet, &database);
 }
+
+#[test]
+fn a_queued_rerun_follows_an_edit_and_does_not_replace_catch_up() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let (once, at) = once_in(Duration::from_secs(3));
+    let line = "mkdir $CRONLATCH_JOB || exit 0; exec sleep 600";
+    let base = Schedule::new(&fleet, &database).drain(Duration::from_millis(100));
+    // Another owner holds the lock after the restart, so that the rerun is still waiting when catch-up decides.
+    let base = base.job("kept", &once, line, &["on_crash = \"rerun\"", "lock = \"x\""]);
+    fleet.start(&["a"], |host| base.clone().job("edited", NEVER, line, &["on_crash = \"rerun\""]).on(host));
+    for job in ["kept", "edited"] {
+        fleet.trigger("a", job);
+        eventually("it has started", PATIENCE, || fleet.folder().join(job).exists());
+    }
+    fleet.drain(PATIENCE);
+    database.execute(
+        "UPDATE distributed_locks SET owner = 'other', released_at = NULL, expires_at = '2099-01-01T00:00:00.000Z' \
+         WHERE resource = 'x'",
+    );
+    eventually("the scheduled time has passed", PATIENCE, || Utc::now() > at + TimeDelta::seconds(6));
+    fleet.start(&["a"], |host| base.clone().job("edited", NEVER, line, &[]).on(host));
+    database.wait_for_run("kept", "is caught up", |run| run.scheduled_at == at);
+    let rerun = database.wait_for_run("edited", "is settled", |run| run.attempt == 2 && run.is_final());
+    assert_eq!(rerun.state, "cancelled");
+}

@@ -22,7 +22,7 @@ fn with_one_slot(schedule: &Schedule, host: &str) -> String {
 /// The jobs before and after a reload. Each appends a word to the file `ran`.
 fn before_and_after(base: &Schedule, once: &str) -> (Schedule, Schedule) {
     let line = |word: &str| format!("echo {word} >> ran");
-    let names = ["deleted", "disabled", "moved", "rescheduled", "edited", "unchanged"];
+    let names = ["deleted", "disabled", "moved", "rescheduled", "edited", "splayed", "unchanged"];
     let before =
         names.iter().fold(base.clone(), |all, name| all.job(name, once, &line(name), &["catch_up = \"none\""]));
     let after = base
@@ -31,6 +31,7 @@ fn before_and_after(base: &Schedule, once: &str) -> (Schedule, Schedule) {
         .job("moved", once, &line("moved"), &["hosts = [\"b\"]"])
         .job("rescheduled", NEVER, &line("rescheduled"), &[])
         .job("edited", once, &line("new-command"), &["catch_up = \"none\"", "lock = \"new-lock\""])
+        .job("splayed", once, &line("splayed"), &["splay = \"12h\""])
         .job("unchanged", once, &line("unchanged"), &["catch_up = \"none\""]);
     (before, after)
 }
@@ -108,4 +109,22 @@ fn a_full_host_skips_a_trigger_whose_lock_is_held() {
     }
     let_go(&fleet);
     database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
+}
+
+#[test]
+fn a_trigger_that_waits_for_its_lock_is_cancelled_when_its_time_leaves_the_schedule() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let base = Schedule::new(&fleet, &database).job("long", NEVER, &first_run_holds(&fleet, "long"), &["lock = \"x\""]);
+    let with = |schedule| base.clone().job("patient", schedule, "true", &["lock = \"x\"", "overlap = \"wait\""]);
+    fleet.start(&["a"], |host| base.on(host));
+    fleet.trigger("a", "long");
+    wait_for_beat(&fleet, "long");
+    fleet.configure("a", &with(EVERY_SECOND).on("a"));
+    fleet["a"].signal(Signal::HUP);
+    let waiting = database.wait_for_run("patient", "waits", |run| run.state == "waiting");
+    fleet.configure("a", &with(NEVER).on("a"));
+    fleet["a"].signal(Signal::HUP);
+    let ended = database.wait_for_run("patient", "ends", |run| run.id == waiting.id && run.is_final());
+    assert_eq!(ended.reason.unwrap(), "cancelled by a: the job's schedule no longer includes this time");
 }

@@ -16,6 +16,7 @@ on_both_databases!(
     a_started_run_is_not_given_back_and_keeps_its_lock,
     a_claim_whose_lock_was_taken_over_is_given_back_without_freeing_it,
     waiting_runs_are_listed_oldest_first,
+    a_retry_of_an_at_least_once_run_outlasts_a_restart,
 );
 
 async fn a_claim_given_back_waits_without_an_owner_and_its_lock_is_free(db: &TestDb) {
@@ -130,4 +131,19 @@ async fn waiting_runs_are_listed_oldest_first(db: &TestDb) {
     }
     host.run(&host.claim("running", noon())).await;
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), expected);
+}
+
+async fn a_retry_of_an_at_least_once_run_outlasts_a_restart(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    db.freeze_clock(noon()).await;
+    let week = 7 * 24 * 3_600 * SECOND;
+    for (name, reruns_left, reason, waits) in
+        [("a", 1, "draining", week), ("b", 0, "draining", PAUSE + TTL), ("c", 1, "no_room", PAUSE + TTL)]
+    {
+        let key = host.run(&cronlatch::store::Claim { reruns_left, ..host.claim(name, noon()) }).await;
+        let retry = next_attempt(&key);
+        host.store.retry(&key, &failure(), retry.run, PAUSE).await.unwrap();
+        assert!(host.store.give_back(&retry, reason).await.unwrap());
+        assert_eq!(row(&host.store, retry.run).await.wait_until, Some(noon() + waits), "{name}");
+    }
 }

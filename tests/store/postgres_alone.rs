@@ -18,6 +18,7 @@ on_postgres!(
     a_role_with_serializable_as_its_default_claims_without_an_error,
     a_database_with_serializable_as_its_default_claims_without_an_error,
     behind_a_pooler_each_trigger_is_won_once_whatever_the_default_isolation,
+    checking_idle_connections_opens_no_more_than_the_limit,
     everything_works_without_named_statements,
     sessions_in_different_time_zones_see_the_same_instants,
     a_host_whose_sessions_were_ended_goes_on,
@@ -299,4 +300,15 @@ async fn hosts_that_have_read_the_same_have_it_written_down_once(db: &TestDb) {
     register(&other, "new").await;
     other.store.prune(&keep(10)).await.unwrap();
     assert_eq!(written().await, (3, 6), "what nobody has read any more goes");
+}
+
+async fn checking_idle_connections_opens_no_more_than_the_limit(db: &TestDb) {
+    let store = db.store_with(|options| options.application = "limited".to_owned());
+    for _ in 0..3 {
+        let (first, second) = tokio::join!(store.locks(), store.locks());
+        first.and(second).unwrap();
+        // Long enough for both connections to be pinged before their next use.
+        tokio::time::sleep(Duration::from_millis(600)).await;
+    }
+    assert_eq!(db.count("pg_stat_activity", "application_name = 'limited'").await, 2);
 }

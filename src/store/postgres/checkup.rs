@@ -7,7 +7,7 @@ use crate::store::connections::Call;
 use crate::store::{Checkup, Examined, PostgresFacts, StoreError};
 
 /// What a daemon and the commands do with each table and view, and no more: `config/postgresql-roles.sql` grants it.
-const RIGHTS: [(&str, &str); 23] = [
+const RIGHTS: [(&str, &str); 24] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),

@@ -114,6 +114,7 @@ impl Runs for SqliteStore {
         }
         if given {
             transaction.free_forced(&key.resource, key.token).await?;
+            transaction.all(sqlx::query(sql::OUTLAST_RESTART).bind(key.run.to_string())).await?;
         }
         transaction.commit().await?;
         Ok(given)

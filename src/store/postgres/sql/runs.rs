@@ -51,7 +51,7 @@ SELECT recorded, lock, forced, followers, followed,
        CASE WHEN recorded <> 'no' AND $6 = 'cancelled' THEN cronlatch_rerun_drained_v1($1, $15) END
 FROM cronlatch_finish_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
-pub(in crate::store::postgres) const GIVE_BACK: &str = "SELECT cronlatch_give_back_v2($1, $2, $3, $4, $5, $6) AS given";
+pub(in crate::store::postgres) const GIVE_BACK: &str = "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given";
 
 pub(in crate::store::postgres) const RETRY: &str = "
 SELECT outcome, attempt

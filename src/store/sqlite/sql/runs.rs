@@ -359,19 +359,35 @@ WHERE l.reruns_left > 0 AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = l
 ON CONFLICT DO NOTHING
 RETURNING id";
 
+/// Whether the job of the run `r` has `on_crash = "rerun"`. Without reruns left, an earlier rerun shows it.
+macro_rules! is_at_least_once {
+    () => {
+        "(r.reruns_left > 0 OR EXISTS (
+    SELECT 1 FROM runs o
+    WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
+      AND o.trigger = 'rerun'))"
+    };
+}
+
+/// See `cronlatch_give_back_v3` in the PostgreSQL migrations.
+pub(in crate::store::sqlite) const OUTLAST_RESTART: &str = concat!(
+    "
+UPDATE runs AS r SET wait_until = max(r.start_by, c.until), start_by = max(r.start_by, c.until)
+FROM (SELECT strftime('%Y-%m-%dT%H:%M:%fZ', now, '+7 days') AS until FROM cronlatch_now_v1) c
+WHERE r.id = $1 AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt > 1 AND ",
+    is_at_least_once!()
+);
+
 /// See `cronlatch_rerun_drained_v1` in the PostgreSQL migrations.
-pub(in crate::store::sqlite) const RERUN_DRAINED: &str = "
+pub(in crate::store::sqlite) const RERUN_DRAINED: &str = concat!("
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
 SELECT $2, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', c.now,
        c.until, r.resource, r.start_deadline_ms, c.until, r.reruns_left, r.retries
 FROM runs r CROSS JOIN (SELECT now, strftime('%Y-%m-%dT%H:%M:%fZ', now, '+7 days') AS until FROM cronlatch_now_v1) c
 WHERE r.id = $1 AND r.reason = 'drained' AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel')
-  AND (r.reruns_left > 0 OR EXISTS (
-      SELECT 1 FROM runs o
-      WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
-        AND o.trigger = 'rerun'))
-ON CONFLICT DO NOTHING";
+  AND ", is_at_least_once!(), "
+ON CONFLICT DO NOTHING");
 
 pub(in crate::store::sqlite) const OVERDUE: &str = "
 UPDATE runs
