@@ -49,6 +49,13 @@ impl<'a> Authority<'a> {
         ));
     }
 
+    /// Writes a copy of the authority's certificate that has expired.
+    pub(super) fn expire(&self, file: &str) {
+        self.openssl(&format!("x509 -in NAME.crt -signkey NAME.key -days 0 -out {file}"));
+        let expired_by = chrono::Utc::now() + chrono::TimeDelta::seconds(1);
+        eventually("the certificate has expired", PATIENCE, || chrono::Utc::now() > expired_by);
+    }
+
     fn openssl(&self, arguments: &str) {
         let arguments = arguments.replace("NAME", self.name);
         let said = Command::new("openssl").args(arguments.split(' ')).current_dir(self.folder).output().unwrap();

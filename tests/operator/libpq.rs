@@ -90,6 +90,7 @@ const ROOTS: &[Case] = &[
     ("any@localhost?sslmode=verify-full&sslrootcert=ours.key", "", Refused("has no valid certificate")),
     ("any@localhost?sslmode=require&sslrootcert=trusts-ours", "", Refused("cannot read trusts-ours (sslrootcert")),
     ("any@localhost?sslmode=prefer&sslrootcert=empty", "", Plain),
+    ("any@localhost?sslmode=verify-full&sslrootcert=expired.crt", "", Refused("has not expired")),
 ];
 
 const OTHER_SETTINGS: &[Case] = &[
@@ -243,6 +244,7 @@ fn write_files(folder: &Path) {
     let ours = Authority::new(folder, "ours");
     Authority::new(folder, "theirs");
     Authority::self_signed(folder, "self", "localhost");
+    ours.expire("expired.crt");
     ours.certify("server", "localhost");
     ours.certify("client", "client");
     let read = |name: &str| fs::read(folder.join(name)).unwrap();

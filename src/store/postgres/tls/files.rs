@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::settings::{Mode, Parameter, Settings};
-use super::verifier::Roots;
+use super::verifier::{Roots, is_out_of_date};
 
 type Chain = Vec<CertificateDer<'static>>;
 
@@ -52,9 +52,11 @@ pub(super) fn roots(settings: &Settings) -> Result<Option<Roots>, String> {
     };
     refuse_revocation_lists(settings)?;
     let mut store = RootCertStore::empty();
-    store.add_parsable_certificates(certificates.iter().cloned());
+    store.add_parsable_certificates(certificates.iter().filter(|root| !is_out_of_date(root)).cloned());
     match source {
-        Some(file) if store.is_empty() => Err(format!("{file} has no valid certificate; replace it with a PEM file")),
+        Some(file) if store.is_empty() => {
+            Err(format!("{file} has no valid certificate; replace it with a PEM file that has not expired"))
+        }
         _ => Ok(Some(Roots { store, certificates })),
     }
 }

@@ -79,6 +79,22 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
+/// Whether a root certificate is outside its validity period, which OpenSSL checks and webpki does not.
+///
+/// webpki does check the period of a server's certificate, before anything else, so the root is verified as one.
+pub(super) fn is_out_of_date(root: &CertificateDer<'_>) -> bool {
+    let Ok(parsed) = ParsedCertificate::try_from(root) else { return false };
+    matches!(
+        verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], UnixTime::now(), &[]),
+        Err(Error::InvalidCertificate(
+            CertificateError::Expired
+                | CertificateError::ExpiredContext { .. }
+                | CertificateError::NotValidYet
+                | CertificateError::NotValidYetContext { .. }
+        ))
+    )
+}
+
 fn is_authority(error: &Error) -> bool {
     let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
     matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
