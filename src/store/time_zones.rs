@@ -54,7 +54,8 @@ pub trait TimeZones: Send + Sync {
     /// [`Hosts::beat`](super::Hosts::beat), also reporting the daemon's tzdata version.
     async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError>;
 
-    /// The live daemons, by name.
+    /// The live daemons, by name. Also includes a silent daemon of release 238661b until it is pruned or its host starts
+    /// another, because it may only be waiting out a database outage.
     async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError>;
 
     /// The stamp and the database's time. Excludes [`add_rules`](Self::add_rules), so a row that the stamp does not

@@ -191,22 +191,28 @@ fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named
     database.execute(RELEASED_HOST);
     install_tzdata(&tzdir(&fleet, "a"), "9000a", 3_600);
     launch(&mut fleet, "a", &schedule);
-    let expect_warning = |event: &str, may_run_twice: bool| {
+    let expect_warning = |fleet: &Fleet, event: &str, may_run_twice: bool| {
         let logged = fleet["a"].wait_for_event(event, |_| true);
         assert_eq!((&logged["jobs"], &logged["hosts"]), (&"moved".into(), &"old".into()));
-        let status = find(&ask(&fleet, "a", &["status", "--json"]), "kind", "tzdata_mismatch");
+        let status = find(&ask(fleet, "a", &["status", "--json"]), "kind", "tzdata_mismatch");
         assert_eq!((&status["jobs"], &status["may_run_twice"]), (&["moved"].into(), &may_run_twice.into()));
-        let check = find(&ask(&fleet, "a", &["doctor", "--json"]), "check", "time zone rules");
+        let check = find(&ask(fleet, "a", &["doctor", "--json"]), "check", "time zone rules");
         assert!(check["status"] == "warn" && check["found"].as_str().unwrap().contains("moved"), "{check}");
-        assert!(ask(&fleet, "a", &["status"]).stdout.contains("moved"));
+        assert!(ask(fleet, "a", &["status"]).stdout.contains("moved"));
     };
-    expect_warning("tzdata.postponed", false);
+    expect_warning(&fleet, "tzdata.postponed", false);
+    assert_eq!(database.query("SELECT version FROM time_zone_rules"), ["2025b"]);
+
+    // As after a database outage: the old daemon has not sent its next heartbeat yet.
+    database.execute("UPDATE hosts SET seen_at = now() - interval '2 hours' WHERE name = 'old'");
+    launch(&mut fleet, "a", &schedule);
+    fleet["a"].wait_for_event("tzdata.postponed", |_| true);
     assert_eq!(database.query("SELECT version FROM time_zone_rules"), ["2025b"]);
 
     database.execute("DELETE FROM hosts WHERE name = 'old'");
     fleet["a"].wait_for_event("tzdata.changed", |event| event["version"] == "9000a");
     database.execute(RELEASED_HOST);
-    expect_warning("tzdata.conflicted", true);
+    expect_warning(&fleet, "tzdata.conflicted", true);
 }
 
 #[test]

@@ -12,7 +12,7 @@ pub(super) struct Facts<'a> {
     pub installed: &'a Rules,
     /// The last rules that were installed here while they were also the cluster's.
     pub agreed: Option<&'a Rules>,
-    /// Whether a daemon of release 238661b is alive.
+    /// Whether a daemon of release 238661b is alive or may come back.
     pub has_old_daemon: bool,
 }
 

@@ -52,7 +52,9 @@ pub(in crate::store::postgres) const HOSTS: &str = concat!(
 
 pub(in crate::store::postgres) const HOST_TZDATA: &str = "
 SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
-FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+FROM hosts h
+WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+   OR tzdata_seen_at IS DISTINCT FROM seen_at AND NOT EXISTS (SELECT FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
 ORDER BY name COLLATE \"C\", instance";
 
 pub(in crate::store::postgres) const RULES_STAMP: &str =

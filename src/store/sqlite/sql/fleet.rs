@@ -28,9 +28,10 @@ pub(in crate::store::sqlite) const NOW: &str = "SELECT now FROM cronlatch_now_v1
 
 pub(in crate::store::sqlite) const HOST_TZDATA: &str = "
 SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
-FROM hosts
+FROM hosts h
 WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                          '-' || (stale_after_ms / 1000.0) || ' seconds')
+   OR tzdata_seen_at IS NOT seen_at AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
 ORDER BY name, instance";
 
 pub(in crate::store::sqlite) const RULES_STAMP: &str = "
