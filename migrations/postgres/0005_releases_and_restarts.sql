@@ -111,5 +111,6 @@ BEGIN
 END $$;
 CREATE TRIGGER job_progress_keeps_catch_up BEFORE UPDATE OF digest ON job_progress FOR EACH ROW
 WHEN (NEW.digest <> OLD.digest AND OLD.schedule_of = OLD.digest AND NEW.schedule_of = NEW.digest
-      AND NEW.schedule = OLD.schedule)
+      -- Release 238661b stores the same schedule without the last pair, `local_times`.
+      AND (NEW.schedule = OLD.schedule OR starts_with(NEW.schedule, left(OLD.schedule, -1) || ',["local_times",')))
 EXECUTE FUNCTION cronlatch_keep_catch_up_v1();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Shared;
 use super::queue::{Due, PASSED_OVER};
 use crate::clock::BootInstant;
+use crate::events;
 use crate::lock::FencingToken;
 use crate::run::{Phase, Stop};
 use crate::store::{Claim, Claimed};
@@ -124,7 +125,7 @@ impl Pursuit {
             return (!shared.is_current(&due.job)).then_some(Pursued::GivenUp);
         }
         let Some(current) = shared.revalidate(due) else {
-            tracing::debug!(job = due.job.name.as_str(), "a reload has removed the waiting trigger");
+            events::trigger_dropped(&due.job.name, due.at);
             return Some(Pursued::GivenUp);
         };
         if Arc::ptr_eq(&current.job, &due.job) {

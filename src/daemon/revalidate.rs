@@ -33,9 +33,8 @@ impl Shared {
     /// Returns why a run that waits in the database must not start under its job's current definition.
     pub(super) fn why_obsolete(&self, waiting: &WaitingRun) -> Option<&'static str> {
         let plan = self.plan();
-        let (job, trigger) = (plan.find(&waiting.trigger.job)?, &waiting.trigger);
+        let (job, trigger) = (plan.get(&waiting.trigger.job).filter(|job| self.site.may_run(job))?, &waiting.trigger);
         match waiting.kind {
-            TriggerKind::Rerun if !job.enabled => Some("the job was disabled"),
             TriggerKind::Rerun if job.on_crash == OnCrash::Record => Some("the job no longer has on_crash = \"rerun\""),
             TriggerKind::Schedule | TriggerKind::CatchUp
                 if trigger.origin == Origin::schedule()
@@ -51,15 +50,15 @@ impl Shared {
     /// Cancels obsolete runs, which would otherwise block newer triggers from waiting. While hosts disagree about a job,
     /// its runs are left to the hosts whose definition still wants them.
     pub(super) async fn cancel_obsolete(&self, waiting: &[WaitingRun]) -> Result<(), StoreError> {
-        let obsolete: Vec<_> = waiting.iter().filter_map(|run| Some((run, self.why_obsolete(run)?))).collect();
-        // The database can compare the hosts' definitions only once this host has registered its own.
-        let is_registered = self.plan().digest == self.registered.borrow().digest;
-        if obsolete.is_empty() || !is_registered {
-            return Ok(());
-        }
-        let disputed = self.store.disagreements().await?;
-        for (run, why) in obsolete {
-            if disputed.iter().all(|dispute| dispute.job != run.trigger.job.as_str()) {
+        for run in waiting.iter().filter(|run| self.why_obsolete(run).is_some()) {
+            let (plan, name) = (self.plan(), &run.trigger.job);
+            let (Some(job), Some(digest)) = (plan.get(name), plan.digest_of(name)) else { continue };
+            // Another host may have scheduled the run by time zone rules that this one has not read yet.
+            if self.has_final_triggers(job, run.trigger.scheduled_at).await
+                && self.store.all_hosts_have(name, digest).await?
+                && Arc::ptr_eq(&plan, &self.plan())
+                && let Some(why) = self.why_obsolete(run)
+            {
                 let cancel = Cancel { by: self.site.host.to_string(), reason: Some(why.to_owned()) };
                 self.store.request_cancel(run.run, &cancel).await?;
             }

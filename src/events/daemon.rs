@@ -270,3 +270,10 @@ pub fn http_tokens_refused(problem: &str) {
 pub fn http_refused(request: &str, method: &str, path: &str, status: u16) {
     event!(debug, "http.refused", { request, method, path, status, }, "{method} {path}: {status}");
 }
+
+/// A reload removed, disabled, moved or rescheduled a job while one of its triggers waited here to be claimed.
+pub(crate) fn trigger_dropped(job: &crate::job::JobName, scheduled_at: chrono::DateTime<chrono::Utc>) {
+    let scheduled_at = super::at(scheduled_at);
+    event!(info, "trigger.dropped", { job = job.as_str(), scheduled_at, },
+        "{job} at {scheduled_at} does not start on this host: the job changed while the trigger waited");
+}

@@ -29,6 +29,7 @@ use crate::job::JobName;
 use crate::metrics;
 
 pub use crate::metrics::{DatabaseFailure, Margin};
+pub(crate) use daemon::trigger_dropped;
 pub use daemon::{
     clock_skewed, clock_stepped, daemon_draining, daemon_hurried, daemon_overstayed, daemon_panicked,
     daemon_ping_failed, daemon_ping_recovered, daemon_ping_withheld, daemon_reload_ignored, daemon_reload_refused,

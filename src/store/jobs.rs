@@ -193,6 +193,13 @@ pub trait Jobs: Send + Sync {
     /// Safe: it only reads.
     async fn job_names(&self) -> Result<Vec<JobName>, StoreError>;
 
+    /// Whether every live daemon that has the job has registered this digest for it. Cancel safe. The default, for
+    /// stores that cannot tell, is `false`.
+    #[doc(hidden)]
+    async fn all_hosts_have(&self, _job: &JobName, _digest: &str) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// Those of them that no daemon has any more, alive or dead: taken out of the files while it was down, or its host was
     /// stopped. None as long as no daemon has said what it has.
     ///

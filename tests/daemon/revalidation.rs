@@ -43,6 +43,9 @@ fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
     database.wait_for_run("unchanged", "succeeds", |run| run.state == "succeeded");
     fleet.trigger("a", "last");
     database.wait_for_run("last", "succeeds", |run| run.state == "succeeded");
+    for job in ["deleted", "disabled", "moved", "rescheduled"] {
+        fleet["a"].wait_for_event("trigger.dropped", |event| event["job"] == job);
+    }
     fleet.drain(PATIENCE);
     let mut ran: Vec<_> = fs::read_to_string(fleet.folder().join("ran")).unwrap().lines().map(String::from).collect();
     ran.sort();
@@ -127,4 +130,24 @@ fn a_trigger_that_waits_for_its_lock_is_cancelled_when_its_time_leaves_the_sched
     fleet["a"].signal(Signal::HUP);
     let ended = database.wait_for_run("patient", "ends", |run| run.id == waiting.id && run.is_final());
     assert_eq!(ended.reason.unwrap(), "cancelled by a: the job's schedule no longer includes this time");
+}
+
+#[test]
+fn a_host_that_has_not_reloaded_leaves_the_waiting_runs_of_the_new_schedule_alone() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    // No heartbeat announces the reload during the test.
+    let base = Schedule::new(&fleet, &database).timing(3_600_000, 600_000, 500);
+    let base = base.job("long", NEVER, &first_run_holds(&fleet, "long"), &["lock = \"x\""]);
+    let with = |schedule| base.clone().job("patient", schedule, "true", &["lock = \"x\"", "overlap = \"wait\""]);
+    fleet.start(&["a", "b"], |host| with(NEVER).on(host));
+    fleet.trigger("a", "long");
+    wait_for_beat(&fleet, "long");
+    fleet.configure("a", &with(EVERY_SECOND).on("a"));
+    fleet["a"].signal(Signal::HUP);
+    eventually("both hosts have seen it wait", PATIENCE, || database.runs_of("patient").len() >= 4);
+    let_go(&fleet);
+    let run = database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(run.host.as_deref(), Some("a"));
+    assert!(database.runs_of("patient").iter().all(|run| run.state != "cancelled"));
 }

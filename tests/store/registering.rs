@@ -13,6 +13,7 @@ on_both_databases!(
     a_new_job_begins_now,
     a_new_job_begins_when_its_host_has_read_it,
     an_edited_job_begins_anew,
+    only_a_changed_schedule_counts_as_an_edit,
     a_job_that_did_not_change_goes_on_where_it_was,
     an_edited_job_never_falls_behind_what_is_accounted_for,
     a_job_keeps_its_pause_when_it_is_edited,
@@ -383,4 +384,14 @@ async fn what_was_due_before_an_edit_is_told_by_the_schedule_of_that_time(db: &T
     register(&host, &[seen("backup", "off")]).await;
     register(&host, &[ticks("on")]).await;
     assert_eq!(former().await, (noon() + 3 * TTL - 10 * SECOND, None));
+}
+
+async fn only_a_changed_schedule_counts_as_an_edit(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let (released, current) = (r#"[["at","1"]]"#, r#"[["at","1"],["local_times","x"]]"#);
+    for (digest, schedule, edits) in [("1", released, 0), ("2", current, 0), ("3", current, 0), ("4", "[]", 1)] {
+        let job = JobSeen { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
+        host.store.register(host.instance, &[job], Duration::ZERO).await.unwrap();
+        assert_eq!(db.count("job_progress", "edited_at IS NOT NULL").await, edits, "digest {digest}");
+    }
 }

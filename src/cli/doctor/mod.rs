@@ -60,7 +60,7 @@ fn check_up(path: &Path, loaded: &Loaded) -> Vec<Finding> {
     findings.extend(files::findings(path, loaded));
     if let Some(settings) = &loaded.settings {
         let timings = loaded.jobs.iter().map(|job| job.timing).chain([settings.lock]);
-        let timing = timings.min_by_key(crate::lock::LeaseTiming::call_timeout).unwrap_or(settings.lock);
+        let timing = timings.min_by_key(|timing| (timing.ttl(), timing.heartbeat())).unwrap_or(settings.lock);
         if let config::DatabaseUrl::Sqlite(file) = &settings.database.url {
             findings.extend(sqlite::place(file));
         }

@@ -80,6 +80,11 @@ impl Jobs for PostgresStore {
         }))
     }
 
+    async fn all_hosts_have(&self, job: &JobName, digest: &str) -> Result<bool, StoreError> {
+        let call = self.work.call("compare a job's definitions").await?;
+        Ok(self.all(call, self.query(sql::OTHER_DEFINITION).bind(job.as_str()).bind(digest)).await?.is_empty())
+    }
+
     async fn job_names(&self) -> Result<Vec<JobName>, StoreError> {
         let call = self.work.call("list jobs").await?;
         self.all(call, self.query(sql::JOB_NAMES)).await?.iter().map(job_name).collect()

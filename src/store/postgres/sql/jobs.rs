@@ -49,6 +49,13 @@ FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
 ORDER BY h.name COLLATE \"C\"";
 
+/// A live daemon with another definition of a job.
+pub(in crate::store::postgres) const OTHER_DEFINITION: &str = "
+SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+WHERE d.job = $1 AND d.digest <> $2
+  AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
+LIMIT 1";
+
 pub(in crate::store::postgres) const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
 WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name COLLATE \"C\"";

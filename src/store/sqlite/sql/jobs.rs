@@ -6,9 +6,18 @@ INSERT INTO jobs (name, digest)
 SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE true
 ON CONFLICT (name) DO UPDATE SET digest = excluded.digest WHERE jobs.digest <> excluded.digest";
 
+/// Whether a registration leaves the schedule unchanged. Release 238661b stores it without the last pair, `local_times`.
+macro_rules! same_schedule {
+    () => {
+        r#"(p.schedule = excluded.schedule
+            OR instr(excluded.schedule, substr(p.schedule, 1, length(p.schedule) - 1) || ',["local_times",') = 1)"#
+    };
+}
+
 /// An edited job doesn't catch up on what lay before: where its former schedule is known it is accounted for by that, and
 /// else left, but for what may still be on its way through a claim.
-pub(in crate::store::sqlite) const REGISTER_PROGRESS: &str = "
+pub(in crate::store::sqlite) const REGISTER_PROGRESS: &str = concat!(
+    "
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
 SELECT i.value ->> 0, i.value ->> 2, i.value ->> 1,
        CASE WHEN k.job IS NULL THEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
@@ -22,16 +31,23 @@ ON CONFLICT (job, target) DO UPDATE
 SET digest = excluded.digest, seen_at = excluded.seen_at,
     schedule = excluded.schedule, schedule_of = excluded.schedule_of,
     former_schedule = CASE WHEN p.schedule_of IS NOT p.digest THEN NULL
-                           WHEN p.schedule = excluded.schedule OR p.digest = excluded.digest THEN p.former_schedule
+                           WHEN ",
+    same_schedule!(),
+    " OR p.digest = excluded.digest THEN p.former_schedule
                            ELSE p.schedule END,
     -- An edit ends catch-up only if it changes the schedule.
-    former_since = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
+    former_since = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ",
+    same_schedule!(),
+    "
                         THEN p.former_since ELSE p.edited_at END,
-    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule = excluded.schedule
+    edited_at = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ",
+    same_schedule!(),
+    "
                      THEN p.edited_at ELSE excluded.seen_at END,
     caught_up_through = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule IS NOT NULL
                              THEN p.caught_up_through
-                             ELSE max(p.caught_up_through, excluded.caught_up_through) END";
+                             ELSE max(p.caught_up_through, excluded.caught_up_through) END"
+);
 
 /// One that ran on every host and now runs on one, or the other way round, was edited, and one that this
 /// host doesn't serve any more will have been: the watermarks that they leave are no good if it is
@@ -127,6 +143,14 @@ FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')
 ORDER BY h.name";
+
+/// A live daemon with another definition of a job.
+pub(in crate::store::sqlite) const OTHER_DEFINITION: &str = "
+SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+WHERE d.job = $1 AND d.digest <> $2
+  AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')
+LIMIT 1";
 
 pub(in crate::store::sqlite) const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
