@@ -22,8 +22,9 @@ use crate::events::{self, DatabaseFailure};
 const LONGEST_IDLE: Duration = Duration::from_secs(60);
 
 /// A network connection that was idle for longer is pinged before use. The server or a pooler may have closed it
-/// (`idle_session_timeout`, `client_idle_timeout`), which is not a failure of the database.
-const PING_AFTER: Duration = Duration::from_millis(500);
+/// (`idle_session_timeout`, `client_idle_timeout`), which is not a failure of the database. The delay exceeds one second
+/// so that jobs due every second do not pay an extra round trip for each claim.
+const PING_AFTER: Duration = Duration::from_millis(1_500);
 
 /// Lends connections.
 pub(super) struct Connections<C: Connection> {

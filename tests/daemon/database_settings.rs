@@ -89,8 +89,8 @@ fn sessions_that_the_server_closes_for_being_idle_are_replaced_silently() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let name = database.query("SELECT current_database()::text").concat();
-    database.execute(&format!("ALTER DATABASE {name} SET idle_session_timeout = '1s'"));
-    let schedule = Schedule::new(&fleet, &database).timing(30_000, 2_500, 500);
+    database.execute(&format!("ALTER DATABASE {name} SET idle_session_timeout = '2s'"));
+    let schedule = Schedule::new(&fleet, &database).timing(30_000, 3_000, 500);
     let schedule = schedule.job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");

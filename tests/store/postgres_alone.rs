@@ -308,7 +308,7 @@ async fn checking_idle_connections_opens_no_more_than_the_limit(db: &TestDb) {
         let (first, second) = tokio::join!(store.locks(), store.locks());
         first.and(second).unwrap();
         // Long enough for both connections to be pinged before their next use.
-        tokio::time::sleep(Duration::from_millis(600)).await;
+        tokio::time::sleep(Duration::from_millis(1_600)).await;
     }
     assert_eq!(db.count("pg_stat_activity", "application_name = 'limited'").await, 2);
 }
