@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use chrono::Utc;
 use cronlatch::store::Server;
+use rustix::process::Signal;
 use tokio::runtime::Runtime;
 
 use crate::daemon::commands::cronlatch;
@@ -21,6 +22,12 @@ use crate::support::wait::{PATIENCE, eventually, stays};
 
 /// Leaves the sequence far ahead of the committed tokens, as claims that never commit do.
 const DRAW_UNCOMMITTED: &str = "BEGIN; SELECT nextval('fencing_tokens') FROM generate_series(1, 100); ROLLBACK";
+
+/// Makes every catch-up scan fail as if its rows were locked, before it can check for lost commits.
+const BLOCK_CATCH_UP: &str = "
+    ALTER FUNCTION cronlatch_unsettled_v1 RENAME TO unused;
+    CREATE FUNCTION cronlatch_unsettled_v1(text[], text[]) RETURNS TABLE (job text, target text, scheduled_at timestamptz)
+    LANGUAGE plpgsql AS $$ BEGIN RAISE lock_not_available; END $$";
 
 /// A primary and its standby behind one address.
 struct Pair {
@@ -191,13 +198,34 @@ fn an_idle_daemon_detects_the_loss_of_a_grant_to_another_process() {
     assert_alarm(&fleet);
 }
 
-/// The heartbeat is too long to come into play, so only the claim can reveal the loss.
+/// A configuration whose heartbeat is too long to come into play.
+fn without_heartbeats(fleet: &Fleet, database: &Database) -> Schedule {
+    Schedule::new(fleet, database).timing(1_200_000, 300_000, 500)
+}
+
+#[test]
+fn catch_up_detects_the_loss_before_the_next_heartbeat() {
+    let (mut pair, mut fleet) = (Pair::asynchronous(), Fleet::new());
+    let schedule = without_heartbeats(&fleet, &pair.database).job("manual", NEVER, &short(&fleet), &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    pair.stop_standby();
+    run_manual_job(&fleet);
+    pair.fail_over();
+    // An edit requests a scan. The job is never due, so no claim can reveal the loss.
+    let edited = without_heartbeats(&fleet, &pair.database).job("manual", NEVER, "true", &[]);
+    fleet.configure("a", &edited.on("a"));
+    fleet["a"].signal(Signal::HUP);
+    assert_alarm(&fleet);
+}
+
+/// Neither a heartbeat nor catch-up checks the database here, so only the claim can reveal the loss.
 fn a_claim_on_the_promoted_server_starts_nothing(mut pair: Pair, config: impl Fn(Schedule) -> String) {
     let mut fleet = Fleet::new();
-    let schedule = Schedule::new(&fleet, &pair.database).timing(1_200_000, 300_000, 500);
-    let schedule = schedule.job("tick", EVERY_SECOND, &short(&fleet), &[]);
+    let schedule = without_heartbeats(&fleet, &pair.database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |_| config(schedule.clone()));
     pair.database.wait_for_run("tick", "ends", Run::is_final);
+    pair.database.execute(BLOCK_CATCH_UP);
     let sequence = pair.stop_standby();
     let stopped_at = Utc::now();
     pair.database.wait_for_run("tick", "is not replicated", |run| run.claimed_at > Some(stopped_at) && run.has_run());
