@@ -38,8 +38,9 @@ const RECHECK: Duration = Duration::from_secs(3_600);
 pub(super) struct ZoneRules {
     /// Locked during a read, so that triggers that are due together share it.
     known: Mutex<Known>,
-    /// The latest installed rules of each zone that were also the cluster's. Locked while rules are offered.
-    agreed: Mutex<HashMap<Tz, Rules>>,
+    /// For each zone, the last installed rules that were also the cluster's, and those offered since: an offer can commit
+    /// without an answer. Locked while tzdata is read and offered, so that a slow read cannot replace a later one.
+    own: Mutex<HashMap<Tz, Vec<Rules>>>,
 }
 
 #[derive(Debug, Default)]
@@ -56,18 +57,18 @@ impl Shared {
     /// Must precede the registration of jobs: a schedule that is registered in a zone without a history is taken to
     /// have run under release 238661b.
     pub(super) async fn agree_on_zone_rules(&self) -> Result<Vec<HostTzdata>, StoreError> {
+        let mut own = self.zone_rules.own.lock().await;
         // A panic was logged by the hook, and the rules read before stay in use.
         tokio::task::spawn_blocking(tzdata::refresh).await.unwrap_or_default();
         let zones: HashSet<Tz> = self.plan().jobs().filter_map(|job| job.schedule.rules_zone()).collect();
         let Some(store) = self.store.time_zones().filter(|_| !zones.is_empty()) else { return Ok(Vec::new()) };
-        let mut agreed = self.zone_rules.agreed.lock().await;
         let mut others = store.host_tzdata().await?;
         others.retain(|host| host.instance != self.instance);
         self.read_zone_rules(store, &mut *self.zone_rules.known.lock().await).await?;
         for zone in zones {
             // The first round may only record the rules of release 238661b, or lose to another host.
             for _ in 0..3 {
-                if !self.offer(store, zone, &others, &mut agreed).await? {
+                if !self.offer(store, zone, &others, own.entry(zone).or_default()).await? {
                     break;
                 }
                 self.read_zone_rules(store, &mut *self.zone_rules.known.lock().await).await?;
@@ -135,16 +136,17 @@ impl Shared {
         store: &dyn TimeZones,
         zone: Tz,
         others: &[HostTzdata],
-        agreed: &mut HashMap<Tz, Rules>,
+        own: &mut Vec<Rules>,
     ) -> Result<bool, StoreError> {
         let (history, installed) = (tzdata::shared(zone), tzdata::installed(zone));
         let latest = history.as_ref().map(|history| &history.latest().rules);
         if latest == Some(&installed) {
-            agreed.insert(zone, installed);
+            *own = vec![installed];
             return Ok(false);
         }
         let has_old_daemon = others.iter().any(|host| host.version.is_none());
-        let facts = Facts { zone, latest, installed: &installed, agreed: agreed.get(&zone), has_old_daemon };
+        let agreed = own.iter().find(|rules| Some(*rules) == latest);
+        let facts = Facts { zone, latest, installed: &installed, agreed, has_old_daemon };
         let Some(mut rules) = propose(&facts) else { return Ok(false) };
         let registered = store.registered_schedules().await?;
         let mut schedules: BTreeSet<_> =
@@ -172,6 +174,9 @@ impl Shared {
         };
         // The other daemons poll once per heartbeat, a third of `stale_after`.
         let slowest_poll = others.iter().map(|host| host.stale_after / 3).max().unwrap_or_default();
+        if rules == installed && !own.contains(&installed) {
+            own.push(installed);
+        }
         store.add_rules(&row, MIN_DELAY, slowest_poll).await?;
         Ok(true)
     }

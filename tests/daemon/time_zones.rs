@@ -160,6 +160,32 @@ fn a_reload_reads_the_update_and_moves_a_one_off_job() {
 }
 
 #[test]
+fn rules_read_from_a_half_installed_update_are_corrected_when_the_update_completes_during_the_offer() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    install_tzdata(&tzdir(&fleet, "a"), "9000a", 0);
+    let schedule = Schedule::new(&fleet, &database).job("daily", "0 9 * * *", "true", &[TOKYO]);
+    launch(&mut fleet, "a", &schedule);
+    fleet.wait_until_up();
+    // Stalls each offer until the gate has a row.
+    database.execute(
+        "CREATE TABLE gate ();
+         CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+             WHILE NOT EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.01); END LOOP; RETURN NULL;
+         END $$;
+         CREATE TRIGGER stall AFTER INSERT ON time_zone_rules FOR EACH ROW EXECUTE FUNCTION stall()",
+    );
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", 0);
+    let stalled =
+        "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()";
+    eventually("the new version is offered with the old offset", PATIENCE, || !database.query(stalled).is_empty());
+    install_tzdata(&tzdir(&fleet, "a"), "9000b", 3_600);
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    database.execute("INSERT INTO gate DEFAULT VALUES");
+    fleet["a"].wait_for_event("tzdata.changed", |event| event["version"] == "9000b");
+}
+
+#[test]
 fn the_migration_gives_existing_roles_the_rights_that_they_have_on_jobs() {
     let database = Database::postgres();
     database.execute(concat!(

@@ -10,7 +10,7 @@ pub(super) struct Facts<'a> {
     /// The cluster's rules; `None` if it has none for the zone.
     pub latest: Option<&'a Rules>,
     pub installed: &'a Rules,
-    /// The last rules that were installed here while they were also the cluster's.
+    /// Rules that the cluster has or had, and that were installed here at the time.
     pub agreed: Option<&'a Rules>,
     /// Whether a daemon of release 238661b is alive or may come back.
     pub has_old_daemon: bool,
