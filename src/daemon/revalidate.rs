@@ -4,11 +4,16 @@
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::Shared;
 use super::queue::Due;
 use crate::job::{Job, OnCrash};
 use crate::store::{Cancel, StoreError, WaitingRun};
 use crate::trigger::{Origin, TriggerKind};
+
+/// Allows for the error in this host's estimate of the database clock.
+const CLOCK_ERROR: TimeDelta = TimeDelta::seconds(1);
 
 impl Shared {
     /// Returns a scheduled trigger with its job's current definition, or `None` if this host must not run it any more:
@@ -53,6 +58,11 @@ impl Shared {
         for run in waiting.iter().filter(|run| self.why_obsolete(run).is_some()) {
             let (plan, name) = (self.plan(), &run.trigger.job);
             let (Some(job), Some(digest)) = (plan.get(name), plan.digest_of(name)) else { continue };
+            // A run scheduled since this host loaded the job comes from another definition, even if the database does not
+            // show one: its host may not have registered it yet, or may look dead after an outage.
+            if run.trigger.scheduled_at > self.in_force().of(name).since + CLOCK_ERROR {
+                continue;
+            }
             // Another host may have scheduled the run by time zone rules that this one has not read yet.
             if self.has_final_triggers(job, run.trigger.scheduled_at).await
                 && self.store.all_hosts_have(name, digest).await?

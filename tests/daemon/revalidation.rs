@@ -19,6 +19,13 @@ fn with_one_slot(schedule: &Schedule, host: &str) -> String {
     schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n")
 }
 
+fn reload(fleet: &Fleet, config: &str) {
+    let mark = fleet["a"].log().mark();
+    fleet.configure("a", config);
+    fleet["a"].signal(Signal::HUP);
+    fleet["a"].wait_for_event_after(mark, "daemon.reloaded", |_| true);
+}
+
 /// The jobs before and after a reload. Each appends a word to the file `ran`.
 fn before_and_after(base: &Schedule, once: &str) -> (Schedule, Schedule) {
     let line = |word: &str| format!("echo {word} >> ran");
@@ -56,19 +63,18 @@ fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
 fn a_trigger_that_waits_for_a_slot_follows_a_reload() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let (once, at) = once_in(Duration::from_secs(3));
     let base = Schedule::new(&fleet, &database).job("long", NEVER, &first_run_holds(&fleet, "long"), &[]);
+    fleet.start(&["a"], |host| with_one_slot(&base, host));
+    fleet.trigger("a", "long");
+    wait_for_beat(&fleet, "long");
+    let (once, at) = once_in(Duration::from_secs(3));
     let (before, after) = before_and_after(&base.job("last", NEVER, "true", &[]), &once);
     let before = before.job("manual", NEVER, "echo old-manual >> ran", &[]);
     let after = after.job("manual", NEVER, "echo new-manual >> ran", &[]);
-    fleet.start(&["a"], |host| with_one_slot(&before, host));
-    fleet.trigger("a", "long");
-    wait_for_beat(&fleet, "long");
+    reload(&fleet, &with_one_slot(&before, "a"));
     let mut manual = crate::support::asking::command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
     eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
-    fleet.configure("a", &with_one_slot(&after, "a"));
-    fleet["a"].signal(Signal::HUP);
-    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    reload(&fleet, &with_one_slot(&after, "a"));
     let_go(&fleet);
     database.wait_for_run("manual", "succeeds", |run| run.state == "succeeded");
     manual.wait().unwrap();
@@ -80,16 +86,17 @@ fn a_trigger_that_waits_for_the_database_follows_a_reload() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
-    let (once, at) = once_in(Duration::from_secs(3));
     let base = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("last", NEVER, "true", &[]);
-    let (before, after) = before_and_after(&base, &once);
-    fleet.start(&["a"], |host| before.on(host));
+    fleet.start(&["a"], |host| base.on(host));
     fleet.wait_until_up();
+    let (once, at) = once_in(Duration::from_secs(3));
+    let (before, after) = before_and_after(&base, &once);
+    reload(&fleet, &before.on("a"));
+    let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "unchanged");
+    eventually("the jobs are registered", PATIENCE, is_registered);
     proxy.set(Mode::Reset);
     eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
-    fleet.configure("a", &after.on("a"));
-    fleet["a"].signal(Signal::HUP);
-    fleet["a"].wait_for_event("daemon.reloaded", |_| true);
+    reload(&fleet, &after.on("a"));
     proxy.set(Mode::Ok);
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "unchanged"]);
 }
@@ -143,9 +150,16 @@ fn a_host_that_has_not_reloaded_leaves_the_waiting_runs_of_the_new_schedule_alon
     fleet.start(&["a", "b"], |host| with(NEVER).on(host));
     fleet.trigger("a", "long");
     wait_for_beat(&fleet, "long");
+    fleet.wait_until_up();
+    let started = Utc::now();
+    eventually("the edit is later than the start", PATIENCE, || Utc::now() > started + TimeDelta::seconds(2));
     fleet.configure("a", &with(EVERY_SECOND).on("a"));
     fleet["a"].signal(Signal::HUP);
-    eventually("both hosts have seen it wait", PATIENCE, || database.runs_of("patient").len() >= 4);
+    eventually("both hosts have seen it wait", PATIENCE, || database.runs_of("patient").len() >= 3);
+    // As after a database outage: the other host is back before this one has sent its next heartbeat.
+    database.execute("UPDATE hosts SET seen_at = now() - interval '2 hours' WHERE name = 'a'");
+    let seen = database.runs_of("patient").len();
+    eventually("both hosts have looked again", PATIENCE, || database.runs_of("patient").len() >= seen + 3);
     let_go(&fleet);
     let run = database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
     assert_eq!(run.host.as_deref(), Some("a"));
