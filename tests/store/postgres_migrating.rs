@@ -84,7 +84,9 @@ async fn hosts_claim_while_a_history_is_indexed(db: &TestDb) {
     let dump = Blocker::begin(old.as_postgres().connect().await, reading).await;
     let mut indexing = JoinSet::new();
     indexing.spawn(async move { store.index_history().await.unwrap() });
-    let waits = async || old.count("pg_stat_progress_create_index", "phase LIKE 'waiting%'").await > 0;
+    let waits = async || {
+        old.count("pg_stat_progress_create_index", "phase LIKE 'waiting%' AND datname = current_database()").await > 0
+    };
     eventually_async("the dump is waited for", PATIENCE, waits).await;
     let took = claim(&old, 0).await;
     assert!(took < BOUND, "it took {took:?}");

@@ -82,7 +82,9 @@ FROM unnest($1::text[]) WITH ORDINALITY AS n (name, place) LEFT JOIN pg_index i 
 ORDER BY n.place";
 
 pub(in crate::store::postgres) const IS_INDEXING: &str = "
-SELECT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE relid = to_regclass('runs')) AS is_indexing";
+SELECT EXISTS (
+    SELECT FROM pg_stat_progress_create_index WHERE datname = current_database() AND relid = to_regclass('runs')
+) AS is_indexing";
 
 pub(in crate::store::postgres) const WAIT_FOR_EVER: &str = "SET lock_timeout = 0";
 
