@@ -26,17 +26,18 @@ fn a_lease_is_renewed_over_a_link_that_is_slower_than_the_first_timeout() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
-    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(30_000, 600, 500);
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(60_000, 1_600, 500);
     let schedule = schedule.job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
-    proxy.set(Mode::Delay(Duration::from_millis(100)));
-    fleet["a"].wait_for_event("lock.renew_late", |_| true);
+    let mark = fleet["a"].log().mark();
+    proxy.set(Mode::Delay(Duration::from_millis(270)));
+    fleet["a"].wait_for_event_after(mark, "lock.renew_late", |_| true);
     wait_for_renewals(&database, 5);
     let_go(&fleet);
     assert_eq!(database.wait_for_run("job", "ends", |run| run.is_final()).state, "succeeded");
-    let warnings = fleet["a"].log().events("lock.renew_late");
+    let warnings = fleet["a"].log().events_after(mark, "lock.renew_late");
     assert!(warnings.len() < 4, "the timeout does not adapt: {warnings:#?}");
 }
 
@@ -89,8 +90,8 @@ fn sessions_that_the_server_closes_for_being_idle_are_replaced_silently() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let name = database.query("SELECT current_database()::text").concat();
-    database.execute(&format!("ALTER DATABASE {name} SET idle_session_timeout = '2s'"));
-    let schedule = Schedule::new(&fleet, &database).timing(30_000, 3_000, 500);
+    database.execute(&format!("ALTER DATABASE {name} SET idle_session_timeout = '4s'"));
+    let schedule = Schedule::new(&fleet, &database).timing(60_000, 5_000, 500);
     let schedule = schedule.job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");

@@ -226,6 +226,9 @@ fn a_claim_on_the_promoted_server_starts_nothing(mut pair: Pair, config: impl Fn
     fleet.start(&["a"], |_| config(schedule.clone()));
     pair.database.wait_for_run("tick", "ends", Run::is_final);
     pair.database.execute(BLOCK_CATCH_UP);
+    // The sequence is replicated 32 tokens ahead. Start a new range, so that the primary stays within it.
+    pair.database
+        .execute("SELECT setval('fencing_tokens', nextval('fencing_tokens') + 100), nextval('fencing_tokens')");
     let sequence = pair.stop_standby();
     let stopped_at = Utc::now();
     pair.database.wait_for_run("tick", "is not replicated", |run| run.claimed_at > Some(stopped_at) && run.has_run());

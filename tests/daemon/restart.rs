@@ -37,8 +37,12 @@ fn a_run_stopped_by_each_shutdown_is_rerun(mut fleet: Fleet, database: &Database
 }
 
 fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &Database) {
+    let base = Schedule::new(&fleet, database).job("other", NEVER, "true", &[]);
+    // Creating the schema can be slow, so it is done before the clock starts.
+    fleet.start(&["a"], |host| base.on(host));
+    fleet.wait_until_up();
+    fleet.drain(PATIENCE);
     let (once, at) = once_in(Duration::from_secs(2));
-    let base = Schedule::new(&fleet, database);
     let before = base.clone().job("kept", &once, "true", &[]).job("changed", &once, "true", &[]);
     let after = base.job("kept", &once, "true", &["timeout = \"1h\""]).job("changed", NEVER, "true", &[]);
     fleet.start(&["a"], |host| before.on(host));

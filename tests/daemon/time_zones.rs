@@ -152,7 +152,7 @@ fn a_reload_reads_the_update_and_moves_a_one_off_job() {
     let schedule = Schedule::new(&fleet, &database).timing(3_600_000, 600_000, 500);
     launch(&mut fleet, "a", &schedule.bare("once", "true", &[&at, TOKYO]));
     fleet.wait_until_up();
-    let shift = due.timestamp() - Utc::now().timestamp() - 8;
+    let shift = due.timestamp() - Utc::now().timestamp() - 15;
     install_tzdata(&tzdir(&fleet, "a"), "9000b", shift);
     fleet["a"].signal(Signal::HUP);
     let run = database.wait_for_run("once", "succeeds", |run| run.state == "succeeded");

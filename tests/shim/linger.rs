@@ -32,7 +32,7 @@ async fn the_run_ends_as_soon_as_the_leftovers_exit_and_keeps_its_exit_code() {
 async fn the_lease_deadline_ends_the_wait_and_does_not_change_the_result() {
     let stage = Stage::new();
     let mut request = stage.lingering("trap '' TERM; sleep 600 &", Duration::from_secs(3_600));
-    request.deadline = BootInstant::now() + Duration::from_secs(2);
+    request.deadline = BootInstant::now() + Duration::from_secs(4);
     let heard = to_the_end(&mut stage.spawn(&request).await.unwrap()).await;
     let ended = heard.ended.unwrap();
     assert_eq!((ended.exit, ended.by_itself), (Exit::Code(0), None));

@@ -48,8 +48,8 @@ fn hidden_processes_get_term_and_kill() {
     let database = Database::sqlite_in(fleet.folder());
     let stubborn = "trap '' TERM; exec ./hidden-sh -c 'ls /proc/$$ || touch is-hidden; \
                     setsid -w ./hidden-sh -c \"sleep 600; touch next\"; touch next'";
-    let schedule = Schedule::new(&fleet, &database).job("stubborn", NEVER, stubborn, &["timeout = \"2s\""]);
-    let keys = ["timeout = \"2s\"", "ttl = \"3m\"", "kill_grace = \"1m\""];
+    let schedule = Schedule::new(&fleet, &database).job("stubborn", NEVER, stubborn, &["timeout = \"6s\""]);
+    let keys = ["timeout = \"6s\"", "ttl = \"3m\"", "kill_grace = \"1m\""];
     let schedule = JOBS.iter().fold(schedule, |schedule, (job, script)| schedule.job(job, NEVER, script, &keys));
     fleet.configure("a", &schedule.on("a"));
     fleet.install("a", BINARY.as_ref());

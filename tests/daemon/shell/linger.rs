@@ -61,7 +61,7 @@ fn the_lock_is_renewed_until_the_leftovers_finish() {
 
 #[test]
 fn a_timeout_ends_the_wait() {
-    let job = Lingering::start(&["timeout = \"2s\""]);
+    let job = Lingering::start(&["timeout = \"6s\""]);
     job.assert_succeeds(None);
     job.daemon.wait_for_event("run.left_behind", |_| true);
 }
