@@ -126,7 +126,7 @@ impl Child {
         self.shim.order(Order::Kill);
     }
 
-    /// Hands a signal to the child's own process, as whoever has its number would. After HUP, INT, QUIT or TERM,
+    /// Sends a signal to the job's main process only, as `kill PID` would. After HUP, INT, QUIT or TERM,
     /// leftover processes get no linger time.
     pub fn signal(&self, signal: i32) {
         self.shim.order(Order::Signal(signal));

@@ -46,8 +46,8 @@ pub trait Holds: Send + Sync {
     /// As [`Locks::release`](super::Locks::release), and records how the hold ended. Nothing is written unless resource,
     /// owner and token all match; without a token, the owner's newest hold is meant.
     ///
-    /// Repeating a successful call with its token succeeds again, whoever holds the lock by then. After a forced release,
-    /// the owner's call frees the lock but returns [`Released::NotFound`].
+    /// Repeating a successful call with its token succeeds again, even if the lock has a new owner. After a forced
+    /// release, the owner's call frees the lock but returns [`Released::NotFound`].
     ///
     /// # Errors
     /// [`StoreError`]; letting go again does no harm.
