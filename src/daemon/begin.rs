@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use tokio::sync::mpsc::Receiver;
+use tokio::sync::mpsc::{Receiver, unbounded_channel};
 
 use super::attend::attend;
 use super::beat::{self, Heard};
@@ -25,6 +25,13 @@ pub(super) struct Begun {
     pub(super) heard: Heard,
     /// From when on what is due counts as missed if nobody runs it.
     pub(super) known_at: BootInstant,
+}
+
+/// A reload that is in effect on this host but not yet registered in the database.
+struct Reload {
+    plan: Arc<Plan>,
+    before: Arc<Plan>,
+    applied_at: BootInstant,
 }
 
 impl Shared {
@@ -118,28 +125,48 @@ impl Shared {
         }
     }
 
-    /// Takes new plans on until it is dropped.
+    /// Applies reloads until it is dropped. Each takes effect at once, even if the database is unreachable and earlier
+    /// ones are still waiting to be registered there.
     pub(super) async fn reload_on(&self, plans: &mut Receiver<Arc<Plan>>) {
-        while let Some(mut plan) = plans.recv().await {
-            let _round = self.runner.handover.round().await;
-            Plan::follow_shared_rules(&mut plan);
-            events::count_jobs(plan.names());
-            events::daemon_reloaded(plan.len(), &plan.digest);
-            let before = self.plan.send_replace(plan.clone());
-            self.manager.ready();
-            let since = BootInstant::now();
-            self.in_force().replace(&before, &plan, self.clock.now());
-            self.wait_until_not_behind().await;
-            let mut pause = Duration::from_millis(100);
-            while let Err(error) = self.register(&plan, &before, since).await {
-                self.health.failed(&error);
-                tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(LONGEST_PAUSE);
+        let (applied, mut unregistered) = unbounded_channel();
+        let apply = async {
+            while let Some(plan) = plans.recv().await {
+                // An upgrade waits for this guard, so it cannot start before the reload is registered.
+                let round = self.runner.handover.round().await;
+                // The receiver lives as long as this future.
+                applied.send((self.apply_reload(plan), round)).ok();
             }
-            self.registered.send_replace(plan.clone());
-            // What was about to be claimed when the job was edited has to be accounted for.
-            self.unsettled.add(plan.edited(&before));
+        };
+        let register = async {
+            while let Some((reload, _round)) = unregistered.recv().await {
+                self.register_reload(reload).await;
+            }
+        };
+        tokio::join!(apply, register);
+    }
+
+    fn apply_reload(&self, mut plan: Arc<Plan>) -> Reload {
+        Plan::follow_shared_rules(&mut plan);
+        events::count_jobs(plan.names());
+        events::daemon_reloaded(plan.len(), &plan.digest);
+        let before = self.plan.send_replace(plan.clone());
+        self.manager.ready();
+        let applied_at = BootInstant::now();
+        self.in_force().replace(&before, &plan, self.clock.now());
+        Reload { plan, before, applied_at }
+    }
+
+    /// Retries until the database has the new jobs.
+    async fn register_reload(&self, Reload { plan, before, applied_at }: Reload) {
+        self.wait_until_not_behind().await;
+        let mut pause = Duration::from_millis(100);
+        while let Err(error) = self.register(&plan, &before, applied_at).await {
+            self.health.failed(&error);
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(LONGEST_PAUSE);
         }
-        std::future::pending().await
+        self.registered.send_replace(plan.clone());
+        // Catch-up accounts for triggers that were about to be claimed when their job was edited.
+        self.unsettled.add(plan.edited(&before));
     }
 }

@@ -96,8 +96,12 @@ fn a_trigger_that_waits_for_the_database_follows_a_reload() {
     eventually("the jobs are registered", PATIENCE, is_registered);
     proxy.set(Mode::Reset);
     eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
-    reload(&fleet, &after.on("a"));
+    // The first reload cannot be registered in the database. That must not delay the second.
+    reload(&fleet, &before.job("interim", NEVER, "true", &[]).on("a"));
+    reload(&fleet, &after.job("added", NEVER, "true", &[]).on("a"));
     proxy.set(Mode::Ok);
+    let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "added");
+    eventually("the last reload is registered", PATIENCE, is_registered);
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "unchanged"]);
 }
 
