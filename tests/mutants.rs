@@ -41,7 +41,7 @@ const MUTANTS: [Mutant; 8] = [
     },
     Mutant {
         name: "a claim takes the lock, but not the trigger",
-        file: "migrations/postgres/0004_operators.sql",
+        file: "migrations/postgres/0008_lock_order.sql",
         rule: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
         instead: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_run::text, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
         promise: "no attempt is started twice",

@@ -13,7 +13,7 @@ use super::{SchemaError, StoreError};
 use crate::fleet::ClusterName;
 
 /// The version that this binary needs: the number of its newest migration.
-pub const SCHEMA_VERSION: i64 = 7;
+pub const SCHEMA_VERSION: i64 = 8;
 
 /// How long the work itself may take, once it is a migration's turn: indexes of a history of ten million runs take more
 /// than a minute (measured: 6 s a million), and what is broken off has to begin again.

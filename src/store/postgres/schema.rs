@@ -45,6 +45,7 @@ const MIGRATIONS: &[Migration] = &[
     },
     Migration { version: 6, min_reader: 2, sql: include_str!("../../../migrations/postgres/0006_lost_commits.sql") },
     Migration { version: 7, min_reader: 2, sql: include_str!("../../../migrations/postgres/0007_time_zones.sql") },
+    Migration { version: 8, min_reader: 2, sql: include_str!("../../../migrations/postgres/0008_lock_order.sql") },
 ];
 
 #[async_trait]

@@ -22,6 +22,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     },
     Migration { version: 6, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0006_lost_commits.sql") },
     Migration { version: 7, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0007_time_zones.sql") },
+    Migration { version: 8, min_reader: 2, sql: include_str!("../../../migrations/sqlite/0008_lock_order.sql") },
 ];
 
 #[async_trait]

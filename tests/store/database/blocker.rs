@@ -27,8 +27,17 @@ impl Blocker {
     }
 
     /// Lets go.
-    pub async fn end(mut self) {
-        self.sql("ROLLBACK").await;
+    pub async fn end(self) {
+        self.close_with("ROLLBACK").await;
+    }
+
+    /// Releases the locks and keeps the transaction's changes.
+    pub async fn commit(self) {
+        self.close_with("COMMIT").await;
+    }
+
+    async fn close_with(mut self, sql: &str) {
+        self.sql(sql).await;
         match self {
             Self::Postgres(connection) => connection.close().await.unwrap(),
             Self::Sqlite(connection) => connection.close().await.unwrap(),

@@ -200,9 +200,12 @@ impl TestDb {
         }
     }
 
-    /// The deadlocks that it found.
+    /// The server's report of each deadlock, which names the statements involved.
     pub fn deadlocks_logged(&self) -> Vec<String> {
-        self.errors_logged().into_iter().filter(|line| line.contains("deadlock")).collect()
+        match self {
+            Self::Postgres(database) => database.deadlocks_logged(),
+            Self::Sqlite(_) => Vec::new(),
+        }
     }
 
     /// The PostgreSQL database, in cases that run there alone.

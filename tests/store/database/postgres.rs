@@ -101,6 +101,13 @@ impl PostgresDatabase {
         cluster().errors_in_log().into_iter().filter(|line| line.contains(&ours)).collect()
     }
 
+    pub fn deadlocks_logged(&self) -> Vec<String> {
+        let log = cluster().log();
+        let heading = format!("<{}> ERROR:  deadlock detected", self.name());
+        let report = |rest: &str| rest.split(" STATEMENT: ").next().unwrap_or(rest).to_owned();
+        log.split(&heading).skip(1).map(report).collect()
+    }
+
     pub async fn remove(self) {
         let sql = format!("DROP DATABASE {} WITH (FORCE)", self.name());
         cluster().psql("postgres", &sql).await;

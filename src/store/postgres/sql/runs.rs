@@ -47,9 +47,8 @@ pub(in crate::store::postgres) const UNCLAIMED: &str = "SELECT place FROM cronla
 pub(in crate::store::postgres) const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
 
 pub(in crate::store::postgres) const FINISH: &str = "
-SELECT recorded, lock, forced, followers, followed,
-       CASE WHEN recorded <> 'no' AND $6 = 'cancelled' THEN cronlatch_rerun_drained_v1($1, $15) END
-FROM cronlatch_finish_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
+SELECT recorded, lock, forced, followers, followed
+FROM cronlatch_finish_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
 pub(in crate::store::postgres) const GIVE_BACK: &str = "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given";
 

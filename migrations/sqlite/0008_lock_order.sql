@@ -1,0 +1,1 @@
+-- No change: SQLite has one writer at a time. This file keeps the schema versions of both databases equal.
