@@ -1,8 +1,8 @@
--- Two rules that prevent deadlocks:
+-- The functions below follow two rules that prevent deadlocks and duplicate runs:
 --
--- 1. A transaction takes the advisory locks of jobs before it locks a run.
--- 2. A run is looked up before it is inserted. ON CONFLICT DO NOTHING alone waits for any transaction that is updating
---    or deleting the existing row, and inserts the run again if that row was pruned.
+-- 1. Take the advisory locks of jobs before locking a run.
+-- 2. Look up a run before inserting it, and read pruned_through no earlier. ON CONFLICT DO NOTHING alone waits for any
+--    transaction that is updating or deleting the existing row, and inserts the run again if that row was pruned.
 
 -- Claims a trigger and its lock. A single statement could neither see the winner's row nor update the row it inserted.
 --
@@ -88,7 +88,7 @@ BEGIN
         ON CONFLICT DO NOTHING;
         inserted := FOUND;
         IF NOT inserted THEN
-            -- Inserted meanwhile by a caller that does not take the job's lock, such as a cancelled request.
+            -- Inserted meanwhile without the job's advisory lock, for example by the cancellation of a start request.
             SELECT * INTO r FROM runs
             WHERE job = p_job AND scheduled_at = p_scheduled_at AND target = p_target AND origin = p_origin
               AND attempt = p_attempt;
@@ -220,12 +220,53 @@ BEGIN
         SELECT FROM runs r
         WHERE r.job = p_job AND r.scheduled_at = l.scheduled_at AND r.target = p_target AND r.origin = 'schedule'
           AND r.attempt = 1
+        -- Keeps this an index lookup for each late run instead of a join with the job's history.
         OFFSET 0)
     ON CONFLICT DO NOTHING;
     RETURN true;
 END $$;
 
+-- Queues the run of a downstream job once all its upstream jobs have succeeded for the scheduled time.
+CREATE OR REPLACE FUNCTION cronlatch_follow_v1(
+    p_upstream uuid, p_scheduled_at timestamptz, p_target text, p_run uuid, p_job text, p_upstreams text[],
+    p_resource text, p_start_deadline_ms bigint, p_reruns_left integer
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    t timestamptz;
+    until timestamptz;
+    v_state text := 'waiting';
+    v_reason text := 'after';
+BEGIN
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
+    t := cronlatch_now_v1();
+    until := t + p_start_deadline_ms * interval '1 millisecond';
+    IF EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
+        v_state := 'missed';
+        v_reason := 'paused';
+    ELSIF EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
+                  AND reason = 'after' AND wait_until > t) THEN
+        v_state := 'skipped';
+        v_reason := 'already_waiting';
+    END IF;
+    INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until,
+                      finished_at, resource, start_deadline_ms, start_by, reruns_left)
+    SELECT p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after', v_state, v_reason, t,
+           CASE WHEN v_state = 'waiting' THEN until END, CASE WHEN v_state <> 'waiting' THEN t END, p_resource,
+           p_start_deadline_ms, until, p_reruns_left
+    WHERE NOT EXISTS (
+        SELECT FROM unnest(p_upstreams) AS u (job) WHERE NOT EXISTS (
+            SELECT FROM runs r WHERE r.job = u.job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
+            AND r.state = 'succeeded'))
+      AND NOT EXISTS (
+        SELECT FROM runs r WHERE r.job = p_job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
+        AND r.trigger = 'after')
+      AND NOT EXISTS (SELECT FROM jobs WHERE name = p_job AND pruned_through >= p_scheduled_at)
+    ON CONFLICT DO NOTHING;
+END $$;
+
 -- Records the result of a run, queues its downstream jobs and its rerun after a shutdown, and releases its lock.
+--
+-- cronlatch_finish_v4 locks the run before the downstream jobs, so their locks are taken here first, in key order.
 CREATE FUNCTION cronlatch_finish_v5(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
     p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,

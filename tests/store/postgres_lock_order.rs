@@ -1,24 +1,29 @@
-//! The rules that keep PostgreSQL functions from deadlocking: job locks come before run rows, and inserting a run
-//! never waits for a transaction that changes an existing one.
+//! The rules of `migrations/postgres/0008_lock_order.sql`, which prevent deadlocks and races with pruning.
 //!
 //! `hosts_that_do_everything_at_once_never_deadlock` finds a violation only by chance. These tests stop a transaction at
 //! the point that matters.
 
-use chrono::TimeDelta;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{CatchUpPlan, Claimed};
 use cronlatch::trigger::RunState;
 
 use super::catching_up::{claimed_and_finished, plan};
-use super::database::{Blocker, TestDb};
+use super::database::{Blocker, TestDb, text};
 use super::fixtures::*;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_postgres!(
     a_claim_does_not_wait_for_a_run_that_is_finishing,
     a_trigger_is_not_granted_again_while_its_run_is_being_pruned,
+    a_claim_notices_pruning_that_commits_between_its_reads,
+    a_downstream_run_is_not_queued_again_when_pruning_commits_between_the_reads,
     catch_up_does_not_wait_for_a_run_that_is_being_changed,
     a_finish_locks_its_downstream_jobs_before_its_run,
 );
+
+const PRUNE: &str = "SELECT cronlatch_prune_count_v3('backup', 1, 1000, '{}')";
 
 async fn uncommitted(db: &TestDb, sql: &str) -> Blocker {
     Blocker::begin(db.as_postgres().connect().await, &format!("BEGIN; {sql}")).await
@@ -38,33 +43,73 @@ async fn a_claim_does_not_wait_for_a_run_that_is_finishing(db: &TestDb) {
     finishing.end().await;
 }
 
-async fn a_trigger_is_not_granted_again_while_its_run_is_being_pruned(db: &TestDb) {
+/// Two finished runs of `backup`. Returns the scheduled time of the older one, which `PRUNE` deletes.
+async fn prunable_run(db: &TestDb, host: &Host) -> DateTime<Utc> {
     db.wait_for_rows_at_length().await;
-    let host = Host::new(db, "web-1");
     host.register("backup", "digest").await;
     db.sql("UPDATE job_progress SET caught_up_through = 'epoch'").await;
     let old = db.now().await - TimeDelta::hours(2);
     for at in [old, old + TimeDelta::hours(1)] {
-        claimed_and_finished(&host, &host.claim("backup", at)).await;
+        claimed_and_finished(host, &host.claim("backup", at)).await;
     }
-    let pruning = uncommitted(db, "SELECT cronlatch_prune_count_v3('backup', 1, 1000, '{}')").await;
+    old
+}
 
-    let (store, claim) = (host.store.clone(), host.claim("backup", old));
-    let claiming = tokio::spawn(async move { store.claim(&claim).await });
-    let has_met_pruning = async || claiming.is_finished() || is_a_session_waiting(db).await;
-    eventually_async("the claim returns or waits", PATIENCE, has_met_pruning).await;
-    pruning.commit().await;
+/// Starts a call, and commits the transaction once the call has returned or is waiting for a lock.
+async fn commit_during<T>(db: &TestDb, transaction: Blocker, call: impl Future<Output = T>) -> T {
+    let has_returned = AtomicBool::new(false);
+    let call = async {
+        let answer = call.await;
+        has_returned.store(true, Ordering::Relaxed);
+        answer
+    };
+    let commit = async {
+        let is_due = async || has_returned.load(Ordering::Relaxed) || is_a_session_waiting(db).await;
+        eventually_async("the call returns or waits", PATIENCE, is_due).await;
+        transaction.commit().await;
+    };
+    tokio::join!(call, commit).0
+}
 
-    let answer = claiming.await.unwrap().unwrap();
-    assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
+async fn a_trigger_is_not_granted_again_while_its_run_is_being_pruned(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let claim = host.claim("backup", prunable_run(db, &host).await);
+    let pruning = uncommitted(db, PRUNE).await;
+    let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
+    assert!(matches!(answer, Ok(Claimed::AlreadyClaimed { .. })), "{answer:?}");
     assert_eq!(db.count("runs", "true").await, 1);
-    assert_eq!(host.store.claim(&host.claim("backup", old)).await.unwrap(), Claimed::Forgotten);
+}
+
+/// The table lock stops the claim at its first read of `runs`. It must read `pruned_through` after that.
+async fn a_claim_notices_pruning_that_commits_between_its_reads(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let claim = host.claim("backup", prunable_run(db, &host).await);
+    let pruning = uncommitted(db, &format!("{PRUNE}; LOCK TABLE runs")).await;
+    let answer = commit_during(db, pruning, host.store.claim(&claim)).await;
+    assert!(matches!(answer, Ok(Claimed::Forgotten)), "{answer:?}");
+}
+
+/// A finish reads `runs` before it queues anything, so the test calls the function that queues a downstream run.
+async fn a_downstream_run_is_not_queued_again_when_pruning_commits_between_the_reads(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let old = prunable_run(db, &host).await;
+    db.sql("UPDATE runs SET trigger = 'after', origin = gen_random_uuid()").await;
+    let follow = format!(
+        "BEGIN; SELECT cronlatch_follow_v1(gen_random_uuid(), '{}', '', gen_random_uuid(), 'backup', '{{}}', \
+         'job:backup', 60000, 0)",
+        text(old)
+    );
+    let connection = db.as_postgres().connect().await;
+    let pruning = uncommitted(db, &format!("{PRUNE}; LOCK TABLE runs")).await;
+    commit_during(db, pruning, async move { Blocker::begin(connection, &follow).await.commit().await }).await;
+    assert_eq!(db.count("runs", "true").await, 1);
 }
 
 async fn catch_up_does_not_wait_for_a_run_that_is_being_changed(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     host.register("backup", "digest").await;
+    // The late run lies beyond `through`, so the count of known runs does not reject the second plan.
     let plan = || CatchUpPlan { through: noon(), ..plan(noon()) };
     assert!(host.store.catch_up(&plan()).await.unwrap());
     for change in ["UPDATE runs SET state = 'cancelled', finished_at = now()", "DELETE FROM runs"] {
@@ -81,16 +126,14 @@ async fn a_finish_locks_its_downstream_jobs_before_its_run(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("load", "digest").await;
     let key = host.run(&host.claim("extract", db.now().await)).await;
-    let (store, run) = (host.store.clone(), key.run);
     let resuming = uncommitted(db, "SELECT cronlatch_resume_v1('load')").await;
-
-    let finishing =
-        tokio::spawn(async move { store.finish(&key, &success(), &[follower("load", &["extract"])]).await });
-    eventually_async("the finish waits for the downstream job", PATIENCE, async || is_a_session_waiting(db).await)
-        .await;
-    assert_eq!(db.sql("SELECT state FROM runs FOR UPDATE SKIP LOCKED").await, ["claimed"]);
-    resuming.end().await;
-
-    assert_eq!(finishing.await.unwrap().unwrap().followed.len(), 1);
-    assert_eq!(row(&host.store, run).await.state, RunState::Succeeded);
+    let (success, downstream) = (success(), [follower("load", &["extract"])]);
+    let inspect = async {
+        eventually_async("the finish waits", PATIENCE, async || is_a_session_waiting(db).await).await;
+        assert_eq!(db.sql("SELECT state FROM runs FOR UPDATE SKIP LOCKED").await, ["claimed"]);
+        resuming.end().await;
+    };
+    let (finished, ()) = tokio::join!(host.store.finish(&key, &success, &downstream), inspect);
+    assert_eq!(finished.unwrap().followed.len(), 1);
+    assert_eq!(row(&host.store, key.run).await.state, RunState::Succeeded);
 }
