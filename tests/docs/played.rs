@@ -6,7 +6,7 @@ use std::process::Command;
 
 use regex::Regex;
 
-use crate::readme::block;
+use crate::docs::block;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
