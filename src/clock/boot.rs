@@ -16,7 +16,7 @@ impl BootInstant {
     pub fn now() -> Self {
         let now = clock_gettime(ClockId::Boottime);
         let secs = u64::try_from(now.tv_sec).expect("CLOCK_BOOTTIME counts up from zero");
-        let nanos = u32::try_from(now.tv_nsec).expect("nanoseconds are below a thousand million");
+        let nanos = u32::try_from(now.tv_nsec).expect("nanoseconds are less than one second");
         Self(Duration::new(secs, nanos))
     }
 

@@ -10,10 +10,10 @@ pub struct ClusterName(Label);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidClusterName {
     /// Nothing there, or more than [`Label::MAX_CHARS`].
-    #[error("a cluster's name has 1 to 64 characters, this one has {0}")]
+    #[error("A cluster name must have 1 to 64 characters, but this one has {0}.")]
     Length(usize),
     /// A character that lists and metrics could not show.
-    #[error("a cluster's name can't hold {0:?}: letters, digits, '-', '_', '.', ':' and '=' only")]
+    #[error("A cluster name cannot contain {0:?}. Use only letters, digits, '-', '_', '.', ':' and '='.")]
     Forbidden(char),
 }
 

@@ -16,13 +16,13 @@ pub struct HostName(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHostName {
     /// Nothing there.
-    #[error("a host name can't be empty")]
+    #[error("A host name cannot be empty.")]
     Empty,
     /// More than [`HostName::MAX_CHARS`].
-    #[error("a host name has at most 64 characters, this one has {0}")]
+    #[error("A host name can have at most 64 characters, but this one has {0}.")]
     TooLong(usize),
     /// A character that owners and targets use as a separator, or that can't be shown.
-    #[error("a host name can't hold {0:?}: no '/', '@', white space or control characters")]
+    #[error("A host name cannot contain {0:?}. Do not use '/', '@', whitespace or control characters.")]
     Forbidden(char),
 }
 

@@ -10,10 +10,10 @@ pub struct Label(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLabel {
     /// Nothing there, or more than [`Label::MAX_CHARS`].
-    #[error("a label has 1 to 64 characters, this one has {0}")]
+    #[error("A label must have 1 to 64 characters, but this one has {0}.")]
     Length(usize),
     /// A character that lists and metrics could not show.
-    #[error("a label can't hold {0:?}: letters, digits, '-', '_', '.', ':' and '=' only")]
+    #[error("A label cannot contain {0:?}. Use only letters, digits, '-', '_', '.', ':' and '='.")]
     Forbidden(char),
 }
 

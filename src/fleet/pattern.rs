@@ -13,10 +13,13 @@ pub struct HostPattern(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHostPattern {
     /// Nothing there, or more than [`HostPattern::MAX_CHARS`].
-    #[error("a pattern of hosts has 1 to 128 characters, this one has {0}")]
+    #[error("A host pattern must have 1 to 128 characters, but this one has {0}.")]
     Length(usize),
     /// A character that no host name holds, so that it would never match.
-    #[error("no host name holds {0:?}, so the pattern would match none; write a name, with * and ? as wildcards")]
+    #[error(
+        "This pattern can never match because host names cannot contain {0:?}. Use a host name, with `*` and `?` as \
+         wildcards."
+    )]
     Forbidden(char),
 }
 

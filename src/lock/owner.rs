@@ -24,13 +24,13 @@ const FORCED: &str = "released by force by ";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidOwner {
     /// Empty, or white space only.
-    #[error("an owner can't be blank")]
+    #[error("An owner cannot be blank.")]
     Blank,
     /// More than [`Owner::MAX_CHARS`].
-    #[error("an owner has at most 255 characters, this one has {0}")]
+    #[error("An owner can have at most 255 characters, but this one has {0}.")]
     TooLong(usize),
     /// NUL, a line feed, or another control character.
-    #[error("an owner can't hold control characters (character {0} is one)")]
+    #[error("An owner cannot contain control characters (found at position {0}).")]
     Control(usize),
 }
 
@@ -119,7 +119,7 @@ impl PublicOwner {
 
     /// Who holds a lock that somebody took away, for a sentence.
     pub fn nobody(forced_by: &str) -> String {
-        format!("nobody ({forced_by} took it away)")
+        format!("no host (force-released by {forced_by})")
     }
 }
 
@@ -165,7 +165,7 @@ mod tests {
         let tombstone = Owner::forced("anna@laptop");
         assert_eq!(tombstone.public().forced_by(), Some("anna@laptop"));
         assert_eq!(tombstone.public().host(), None, "it is no host's");
-        assert_eq!(tombstone.public().in_words(), "nobody (anna@laptop took it away)");
+        assert_eq!(tombstone.public().in_words(), "no host (force-released by anna@laptop)");
         assert_ne!(Owner::forced("anna"), Owner::forced("anna"));
         let odd = Owner::forced(&"a/\n\u{df}".repeat(100));
         assert!(Owner::new(odd.reveal()).is_ok() && odd.public().forced_by().is_some());

@@ -12,13 +12,13 @@ pub struct Resource(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidResource {
     /// Empty, or white space only.
-    #[error("a resource name can't be blank")]
+    #[error("A resource name cannot be blank.")]
     Blank,
     /// More than [`Resource::MAX_CHARS`].
-    #[error("a resource name has at most 255 characters, this one has {0}")]
+    #[error("A resource name can have at most 255 characters, but this one has {0}.")]
     TooLong(usize),
     /// NUL, a line feed, or another control character.
-    #[error("a resource name can't hold control characters (character {0} is one)")]
+    #[error("A resource name cannot contain control characters (found at position {0}).")]
     Control(usize),
 }
 
@@ -54,7 +54,7 @@ impl Resource {
     /// When the name has more than [`Self::MAX_CHARS_OF_EVERY_HOST`] characters, which whoever reads
     /// such a job refuses.
     pub fn on_host(&self, host: &HostName) -> Self {
-        Self::new(format!("{self}@{host}")).expect("the name leaves room for a host's")
+        Self::new(format!("{self}@{host}")).expect("the name is short enough to append a host name")
     }
 
     /// The name.

@@ -12,10 +12,10 @@ pub struct Ttl(Duration);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTtl {
     /// Below a millisecond, the resolution of the tables.
-    #[error("a TTL is at least 1ms")]
+    #[error("A TTL must be at least 1ms.")]
     TooShort,
     /// More than [`Ttl::MAX`].
-    #[error("a TTL is at most 7d, this one is {}", human(*.0))]
+    #[error("A TTL can be at most 7d, but this one is {}.", human(*.0))]
     TooLong(Duration),
 }
 
@@ -31,7 +31,7 @@ impl Ttl {
         if ttl > Self::MAX {
             return Err(InvalidTtl::TooLong(ttl));
         }
-        let millis = u64::try_from(ttl.as_millis()).expect("seven days of milliseconds fit");
+        let millis = u64::try_from(ttl.as_millis()).expect("seven days in milliseconds fit in 64 bits");
         if millis == 0 {
             return Err(InvalidTtl::TooShort);
         }
@@ -45,7 +45,7 @@ impl Ttl {
 
     /// The duration in milliseconds, as the tables have it.
     pub fn as_millis(self) -> i64 {
-        i64::try_from(self.0.as_millis()).expect("seven days of milliseconds fit")
+        i64::try_from(self.0.as_millis()).expect("seven days in milliseconds fit in 64 bits")
     }
 }
 
@@ -67,12 +67,12 @@ pub enum InvalidTiming {
     #[error(transparent)]
     Ttl(#[from] InvalidTtl),
     /// A heartbeat that would never rest.
-    #[error("heartbeat = {:?} is too short: at least 10ms", human(*.0))]
+    #[error("The heartbeat must be at least 10ms, but it is {}.", human(*.0))]
     HeartbeatTooShort(Duration),
     /// The rule is broken.
     #[error(
-        "3 * heartbeat ({}) + kill_grace ({}) + ttl / 12 ({}) = {} is more than ttl ({}): \
-         raise ttl to {} or more, or shorten heartbeat or kill_grace",
+        "The TTL is too short: 3 * heartbeat ({}) + kill_grace ({}) + ttl / 12 ({}) = {}, which exceeds ttl ({}). \
+         Raise `ttl` to {} or more, or shorten `heartbeat` or `kill_grace`.",
         human(*.heartbeat), human(*.kill_grace), human(ttl.get() / 12),
         human(*.heartbeat * 3 + *.kill_grace + ttl.get() / 12), human(ttl.get()),
         human(least_ttl(*.heartbeat, *.kill_grace))
@@ -171,7 +171,7 @@ mod tests {
     fn a_refusal_names_the_numbers_and_a_ttl_that_would_do() {
         let refused = LeaseTiming::new(secs(30), secs(15), secs(10)).expect_err("no room");
         let text = refused.to_string();
-        for part in ["(15s)", "(10s)", "(2.5s)", "57.5s", "raise ttl to 1m"] {
+        for part in ["(15s)", "(10s)", "(2.5s)", "57.5s", "Raise `ttl` to 1m"] {
             assert!(text.contains(part), "{part} is missing in: {text}");
         }
         assert!(LeaseTiming::new(secs(60), secs(15), secs(10)).is_ok());

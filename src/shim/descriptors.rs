@@ -22,7 +22,7 @@ impl Descriptors {
         let mut inherited = Self::default();
         for number in numbers {
             if number.0 <= 2 || inherited.0.contains_key(number) {
-                return Err(io::Error::other(format!("descriptor {} can't be inherited", number.0)));
+                return Err(io::Error::other(format!("cannot inherit file descriptor {}", number.0)));
             }
             inherited.0.insert(*number, own(number.0)?);
         }
@@ -43,7 +43,9 @@ impl Descriptors {
     /// # Errors
     /// It was not put by, or was taken before.
     pub fn take(&mut self, number: Number) -> io::Result<OwnedFd> {
-        self.0.remove(&number).ok_or_else(|| io::Error::other(format!("descriptor {} was not handed over", number.0)))
+        self.0.remove(&number).ok_or_else(|| {
+            io::Error::other(format!("file descriptor {} was not passed on by the previous daemon", number.0))
+        })
     }
 
     /// The numbers of all.

@@ -155,7 +155,7 @@ impl ForkServer {
         let (delegated, session) = (self.delegated.as_ref(), self.session);
         let forked = fork(None, || {
             *socket = None;
-            guard::main(channel.take().expect("it is taken once"), delegated, session)
+            guard::main(channel.take().expect("the channel is taken only once"), delegated, session)
         });
         match forked {
             Ok(pid) => {

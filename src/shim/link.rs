@@ -36,7 +36,7 @@ impl Link {
 
     /// The end of a channel to a shim at work that a program before this one has left. It is known already.
     pub(super) fn inherited(channel: OwnedFd, pid: Pid, shims: Shims) -> io::Result<Self> {
-        let shim = shims.of(pid).ok_or_else(|| io::Error::other("its shim is not known"))?;
+        let shim = shims.of(pid).ok_or_else(|| io::Error::other("the run's shim process is unknown"))?;
         let channel = register(channel)?;
         Ok(Self { channel, shim: Some(shim), pid: Some(pid), shims, has_spoken: true, is_free: false })
     }

@@ -16,7 +16,8 @@ impl Reader {
     /// It is not there, or can't be started.
     pub fn start(program: &str, arguments: &[String]) -> io::Result<Self> {
         let mut child = Command::new(program).args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
-        let output = child.stdout.take().ok_or_else(|| io::Error::other("its output is not there"))?;
+        let output =
+            child.stdout.take().ok_or_else(|| io::Error::other("cannot capture the program's standard output"))?;
         Ok(Self { child, output: BufReader::new(output) })
     }
 

@@ -118,7 +118,7 @@ impl Tending {
                     Ok(running) => break running,
                     Err(error) => {
                         pause = (pause * 2).min(LONGEST_PAUSE);
-                        events::fork_server_died(&format!("it can't be started: {error}"));
+                        events::fork_server_died(&format!("restart failed: {error}"));
                         self.look();
                     }
                 }
@@ -201,7 +201,7 @@ impl Running {
         if let Err(error) = self.exited.readable().await {
             // It can't be watched, so it can't be left.
             self.process.kill().ok();
-            return format!("it can't be watched: {error}");
+            return format!("killed because it cannot be monitored: {error}");
         }
         match self.process.wait() {
             Ok(status) => status.to_string(),

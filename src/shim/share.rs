@@ -65,7 +65,7 @@ impl Stack {
 #[expect(unsafe_code, reason = "see above")]
 pub(super) unsafe fn share<T: Sharing>(cgroup: Option<BorrowedFd<'_>>, stack: &mut Stack, of: &T) -> io::Result<Pid> {
     let pid = processor::clone(cgroup, stack.0, STACK, enter::<T>, ptr::from_ref(of).cast())?;
-    Pid::from_raw(pid).ok_or_else(|| io::Error::other("a child without a number"))
+    Pid::from_raw(pid).ok_or_else(|| io::Error::other("the child has an invalid process ID"))
 }
 
 /// The first and last function of a child.

@@ -39,7 +39,7 @@ pub(super) fn send(socket: impl AsFd, message: &[u8], descriptors: &[BorrowedFd<
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     if !descriptors.is_empty() {
         let fits = ancillary.push(SendAncillaryMessage::ScmRights(descriptors));
-        assert!(fits, "there is space for {MOST_DESCRIPTORS} descriptors");
+        assert!(fits, "a message can carry at most {MOST_DESCRIPTORS} file descriptors");
     }
     rustix::io::retry_on_intr(|| sendmsg(&socket, &[IoSlice::new(message)], &mut ancillary, SendFlags::NOSIGNAL))?;
     Ok(())
@@ -70,7 +70,7 @@ pub(super) fn receive(socket: impl AsFd) -> io::Result<Received> {
         return Ok(Received::Closed);
     }
     if received.flags.intersects(ReturnFlags::TRUNC | ReturnFlags::CTRUNC) {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "a message was cut"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "received a truncated message"));
     }
     Ok(Received::Message(bytes[..received.bytes].to_vec(), descriptors))
 }

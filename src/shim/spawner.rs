@@ -35,7 +35,7 @@ pub enum SpawnError {
     #[error("{0}")]
     NoProgram(String),
     /// The machine, or the daemon, has no process, descriptor or memory left: another host, or later, may do.
-    #[error("no process can be started here now: {0}")]
+    #[error("this host cannot start processes right now: {0}")]
     Exhausted(String),
     /// The deadline passed, or the start was given up, before anything was executed.
     #[error("the lease ended before the process could be started")]
@@ -45,7 +45,7 @@ pub enum SpawnError {
     Hung(String),
     /// Nobody knows whether anything was executed: its shim is gone, or was killed. What may be left of it is
     /// being killed.
-    #[error("its shim is gone: some of it may have been done")]
+    #[error("the shim process that supervised the command died; the command may have partly run")]
     Vanished,
 }
 
@@ -156,7 +156,8 @@ impl Spawner {
     /// Its channel was not handed over, or can't be listened to: its shim ends it by itself.
     pub fn adopt(&self, carried: &CarriedChild, from: &mut Descriptors) -> io::Result<Child> {
         let channel = from.take(carried.channel())?;
-        let [pid, shim] = carried.pids().ok_or_else(|| io::Error::other("a process without a number"))?;
+        let [pid, shim] =
+            carried.pids().ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
         let link = Link::inherited(channel, shim, self.shims.clone())?;
         let shim = Shim { link: Some(link), server: None, pool: self.pool.clone() };
         Ok(Child { shim, pid, output: None, input: None, exited_before_stop: false })
@@ -238,7 +239,7 @@ impl Spawner {
                 Tried::Started(child) => return Ok(*child),
                 // Others may have died with it.
                 Tried::Unheard if tries < MOST_TRIES => self.pool.clear(),
-                Tried::Unheard => return Err(SpawnError::Exhausted("no shim could be forked".to_owned())),
+                Tried::Unheard => return Err(SpawnError::Exhausted("cannot fork a shim process".to_owned())),
             }
         }
     }
@@ -295,7 +296,7 @@ impl Spawner {
         let pool = self.pool.clone();
         loop {
             let Some(server) = self.server.socket().await else {
-                return Err(io::Error::other("the fork server is gone"));
+                return Err(io::Error::other("the fork server has exited"));
             };
             if let Some(link) = pool.take(&server) {
                 return Ok(Shim { link: Some(link), server: Some(server), pool });

@@ -12,7 +12,7 @@ use super::wire::{Order, Report};
 const LAST_WORD: Duration = Duration::from_secs(2);
 
 /// What is said of a fork server that has not forked in time.
-pub(super) const SILENT: &str = "the fork server doesn't answer";
+pub(super) const SILENT: &str = "the fork server is not responding";
 
 /// Waits until the program is executed, or won't be; `None` if no shim was forked for it.
 pub(super) async fn wait_for_start(link: &mut Link) -> Result<Option<i32>, SpawnError> {

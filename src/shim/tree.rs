@@ -117,7 +117,7 @@ fn wait_any() -> io::Result<Option<Change>> {
         0 => Ok(None),
         _ => {
             let status = ExitStatus::from_raw(status);
-            let pid = Pid::from_raw(pid).ok_or_else(|| io::Error::other("a child without a number"))?;
+            let pid = Pid::from_raw(pid).ok_or_else(|| io::Error::other("the child has an invalid process ID"))?;
             if status.stopped_signal().is_some() {
                 return Ok(Some(Change::Stopped(pid)));
             }

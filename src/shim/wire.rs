@@ -251,7 +251,7 @@ impl NotStarted {
 
     /// The machine has nothing left for it.
     pub(super) fn exhausted(what: &str, error: &io::Error) -> Self {
-        Self { cause: Cause::Exhausted, message: format!("can't {what}: {}", in_words(error)) }
+        Self { cause: Cause::Exhausted, message: format!("cannot {what}: {}", in_words(error)) }
     }
 }
 
@@ -259,7 +259,10 @@ impl NotStarted {
 pub(super) fn in_words(error: &io::Error) -> String {
     match error.raw_os_error().map(rustix::io::Errno::from_raw_os_error) {
         Some(rustix::io::Errno::MFILE) => {
-            format!("{error}: this is the daemon's own limit; raise LimitNOFILE of its unit, or `ulimit -n`")
+            format!(
+                "{error}; the daemon reached its open file limit, so raise `LimitNOFILE` in its systemd unit or \
+                 `ulimit -n`"
+            )
         }
         _ => error.to_string(),
     }
@@ -274,14 +277,14 @@ struct Versioned<T> {
 /// A message as bytes.
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
     let versioned = Versioned { version: VERSION, message };
-    serde_json::to_vec(&versioned).expect("all keys are strings and no value fails to be written")
+    serde_json::to_vec(&versioned).expect("shim messages serialize to JSON")
 }
 
 /// The way back.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     let versioned: Versioned<T> = serde_json::from_slice(bytes)?;
     if versioned.version != VERSION {
-        let text = format!("a message of version {}, not {VERSION}", versioned.version);
+        let text = format!("received a shim message of version {}, but expected version {VERSION}", versioned.version);
         return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
     Ok(versioned.message)
@@ -335,7 +338,8 @@ mod tests {
     fn too_many_open_files_are_the_daemons_own_limit() {
         let why = |errno: rustix::io::Errno| NotStarted::exhausted("fork", &errno.into()).message;
         assert!(
-            why(rustix::io::Errno::MFILE).contains("(os error 24): this is the daemon's own limit; raise LimitNOFILE")
+            why(rustix::io::Errno::MFILE)
+                .contains("(os error 24); the daemon reached its open file limit, so raise `LimitNOFILE`")
         );
         assert!(why(rustix::io::Errno::NFILE).ends_with("(os error 23)"));
     }

@@ -130,7 +130,7 @@ impl<C: Connection> Call<'_, C> {
     where
         F: Future<Output = Result<T, sqlx::Error>> + 'c,
     {
-        let connection = self.connection.as_mut().expect("a call that failed is not used again");
+        let connection = self.connection.as_mut().expect("a failed call is never reused");
         match timeout_at(self.deadline, statement(connection)).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(source)) => Err(counted(classify(self.operation, source))),

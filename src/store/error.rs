@@ -6,7 +6,7 @@ use crate::fleet::ClusterName;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The database broke off. What was asked may have been done.
-    #[error("{operation}: the database broke off: {}", said(source))]
+    #[error("cannot {operation}: lost the database connection: {}", said(source))]
     Unavailable {
         /// What was asked.
         operation: &'static str,
@@ -14,7 +14,7 @@ pub enum StoreError {
         source: Box<sqlx::Error>,
     },
     /// No connection could be made: what was asked never left this host.
-    #[error("{operation}: the database is not reachable: {}", said(source))]
+    #[error("cannot {operation}: the database is unreachable: {}", said(source))]
     NotSent {
         /// What was asked.
         operation: &'static str,
@@ -22,7 +22,7 @@ pub enum StoreError {
         source: Box<sqlx::Error>,
     },
     /// No answer in time, the wait for a connection included. What was asked may have been done.
-    #[error("{operation}: no answer from the database within {} ms", after.as_millis())]
+    #[error("cannot {operation}: the database did not respond within {} ms", after.as_millis())]
     TimedOut {
         /// What was asked.
         operation: &'static str,
@@ -30,7 +30,7 @@ pub enum StoreError {
         after: Duration,
     },
     /// Somebody else holds a row or the file locked, or all connections are in use. Nothing was done.
-    #[error("{operation}: busy: {}", said(source))]
+    #[error("cannot {operation}: the database is busy: {}", said(source))]
     Busy {
         /// What was asked.
         operation: &'static str,
@@ -38,7 +38,7 @@ pub enum StoreError {
         source: Box<sqlx::Error>,
     },
     /// The database answers, but takes no writes: a replica, a full or read-only disk.
-    #[error("{operation}: the database takes no writes: {}", said(source))]
+    #[error("cannot {operation}: the database is not accepting writes: {}", said(source))]
     ReadOnly {
         /// What was asked.
         operation: &'static str,
@@ -46,7 +46,7 @@ pub enum StoreError {
         source: Box<sqlx::Error>,
     },
     /// The database refused the statement: a missing right, a wrong password, a foreign schema.
-    #[error("{operation}: refused by the database: {}", said(source))]
+    #[error("cannot {operation}: the database refused the request: {}", said(source))]
     Refused {
         /// What was asked.
         operation: &'static str,
@@ -57,7 +57,7 @@ pub enum StoreError {
     #[error(transparent)]
     Schema(#[from] SchemaError),
     /// A row holds what no version of cronlatch writes.
-    #[error("{operation}: a row is not as cronlatch writes it: {what}")]
+    #[error("cannot {operation}: invalid data in the database: {what}")]
     Malformed {
         /// What was asked.
         operation: &'static str,
@@ -73,10 +73,12 @@ pub enum StoreError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {
     /// No tables at all.
-    #[error("the database holds no cronlatch tables; run `cronlatch migrate`")]
+    #[error("the database has no cronlatch schema; run `cronlatch migrate`")]
     Missing,
     /// Tables of an earlier version.
-    #[error("the database has schema version {found}, this binary needs {needed}; run `cronlatch migrate`")]
+    #[error(
+        "the database has schema version {found}, but this binary requires version {needed}; run `cronlatch migrate`"
+    )]
     Older {
         /// What is there.
         found: i64,
@@ -85,8 +87,8 @@ pub enum SchemaError {
     },
     /// Tables that only later versions can read.
     #[error(
-        "the database has schema version {found}, which needs a binary that knows version {min_reader}; \
-         this one knows {known}: upgrade cronlatch on this host"
+        "the database has schema version {found}, which requires a binary that supports version {min_reader} or later, \
+         but this binary supports version {known}; upgrade cronlatch on this host"
     )]
     Newer {
         /// What is there.
@@ -98,8 +100,8 @@ pub enum SchemaError {
     },
     /// Tables of other hosts than those that this one is to be with.
     #[error(
-        "the tables belong to the cluster {found:?}, and database.cluster is \"{wanted}\"; point database.url at the \
-         database of \"{wanted}\", or write cluster = {found:?} in [database] if this host belongs there"
+        "the database belongs to cluster {found:?}, but `database.cluster` is \"{wanted}\"; point `database.url` at \
+         the database of \"{wanted}\", or set `cluster = {found:?}` in [database] if this host belongs to that cluster"
     )]
     OtherCluster {
         /// Whose they are.
@@ -118,6 +120,9 @@ fn said(error: &sqlx::Error) -> String {
         }
         sqlx::Error::Database(database) => database.message().to_owned(),
         sqlx::Error::Tls(cause) => format!("TLS: {cause}"),
+        // The driver's own texts for these two repeat the variant's, or mention a pool that users do not configure.
+        sqlx::Error::Io(cause) => cause.to_string(),
+        sqlx::Error::PoolTimedOut => "timed out waiting for a connection".to_owned(),
         _ => error.to_string(),
     }
 }

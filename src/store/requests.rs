@@ -229,6 +229,6 @@ impl Kind {
 pub(super) fn add<T>(to: &mut Vec<T>, read: Result<T, StoreError>) {
     match read {
         Ok(read) => to.push(read),
-        Err(error) => tracing::debug!("a request is passed over: {error}"),
+        Err(error) => tracing::debug!("Ignoring an unreadable request: {error}"),
     }
 }

@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection};
 use super::postgres::Endpoint;
 use super::{Location, StoreError};
 
-const OPERATION: &str = "use a sandbox";
+const OPERATION: &str = "use the temporary schema";
 
 /// How long a connection may take, and how long a statement: a schema with all its tables is dropped by one.
 const CONNECTION: Duration = Duration::from_secs(10);
@@ -62,7 +62,8 @@ impl Sandbox {
                     (_, Some(direct)) => ("database.direct_url", direct),
                     (false, None) => ("database.url", url),
                     (true, None) => {
-                        let why = "a schema of its own can't be chosen through a pooler: set database.direct_url";
+                        let why =
+                            "cannot use a temporary schema through a connection pooler; set `database.direct_url`";
                         return Err(StoreError::Unusable(why.to_owned()));
                     }
                 };

@@ -208,8 +208,8 @@ pub(super) fn particulars(
     rerun_at: Option<DateTime<Utc>>,
 ) -> Result<Particulars, StoreError> {
     let malformed = |error: serde_json::Error| StoreError::Malformed {
-        operation: "reading a request",
-        what: format!("its parameters: {error}"),
+        operation: "decode a request",
+        what: format!("request parameters: {error}"),
     };
     let rerun_of = rerun_of.zip(rerun_at).map(|(run, scheduled_at)| RerunOf { run, scheduled_at });
     let parameters = parameters.map(serde_json::from_str).transpose().map_err(malformed)?.unwrap_or_default();
@@ -219,7 +219,7 @@ pub(super) fn particulars(
 /// The host of a column.
 pub(super) fn host(name: Option<String>) -> Result<Option<HostName>, StoreError> {
     let malformed = |error: crate::fleet::InvalidHostName| StoreError::Malformed {
-        operation: "reading a request",
+        operation: "decode a request",
         what: error.to_string(),
     };
     name.map(|name| HostName::new(name).map_err(malformed)).transpose()

@@ -93,5 +93,8 @@ fn revision(stored: &StoredRules) -> Option<Revision> {
 }
 
 fn malformed(zone: chrono_tz::Tz) -> StoreError {
-    StoreError::Malformed { operation: "read the time zone rules", what: format!("time_zone_rules for {zone}") }
+    StoreError::Malformed {
+        operation: "read the time zone rules",
+        what: format!("table time_zone_rules has an unreadable row for {zone}"),
+    }
 }

@@ -32,31 +32,41 @@ pub(super) use undertaking::{Caller, Done, ToRun, Undertaking, hand_on, in_runti
 pub(super) use words::news;
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exit codes: the command's own; 128 + n if signal n ended it; 75 the lock is held; \
-                        69 the database is away; 76 the lock was lost, and the command ended; \
-                        126 it can't be executed; 127 it is not there")]
+#[command(after_help = "Examples:
+  cronlatch lock production -- ./deploy --all
+  cronlatch lock sync --wait 10m --ttl 1m -- rsync -a /srv/data/ /mnt/backup/
+  cronlatch lock reports --quiet -- sh -c 'make report && make publish'
+
+Exit status is the command's own, 128+N if signal N killed it, or:
+  69   The database is unavailable; the command did not run
+  70   The shim process that supervises the command was killed or could not start
+  75   The lock is already held; the command did not run
+  76   The lock was lost and the command was terminated
+  126  The command cannot be executed
+  127  The command was not found")]
 pub(super) struct Lock {
-    /// What to lock; jobs name it with `lock`
+    /// Name of the lock. Jobs with the same `lock` setting share it
     resource: String,
-    /// How long the lock lives without a renewal [default: that of [lock]]
+    /// Time after which the lock expires unless it is renewed [default: `ttl` in [lock]]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     ttl: Option<Duration>,
-    /// How long to wait for it, or `infinite` [default: not at all]
+    /// How long to wait for the lock, or `infinite` [default: do not wait]
     #[arg(long, value_name = "DURATION", value_parser = wait)]
     wait: Option<Wait>,
-    /// The time from TERM to KILL where the lock can't be kept [default: that of [lock], at most a sixth of --ttl]
+    /// Time between SIGTERM and SIGKILL if the lock is lost [default: `kill_grace` in [lock], at most a sixth of
+    /// `--ttl`]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     kill_grace: Option<Duration>,
     /// How long other processes may keep running, with the lock held, after the command has exited [default: 5s]
     #[arg(long, value_name = "DURATION", value_parser = linger)]
     linger: Option<Duration>,
-    /// What becomes of the command where the lock can't be kept
-    #[arg(long, value_enum, default_value_t = Fate::Kill)]
+    /// Whether to kill the command or let it continue if the lock is lost
+    #[arg(long, value_name = "ACTION", value_enum, default_value_t = Fate::Kill)]
     on_lease_lost: Fate,
-    /// Say nothing where the lock is held
+    /// Do not print an error if the lock is already held
     #[arg(short, long)]
     quiet: bool,
-    /// The command, behind --
+    /// The command to run and its arguments, after `--`
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
@@ -75,9 +85,9 @@ enum Fate {
 
 impl Lock {
     pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
-        let caller = Caller::take().map_err(|error| Failure::bug(format!("can't block signals: {error}")))?;
-        let executable =
-            Executable::own().map_err(|error| Failure::bug(format!("can't open the own executable: {error}")))?;
+        let caller = Caller::take().map_err(|error| Failure::bug(format!("cannot block signals: {error}")))?;
+        let executable = Executable::own()
+            .map_err(|error| Failure::bug(format!("cannot open the cronlatch executable: {error}")))?;
         let resource = Resource::new(&self.resource).map_err(|error| Failure::usage(error.to_string()))?;
         let loaded = config::load(path);
         let settings = settings(&loaded)?;
@@ -112,17 +122,17 @@ impl Lock {
 }
 
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|_| "write a duration like 60s or 2m 30s".to_owned())
+    humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())
 }
 
 fn linger(text: &str) -> Result<Duration, String> {
-    Some(duration(text)?).filter(|linger| *linger <= Job::MAX_LINGER).ok_or_else(|| "at most 24h".to_owned())
+    Some(duration(text)?).filter(|linger| *linger <= Job::MAX_LINGER).ok_or_else(|| "must be at most 24h".to_owned())
 }
 
 fn wait(text: &str) -> Result<Wait, String> {
     match text {
         "infinite" => Ok(Wait::Infinite),
         "0" => Ok(Wait::Within(Duration::ZERO)),
-        text => duration(text).map(Wait::Within).map_err(|error| format!("{error}, or infinite")),
+        text => duration(text).map(Wait::Within).map_err(|error| format!("{error}, or `infinite`")),
     }
 }

@@ -99,7 +99,7 @@ pub(super) fn read(blocked: &SigSet, pausing: Option<Pausing>) -> io::Result<mps
 fn stop(runtime: &Handle, pausing: Option<&Pausing>) {
     let Some(Pausing { within, store }) = pausing else { return stand_still() };
     let within = human(*within);
-    say(&format!("stopped; unless it goes on within {within}, the command is ended and the lock is free"));
+    say(&format!("suspended; resume within {within}, or the command will be terminated and the lock will expire"));
     // Should it take long, whoever pressed the keys comes first.
     let _nothing_is_half_written = runtime.block_on(async { timeout(LAST_WRITE, store.between_writes()).await });
     stand_still();

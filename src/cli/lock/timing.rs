@@ -18,13 +18,14 @@ pub(super) fn timing(
         return Ok(settings);
     }
     let ttl = ttl.unwrap_or(settings.ttl().get());
-    Ttl::new(ttl).map_err(|error| Failure::usage(format!("--ttl {}: {error}", human(ttl))))?;
+    Ttl::new(ttl).map_err(|error| Failure::usage(format!("invalid `--ttl`: {error}")))?;
     let kill_grace = kill_grace.unwrap_or(settings.kill_grace().min(ttl / 6));
     let room = (ttl - ttl / 12).saturating_sub(kill_grace);
     let heartbeat = settings.heartbeat().min(room / 3);
     LeaseTiming::new(ttl, heartbeat, kill_grace).map_err(|_| {
         Failure::usage(format!(
-            "a kill grace of {} leaves no time for renewals within a ttl of {}: shorten --kill-grace or raise --ttl",
+            "a kill grace of {} leaves no time to renew the lock within a TTL of {}; shorten `--kill-grace` or raise \
+             `--ttl`",
             human(kill_grace),
             human(ttl)
         ))

@@ -74,7 +74,7 @@ pub(in crate::cli) fn in_runtime(work: impl Future<Output = Result<Done, Failure
         .worker_threads(2)
         .enable_all()
         .build()
-        .map_err(|error| Failure::bug(format!("can't start the runtime: {error}")))?;
+        .map_err(|error| Failure::bug(format!("cannot start the async runtime: {error}")))?;
     let done = runtime.block_on(work);
     runtime.shutdown_timeout(Duration::from_millis(200));
     done.map(Done::end)
@@ -152,7 +152,8 @@ impl Done {
                 })
             }
             (ErrandEnd::Vanished, _) => {
-                say("the command's guard was killed; what is left of the command is being killed, too");
+                say("the shim process that supervised the command was killed; killing the command's remaining \
+                     processes");
                 Self::Code(70)
             }
         }
@@ -196,7 +197,7 @@ impl Caller {
     /// The signals that come from now on; `pausing` as [`signals::read`] has it.
     pub(in crate::cli) fn signals(&self, pausing: Option<Pausing>) -> Result<mpsc::Receiver<Come>, Failure> {
         let signals = signals::read(&self.blocked, pausing);
-        signals.map_err(|error| Failure::bug(format!("can't listen for signals: {error}")))
+        signals.map_err(|error| Failure::bug(format!("cannot listen for signals: {error}")))
     }
 }
 
@@ -213,7 +214,8 @@ impl Undertaking<'_> {
             Applied::Held(_) | Applied::ClockStepped if self.is_quiet => Err(Failure::held("")),
             Applied::Held(holder) => Err(Failure::held(words::held(&self.store, &self.resource, &holder).await)),
             Applied::ClockStepped => Err(Failure::held(format!(
-                "the database's clock has stepped, and whether {} is free can't be said for {}",
+                "cannot acquire lock {}: the database clock jumped, so lock expiry times are unreliable; try again in \
+                 {}",
                 self.resource,
                 human(self.timing.ttl().get())
             ))),
@@ -245,7 +247,7 @@ impl Undertaking<'_> {
             Ok(prepared) => prepared,
             Err(error) => {
                 self.store.let_go(&self.resource, &self.owner, Some(grant.token)).await.ok();
-                return Err(Failure::bug(format!("can't start a process: {error}")));
+                return Err(Failure::bug(format!("cannot start a process: {error}")));
             }
         };
         let errand = Errand {
@@ -264,7 +266,7 @@ impl Undertaking<'_> {
         let news = |news| say(&words::news(&self.resource, &self.holding.command, &news));
         let (end, after) = tokio::select! {
             done = errand.run(grant, command, &mut handed_on, news) => done,
-            () = hand_on(signals, &to, has_terminal, &mut ended_by) => unreachable!("it waits for ever"),
+            () = hand_on(signals, &to, has_terminal, &mut ended_by) => unreachable!("signal forwarding never returns"),
         };
         self.say_lock(&after);
         if has_terminal
@@ -280,11 +282,11 @@ impl Undertaking<'_> {
     fn say_lock(&self, after: &LockAfter) {
         let said = match after {
             LockAfter::Free => return,
-            LockAfter::Lost => format!("{} was not its own any more when it ended", self.resource),
+            LockAfter::Lost => format!("lock {} was lost before the command ended", self.resource),
             LockAfter::RunsOut(why) => {
-                let why = why.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+                let why = why.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
                 let within = human(self.timing.ttl().get());
-                format!("{} could not be freed{why}; it runs out within {within}", self.resource)
+                format!("cannot release lock {}{why}; it expires within {within}", self.resource)
             }
         };
         say(&said);

@@ -27,7 +27,7 @@ pub(super) async fn held(store: &SharedStore, resource: &Resource, holder: &Hold
     let host = holder.owner.in_words();
     let by = by.map(|by| format!(" ({by})")).unwrap_or_default();
     format!(
-        "{resource} is held by {host}{by}\n  since {}, {} ago; {} left unless renewed",
+        "lock {resource} is held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
         when::people(holder.acquired_at),
         human(holder.held),
         human(holder.remaining)
@@ -38,13 +38,15 @@ pub(super) async fn held(store: &SharedStore, resource: &Resource, holder: &Hold
 pub(in crate::cli) fn news(resource: &Resource, command: &str, news: &ErrandNews) -> String {
     let named = |survivors: &Survivors| format!("{} ({})", survivors.count, survivors.names.join(", "));
     match news {
-        ErrandNews::LeaseOver(reason) => format!("{resource} is lost ({reason}): {command} is ended"),
+        ErrandNews::LeaseOver(reason) => format!("lost lock {resource} ({reason}); terminating {command}"),
         ErrandNews::TimedOut(timeout) => {
-            format!("{command} takes longer than {} (its `timeout`) and is ended", human(*timeout))
+            format!("{command} exceeded its `timeout` of {}; terminating it", human(*timeout))
         }
         ErrandNews::LeftBehind(left) => {
-            format!("{command} has left processes behind, which are ended: {}", named(left))
+            format!("terminating the processes that {command} left running: {}", named(left))
         }
-        ErrandNews::Unkillable(left) => format!("{resource} is kept until these processes die: {}", named(left)),
+        ErrandNews::Unkillable(left) => {
+            format!("holding lock {resource} until the processes that survived SIGKILL exit: {}", named(left))
+        }
     }
 }

@@ -98,7 +98,8 @@ impl Shim<'_> {
     /// One run, from its request to the end of its tree.
     fn run(&mut self, handed: Option<Box<Handed>>, descriptors: Vec<OwnedFd>) -> io::Result<()> {
         let mut descriptors = descriptors.into_iter();
-        let mut next = || descriptors.next().ok_or_else(|| io::Error::other("a descriptor is missing"));
+        let mut next =
+            || descriptors.next().ok_or_else(|| io::Error::other("the request is missing a file descriptor"));
         let handed = match handed {
             Some(handed) => *handed,
             None => wire::read(next()?)?,

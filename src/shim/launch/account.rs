@@ -35,7 +35,7 @@ impl Account {
         }
         if account.other.is_some() && !getuid().is_root() {
             let what = format!("run as {}", account.words(group));
-            return Err(refused(what, "only a daemon of root can run jobs as other users or groups"));
+            return Err(refused(what, "the daemon must run as root to run jobs as another user or group"));
         }
         Ok(account)
     }
@@ -54,10 +54,10 @@ impl Account {
     /// Becomes the account, with all of its groups, for good.
     pub(super) fn assume(&self) -> Result<(), Failed> {
         let Some((uid, gid)) = self.other else { return Ok(()) };
-        let name = CString::new(self.name.as_str()).expect("a login name that was found holds no NUL");
-        initgroups(&name, gid).or_failed_with(|| format!("take the groups of {}", self.name))?;
-        setgid(gid).or_failed_with(|| format!("take group {gid}"))?;
-        setuid(uid).or_failed_with(|| format!("become {}", self.name))
+        let name = CString::new(self.name.as_str()).expect("a name from the user database contains no NUL byte");
+        initgroups(&name, gid).or_failed_with(|| format!("set the supplementary groups of user {}", self.name))?;
+        setgid(gid).or_failed_with(|| format!("switch to group {gid}"))?;
+        setuid(uid).or_failed_with(|| format!("switch to user {}", self.name))
     }
 
     fn named(name: &str) -> Result<Self, Failed> {
@@ -80,7 +80,7 @@ fn find_group(name: &str) -> Result<Gid, Failed> {
 }
 
 fn no_such(kind: &str, name: &str) -> Failed {
-    let error = io::Error::new(io::ErrorKind::NotFound, format!("there is no such {kind} on this host"));
+    let error = io::Error::new(io::ErrorKind::NotFound, format!("no such {kind} on this host"));
     Failed { what: format!("run as {kind} {name:?}"), error }
 }
 

@@ -79,13 +79,13 @@ fn parse(text: &str) -> Result<Vec<(String, String)>, (usize, &'static str)> {
 
 fn variable((number, line): (usize, &str)) -> Result<(String, String), (usize, &'static str)> {
     let line = line.strip_prefix("export ").map_or(line, str::trim_start);
-    let (name, value) = line.split_once('=').ok_or((number, "it is not NAME=VALUE"))?;
+    let (name, value) = line.split_once('=').ok_or((number, "expected NAME=VALUE"))?;
     let is_name = |name: &str| !name.is_empty() && !name.contains(char::is_whitespace);
     if !is_name(name) {
-        return Err((number, "its name is empty or holds blanks"));
+        return Err((number, "the variable name is empty or contains whitespace"));
     }
     if value.contains('\0') {
-        return Err((number, "its value holds a NUL"));
+        return Err((number, "the value contains a NUL byte"));
     }
     let quoted = |quote| value.strip_prefix(quote).and_then(|rest: &str| rest.strip_suffix(quote));
     let value = quoted('"').or_else(|| quoted('\'')).unwrap_or(value);
@@ -95,7 +95,8 @@ fn variable((number, line): (usize, &str)) -> Result<(String, String), (usize, &
 /// Texts as the kernel takes them.
 pub(super) fn c_strings<T: AsRef<[u8]>>(texts: &[T]) -> Result<Vec<CString>, Failed> {
     let c_string = |text: &T| CString::new(text.as_ref());
-    let refused = |_| refused("execute it".to_owned(), "an argument or a variable holds a NUL");
+    let refused =
+        |_| refused("execute the command".to_owned(), "an argument or environment variable contains a NUL byte");
     texts.iter().map(c_string).collect::<Result<_, _>>().map_err(refused)
 }
 
@@ -106,11 +107,11 @@ mod tests {
     #[test]
     fn an_env_file_is_read_as_its_author_expects() {
         let text = "# a comment\n\nA=1\n export B = x\n";
-        assert_eq!(parse(text), Err((4, "its name is empty or holds blanks")));
+        assert_eq!(parse(text), Err((4, "the variable name is empty or contains whitespace")));
         let text = "A=1\nexport B=\"two words\"\n; also a comment\nC='$HOME'\nD=\nE=a=b\r\nF=\"\n";
         let expected = [("A", "1"), ("B", "two words"), ("C", "$HOME"), ("D", ""), ("E", "a=b"), ("F", "\"")];
         let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
         assert_eq!(parse(text), Ok(expected.to_vec()));
-        assert_eq!(parse("A=1\nodd"), Err((2, "it is not NAME=VALUE")));
+        assert_eq!(parse("A=1\nodd"), Err((2, "expected NAME=VALUE")));
     }
 }

@@ -13,7 +13,7 @@ pub(super) fn nice(nice: i8) -> Result<(), Failed> {
     if nice == 0 {
         return Ok(());
     }
-    setpriority_process(None, nice.into()).or_failed_with(|| format!("set nice = {nice}"))
+    setpriority_process(None, nice.into()).or_failed_with(|| format!("set `nice = {nice}`"))
 }
 
 /// Sets all limits but that of memory, which what follows still needs.
@@ -47,7 +47,7 @@ fn one(resource: Resource, name: &str, most: Option<u64>) -> Result<(), Failed> 
 fn limit(resource: Resource, name: &str, limit: Rlimit) -> Result<(), Failed> {
     setrlimit(resource, limit).or_failed_with(|| {
         let most = limit.current.unwrap_or(u64::MAX);
-        let now = getrlimit(resource).maximum.map_or_else(|| "none".to_owned(), |now| now.to_string());
-        format!("set limits.{name} = {most} (the daemon's own limit is {now})")
+        let now = getrlimit(resource).maximum.map_or_else(|| "unlimited".to_owned(), |now| now.to_string());
+        format!("set `limits.{name} = {most}` (the daemon's hard limit is {now})")
     })
 }

@@ -158,15 +158,15 @@ fn prepare(handed: &Handed, streams: &Streams) -> Result<Prepared, Failed> {
     };
     connect(streams, &setup.stdin)?;
     if let Program::AsCalled(called) = &request.program {
-        signals::ignore(&called.ignored).or_failed("ignore what the caller ignores")?;
+        signals::ignore(&called.ignored).or_failed("restore the caller's ignored signals")?;
     }
-    signals::unblock().or_failed("unblock the signals")?;
+    signals::unblock().or_failed("unblock signals")?;
     Ok(Prepared { argv, env })
 }
 
 /// Enters the configured directory. Without one, enters the home directory or, if that fails, `/`, as `login(1)` does.
 fn enter_directory(configured: Option<&Path>, home: &Path) -> Result<(), Failed> {
-    let enter = |path: &Path| rustix::process::chdir(path).or_failed_with(|| format!("enter the directory {path:?}"));
+    let enter = |path: &Path| rustix::process::chdir(path).or_failed_with(|| format!("change to directory {path:?}"));
     match configured {
         Some(directory) => enter(directory),
         None => enter(home).or_else(|_| enter(Path::new("/"))),
@@ -180,7 +180,7 @@ fn enter_session(program: &Program) -> Result<(), Failed> {
     {
         return rustix::process::setpgid(None, Some(group)).or_failed("join the caller's process group");
     }
-    rustix::process::setsid().map(drop).or_failed("make a session")
+    rustix::process::setsid().map(drop).or_failed("create a session")
 }
 
 /// Puts the streams where a program looks for them.
@@ -189,18 +189,18 @@ fn connect(streams: &Streams, stdin: &Stdin) -> Result<(), Failed> {
         (Some(_), _) => None,
         (None, Stdin::Empty) => Some(open_to_read(Path::new("/dev/null"))?),
         (None, Stdin::File(path)) => Some(open_to_read(path)?),
-        (None, Stdin::Text(text)) => Some(in_memory(text).or_failed("keep the standard input in memory")?),
+        (None, Stdin::Text(text)) => Some(in_memory(text).or_failed("buffer standard input in memory")?),
     };
     if let Some(input) = streams.stdin.as_ref().or(made.as_ref()) {
-        rustix::stdio::dup2_stdin(input).or_failed("connect the standard input")?;
+        rustix::stdio::dup2_stdin(input).or_failed("redirect standard input")?;
     }
-    rustix::stdio::dup2_stdout(&streams.stdout).or_failed("connect the standard output")?;
-    rustix::stdio::dup2_stderr(&streams.stderr).or_failed("connect the standard error")?;
+    rustix::stdio::dup2_stdout(&streams.stdout).or_failed("redirect standard output")?;
+    rustix::stdio::dup2_stderr(&streams.stderr).or_failed("redirect standard error")?;
     Ok(())
 }
 
 fn open_to_read(path: &Path) -> Result<OwnedFd, Failed> {
-    let file = std::fs::File::open(path).or_failed_with(|| format!("open {path:?} for the standard input"))?;
+    let file = std::fs::File::open(path).or_failed_with(|| format!("open {path:?} as standard input"))?;
     Ok(file.into())
 }
 
@@ -252,7 +252,7 @@ fn not_started(request: &SpawnRequest, failed: &Failed) -> NotStarted {
         _ => Cause::Job,
     };
     let why = if cause == Cause::Job { failed.error.to_string() } else { wire::in_words(&failed.error) };
-    NotStarted::new(cause, format!("can't {}: {why}", failed.what))
+    NotStarted::new(cause, format!("cannot {}: {why}", failed.what))
 }
 
 /// fork(2), open(2), execve(2): no process, descriptor or memory left.

@@ -17,7 +17,7 @@ const PATH: &str = "/bin:/usr/bin";
 /// Executes a program; comes back only if that fails.
 pub(super) fn execute(argv: &[CString], env: &[CString]) -> Failed {
     let Some(name) = argv.first() else {
-        return refused("execute it".to_owned(), "it names no program");
+        return refused("execute the command".to_owned(), "no program is specified");
     };
     close_all_but_streams();
     let shown = Path::new(OsStr::from_bytes(name.as_bytes()));
@@ -26,7 +26,7 @@ pub(super) fn execute(argv: &[CString], env: &[CString]) -> Failed {
         return Failed { what: format!("execute {shown:?}{}", hint(error, shown)), error: error.into() };
     }
     let error = search(argv, env);
-    Failed { what: format!("execute {shown:?}, searched for in PATH={:?}", path_of(env)), error }
+    Failed { what: format!("execute {shown:?} (searched PATH={:?})", path_of(env)), error }
 }
 
 /// Where a program may be, in this order: where its name says, or in the folders of `PATH`.
@@ -76,7 +76,7 @@ fn try_one(program: &CString, argv: &[CString], env: &[CString]) -> Errno {
 
 /// What `ENOENT` means for a file that is there: its interpreter is not.
 fn hint(error: Errno, program: &Path) -> &'static str {
-    if error == Errno::ENOENT && program.exists() { " (it is there; its interpreter is not)" } else { "" }
+    if error == Errno::ENOENT && program.exists() { " (the file exists, but its interpreter does not)" } else { "" }
 }
 
 /// Lets the kernel close everything but the three streams on exec: what the daemon was started with

@@ -102,7 +102,7 @@ impl<'a, C: Write> Writer<'a, C> {
                 Err(error) => {
                     self.written.lost += bytes.len() as u64;
                     if self.cause.is_none() {
-                        self.say(&format!("output is being lost: {error}"));
+                        self.say(&format!("cannot write the output, so it is being discarded: {error}"));
                         self.cause = Some(error.to_string());
                     }
                     break;
@@ -112,7 +112,7 @@ impl<'a, C: Write> Writer<'a, C> {
         if let Some(error) = self.target.unrotated_because.take()
             && !std::mem::replace(&mut self.growth_is_said, true)
         {
-            self.say(&format!("it grows beyond its size, for it can't be rotated: {error}"));
+            self.say(&format!("cannot rotate the file, so it will exceed its size limit: {error}"));
         }
     }
 

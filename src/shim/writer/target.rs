@@ -91,7 +91,7 @@ impl<'a> Target<'a> {
             self.file = Some(file);
             return written;
         }
-        unreachable!("the last turn writes")
+        unreachable!("the last iteration always writes")
     }
 
     fn write_to(&mut self, file: &File, bytes: &[u8]) -> io::Result<usize> {
@@ -110,7 +110,7 @@ impl<'a> Target<'a> {
                 Ok(_) => shift(self.path, self.keep.files),
                 Err(error) => Err(error),
             },
-            None => Err(io::Error::new(io::ErrorKind::WouldBlock, "another process holds its lock")),
+            None => Err(io::Error::new(io::ErrorKind::WouldBlock, "another process has locked the file")),
         };
         self.is_pruned = false;
         if let Err(error) = rotated {
@@ -125,7 +125,7 @@ impl<'a> Target<'a> {
             return Ok(file);
         }
         if is_before(self.closed_until) {
-            return Err(io::Error::new(io::ErrorKind::WouldBlock, "the file could not be opened a moment ago"));
+            return Err(io::Error::new(io::ErrorKind::WouldBlock, "a recent attempt to open the file failed"));
         }
         let opened = open(self.path);
         let file = opened.inspect_err(|_| self.closed_until = Some(Instant::now() + LEFT_ALONE))?;
@@ -152,7 +152,7 @@ fn open(path: &Path) -> io::Result<File> {
             how.open(path)?
         }
         Err(_) if path.is_symlink() => {
-            let why = "it is a symbolic link, which is not followed; write the path of the file itself";
+            let why = "the path is a symbolic link, which is not followed; use the path of the file itself";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         opened => opened?,
@@ -160,7 +160,7 @@ fn open(path: &Path) -> io::Result<File> {
     if file.metadata()?.is_file() {
         Ok(file)
     } else {
-        Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no regular file"))
+        Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"))
     }
 }
 

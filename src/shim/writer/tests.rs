@@ -175,7 +175,7 @@ fn a_link_a_pipe_a_directory_and_a_file_as_directory_are_refused_and_the_input_i
         assert_eq!(written, Written { bytes: 0, lost: input.len() as u64 }, "{name}");
         assert_eq!(said.lines().count(), 2, "{said}");
         assert!(said.contains(&format!("{} bytes of output were lost", input.len())), "{said}");
-        assert_eq!(said.contains("it is a symbolic link, which is not followed"), name == "link", "{said}");
+        assert_eq!(said.contains("the path is a symbolic link, which is not followed"), name == "link", "{said}");
     }
     assert_eq!(fs::read_to_string(at("precious")).unwrap(), "as it was");
 }

@@ -37,7 +37,7 @@ const RIGHTS: [(&str, &str); 24] = [
 #[async_trait]
 impl Checkup for PostgresStore {
     async fn examine(&self) -> Result<Examined, StoreError> {
-        const OPERATION: &str = "examine the server";
+        const OPERATION: &str = "inspect the database server";
         let keeps_sessions = self.pooler || self.keeps_sessions().await?;
         let call = self.work.call(OPERATION).await?;
         // Not named: behind a pooler that nobody has told of, the next one may meet another session.
@@ -65,7 +65,7 @@ impl PostgresStore {
     /// Whether one connection is one session. A pooler in transaction mode hands the session that the first had to the
     /// second, which keeps it in a transaction, and so gives the first another one.
     async fn keeps_sessions(&self) -> Result<bool, StoreError> {
-        const OPERATION: &str = "look for a pooler";
+        const OPERATION: &str = "check for a connection pooler";
         let mut first = self.work.call(OPERATION).await?;
         let before = session(&mut first).await?;
         let mut second = self.work.call(OPERATION).await?;

@@ -118,7 +118,7 @@ impl PostgresStore {
     async fn claim_alone(&self, call: Call<'_, PgConnection>, claim: &Claim) -> Result<Claimed, StoreError> {
         let timely = Timeliness::of(claim.claimant.expected_now, &call);
         let (call, rows) = self.begun(call, self.claim_query(claim, timely)).await?;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         match claimed(row, timely.sent)? {
             // It came in time, so it is this host that expects another time than the database has.
             Claimed::TooLate => {

@@ -24,13 +24,13 @@ where
 }
 
 pub(super) fn malformed(what: impl Into<String>) -> StoreError {
-    StoreError::Malformed { operation: "reading a row", what: what.into() }
+    StoreError::Malformed { operation: "decode a row", what: what.into() }
 }
 
 /// A word of a column that this version has to know.
 pub(super) fn word<T>(row: &PgRow, name: &'static str, read: fn(&str) -> Option<T>) -> Result<T, StoreError> {
     let text: String = column(row, name)?;
-    read(&text).ok_or_else(|| malformed(format!("column {name} holds {text:?}")))
+    read(&text).ok_or_else(|| malformed(format!("column {name} has the unexpected value {text:?}")))
 }
 
 pub(super) fn job_name(row: &PgRow) -> Result<JobName, StoreError> {
@@ -82,7 +82,7 @@ pub(super) fn acquired(row: &PgRow, sent: BootInstant) -> Result<Acquired, Store
         "granted" => Acquired::Granted(grant(row, sent)?),
         "held" => Acquired::Held(holder(row)?),
         "clock_stepped" => Acquired::ClockStepped { off_ms: column(row, "off_ms")? },
-        other => return Err(malformed(format!("column lock_outcome holds {other:?}"))),
+        other => return Err(malformed(format!("column lock_outcome has the unexpected value {other:?}"))),
     })
 }
 

@@ -17,7 +17,7 @@ impl Drains for PostgresStore {
             self.query(sql::DRAIN).bind(draining.host.as_str()).bind(&draining.by).bind(draining.reason.as_deref());
         let (call, rows) = self.begun(call, query).await?;
         self.notify_after(call, Notified::Asked).await;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         Ok(Drained { from: column(row, "since")?, before: column(row, "was_drained")? })
     }
 
@@ -39,7 +39,7 @@ impl Drains for PostgresStore {
     }
 
     async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError> {
-        let call = self.work.call("count what runs").await?;
+        let call = self.work.call("count active runs").await?;
         let rows = self.all(call, self.query(sql::UNDER_WAY)).await?;
         let count = |row: &PgRow| {
             let running = u64::try_from(column::<i64>(row, "running")?).unwrap_or_default();

@@ -39,7 +39,7 @@ impl Endpoint {
     pub(in crate::store) fn new(setting: &'static str, url: &str, password: Option<&str>) -> Result<Self, StoreError> {
         // The parsers' errors may quote the URL, including the password.
         let malformed =
-            || StoreError::Unusable(format!("{setting} is not a valid PostgreSQL URL; check its parameters"));
+            || StoreError::Unusable(format!("`{setting}` is not a valid PostgreSQL URL; check its parameters"));
         let parsed = url::Url::parse(url).map_err(|_| malformed())?;
         let variable = |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
         let tls = Settings::resolve(setting, &parsed, &variable).map_err(StoreError::Unusable)?;
@@ -101,7 +101,9 @@ impl Endpoint {
             },
             Mode::Require | Mode::VerifyCa | Mode::VerifyFull => encrypted().await?.ok_or_else(|| {
                 let origin = &self.tls.mode_origin;
-                tls::error(format!("the server does not support TLS, which {origin} requires; set ssl = on there"))
+                tls::error(format!(
+                    "the server does not support TLS, which {origin} requires; set `ssl = on` on the server"
+                ))
             })?,
         };
         self.epoch.advance();

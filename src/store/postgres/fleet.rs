@@ -20,7 +20,7 @@ impl Hosts for PostgresStore {
     }
 
     async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
-        let call = self.work.call("say that this host goes").await?;
+        let call = self.work.call("record this host's shutdown").await?;
         let (call, _) = self.begun(call, self.query(sql::LEAVE).bind(instance.as_uuid())).await?;
         // It may have left runs to others.
         self.notify_after(call, Notified::Asked).await;
@@ -41,8 +41,8 @@ impl Hosts for PostgresStore {
 #[async_trait]
 impl TimeZones for PostgresStore {
     async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError> {
-        let mut call = self.work.call("say that this host lives").await?;
-        let labels = serde_json::to_string(&beat.labels).expect("strings can be written as JSON");
+        let mut call = self.work.call("record this host's heartbeat").await?;
+        let labels = serde_json::to_string(&beat.labels).expect("strings serialize to JSON");
         let query = self
             .query(sql::BEAT)
             .bind(beat.instance.as_uuid())
@@ -59,7 +59,7 @@ impl TimeZones for PostgresStore {
         let rows = self.run(&mut call, query).await?;
         let received = BootInstant::now();
         call.done();
-        let row = rows.last().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.last().ok_or_else(|| malformed("the query returned no rows"))?;
         // What the server took says nothing about the way there and back (RFC 5905, 8: the offset of four instants).
         let took = Duration::from_micros(u64::try_from(column::<i64>(row, "took_us")?).unwrap_or_default());
         let sample = Sample { sent: sent + took.min(received.since(sent)), received, at: column(row, "now")? };

@@ -8,7 +8,7 @@ use crate::store::{Evicted, Forced, ForcedRelease, Forcing, Freed, Notified, Sto
 #[async_trait]
 impl Forcing for PostgresStore {
     async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
-        let call = self.work.call("take a lock away").await?;
+        let call = self.work.call("force-release a lock").await?;
         let query = self
             .query(sql::FORCE_RELEASE)
             .bind(release.resource.as_str())
@@ -19,7 +19,7 @@ impl Forcing for PostgresStore {
             .bind(release.when == Freed::Now);
         let (call, rows) = self.begun(call, query).await?;
         self.notify_after(call, Notified::Asked).await;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let outcome: String = column(row, "outcome")?;
         if outcome == "free" {
             return Ok(Forced::Free);
@@ -33,7 +33,7 @@ impl Forcing for PostgresStore {
                 let (acquired_at, now) = (column(row, "acquired_at")?, column(row, "read_at")?);
                 Ok(Forced::Forced(Evicted { owner, run, acquired_at, free_at, now }))
             }
-            other => Err(malformed(format!("column outcome holds {other:?}"))),
+            other => Err(malformed(format!("column outcome has the unexpected value {other:?}"))),
         }
     }
 }

@@ -27,7 +27,7 @@ impl Holds for PostgresStore {
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
-        let call = self.work.call("note a process").await?;
+        let call = self.work.call("record a process ID").await?;
         self.all(call, self.query(sql::NOTE_PROCESS).bind(token.get()).bind(pid)).await?;
         Ok(())
     }
@@ -56,7 +56,7 @@ impl Holds for PostgresStore {
     }
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, Holding>, StoreError> {
-        let call = self.work.call("list who holds locks").await?;
+        let call = self.work.call("list lock holders").await?;
         let rows = self.all(call, self.query(sql::HOLDINGS)).await?;
         let holding = |row: &sqlx::postgres::PgRow| {
             let (user, command, pid) = (column(row, "made_by")?, column(row, "command")?, column(row, "pid")?);

@@ -36,7 +36,7 @@ impl Jobs for PostgresStore {
     }
 
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
-        let call = self.work.call("compare the hosts' jobs").await?;
+        let call = self.work.call("compare jobs across hosts").await?;
         let rows = self.all(call, self.query(sql::DISAGREEMENTS)).await?;
         let found = rows.iter().map(|row| Ok((column(row, "job")?, column(row, "digest")?, host_name(row)?)));
         Ok(gather(found.collect::<Result<Vec<_>, StoreError>>()?))
@@ -91,7 +91,7 @@ impl Jobs for PostgresStore {
     }
 
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
-        let call = self.work.call("list former jobs").await?;
+        let call = self.work.call("list removed jobs").await?;
         self.all(call, self.query(sql::FORMER_JOBS)).await?.iter().map(job_name).collect()
     }
 
@@ -103,7 +103,7 @@ impl Jobs for PostgresStore {
     async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
         let jobs: Vec<_> = queries.iter().map(|query| query.job.as_str()).collect();
         let targets: Vec<_> = queries.iter().map(|query| query.target.as_str()).collect();
-        let mut call = self.work.call("read what is caught up").await?;
+        let mut call = self.work.call("read catch-up progress").await?;
         let query = self.query(sql::PROGRESS_JOBS).bind(&jobs).bind(&targets);
         let rows = self.run(&mut call, query).await?;
         let mut progress = rows.iter().map(job_progress).collect::<Result<Vec<_>, _>>()?;
@@ -124,7 +124,7 @@ impl Jobs for PostgresStore {
 
     async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
         let _stirs = self.stirs();
-        let call = self.work.call("catch up").await?;
+        let call = self.work.call("record catch-up progress").await?;
         let (ranges, late) = (&plan.ranges, &plan.late);
         let query = self
             .query(sql::CATCH_UP)

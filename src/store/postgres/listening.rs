@@ -92,14 +92,14 @@ impl PostgresStore {
         if let Some(pool) = pool
             && timeout(GOODBYE, pool.close()).await.is_err()
         {
-            tracing::debug!("the connection that listened does not end");
+            tracing::debug!("Timed out closing the LISTEN connection.");
         }
     }
 
     /// Sends the daemons to look at the tables, on the connection of a call that has done what they are to see. Ends the call.
     pub(super) async fn notify_after(&self, call: Call<'_, PgConnection>, of: Notified) {
         if let Err(error) = self.notify(call, of).await {
-            tracing::debug!("nobody is notified, and all look later: {error}");
+            tracing::debug!("Cannot notify the daemons, so they will see the change at their next poll: {error}");
         }
     }
 

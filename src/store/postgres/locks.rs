@@ -32,7 +32,7 @@ impl Locks for PostgresStore {
         let call = self.heartbeat.call_within(OPERATION, within).await?;
         let timely = Timeliness::of(*self.heartbeat_clock(), &call);
         let (call, rows) = self.begun(call, self.renew_query(batch, timely)).await?;
-        let first = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let first = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let now = column(first, "now")?;
         *self.heartbeat_clock() = Some(Expected::new(now));
         if !column::<bool>(first, "is_late")? {
@@ -109,7 +109,7 @@ impl PostgresStore {
         let call = self.work.call(OPERATION).await?;
         let timely = Timeliness::of(expected_now, &call);
         let (call, rows) = self.begun(call, query(timely)).await?;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         if !is_too_late(row)? {
             call.done();
             return acquired(row, timely.sent);

@@ -95,7 +95,7 @@ pub(super) struct PostgresStore {
 impl PostgresStore {
     pub(super) fn new(options: &OpenOptions) -> Result<Self, StoreError> {
         let Location::Postgres { url, password, pooler, direct_url } = &options.location else {
-            return Err(StoreError::Unusable("not a place of PostgreSQL".to_owned()));
+            return Err(StoreError::Unusable("the database location is not a PostgreSQL URL".to_owned()));
         };
         let connect = |setting: &'static str, url: &str, pooler: bool| -> Result<Endpoint, StoreError> {
             let endpoint = Endpoint::new(setting, url, password.as_deref())?;
@@ -154,7 +154,7 @@ impl PostgresStore {
     /// Runs one statement that gives one row, on a connection that serves again if it went well.
     async fn one(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<PgRow, StoreError> {
         let rows = self.all(call, query).await?;
-        rows.into_iter().next().ok_or_else(|| decode::malformed("an answer without a row"))
+        rows.into_iter().next().ok_or_else(|| decode::malformed("the query returned no rows"))
     }
 
     /// Runs one statement that gives any number of rows.

@@ -14,7 +14,7 @@ use crate::trigger::{MissedReason, RunState};
 #[async_trait]
 impl Notices for PostgresStore {
     async fn standing(&self, end: &EndOf) -> Result<Option<Standing>, StoreError> {
-        let call = self.work.call("look how a job stands").await?;
+        let call = self.work.call("read a job's notification state").await?;
         let (at, origin, from) = match end {
             EndOf::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
             EndOf::Range { from, to, .. } => (*to, None, Some(*from)),
@@ -31,7 +31,7 @@ impl Notices for PostgresStore {
     }
 
     async fn start_telling(&self, telling: &Telling, told: Told, lasts: Duration) -> Result<bool, StoreError> {
-        let call = self.work.call("begin to tell").await?;
+        let call = self.work.call("claim a notification").await?;
         let query = self
             .query(sql::START_TELLING)
             .bind(telling.job.as_str())
@@ -43,7 +43,7 @@ impl Notices for PostgresStore {
     }
 
     async fn stop_telling(&self, telling: &Telling, told: Option<Told>) -> Result<bool, StoreError> {
-        let call = self.work.call("note what was told").await?;
+        let call = self.work.call("record a notification").await?;
         let query = self
             .query(sql::STOP_TELLING)
             .bind(telling.job.as_str())

@@ -21,7 +21,7 @@ use crate::trigger::{MissedReason, RunState, Target};
 #[async_trait]
 impl Reports for PostgresStore {
     async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError> {
-        let call = self.work.call("read who had which lock").await?;
+        let call = self.work.call("read the lock history of runs").await?;
         let query = self
             .query_anew(sql::LOCK_USES)
             .bind(earlier(since))
@@ -31,7 +31,7 @@ impl Reports for PostgresStore {
     }
 
     async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError> {
-        let call = self.work.call("read who else had which lock").await?;
+        let call = self.work.call("read the lock history of commands and API clients").await?;
         let query = self
             .query(sql::LOCK_HOLDS)
             .bind(earlier(since))
@@ -41,7 +41,7 @@ impl Reports for PostgresStore {
     }
 
     async fn lock_names(&self, asked: &Resource) -> Result<Vec<String>, StoreError> {
-        let call = self.work.call("list the names of locks").await?;
+        let call = self.work.call("list lock names").await?;
         self.all(call, self.query(sql::LOCK_NAMES).bind(asked.as_str()))
             .await?
             .iter()
@@ -50,13 +50,13 @@ impl Reports for PostgresStore {
     }
 
     async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError> {
-        let call = self.work.call("read the attempts at a trigger").await?;
+        let call = self.work.call("read a trigger's attempts").await?;
         let query = self.query(sql::ATTEMPTS).bind(job.as_str()).bind(within.start).bind(within.end);
         self.all(call, query).await?.iter().map(attempt).collect()
     }
 
     async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError> {
-        let call = self.work.call("read what took a trigger").await?;
+        let call = self.work.call("read why a trigger has no run").await?;
         let query = self.query(sql::RANGES_AT).bind(job.as_str()).bind(at);
         let range = |row: &PgRow| {
             Ok(RangeAt {
@@ -69,7 +69,7 @@ impl Reports for PostgresStore {
     }
 
     async fn job_standing(&self, job: &JobName) -> Result<Option<JobStanding>, StoreError> {
-        let call = self.work.call("read how a job stands").await?;
+        let call = self.work.call("read a job's status").await?;
         let rows = self.all(call, self.query(sql::JOB_STANDING).bind(job.as_str())).await?;
         let Some(first) = rows.first() else { return Ok(None) };
         let mut caught_up_through = Vec::new();
@@ -88,13 +88,13 @@ impl Reports for PostgresStore {
     }
 
     async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError> {
-        let call = self.work.call("read what jobs came to last").await?;
+        let call = self.work.call("read the latest job results").await?;
         let query = self.query(sql::LAST_OUTCOMES).bind(MissedReason::failures());
         self.all(call, query).await?.iter().map(run_row).collect()
     }
 
     async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError> {
-        let call = self.work.call("read when jobs last succeeded").await?;
+        let call = self.work.call("read the last successful run times").await?;
         let success = |row: &PgRow| Ok(LastSuccess { job: column(row, "job")?, at: column(row, "succeeded_at")? });
         self.all(call, self.query(sql::LAST_SUCCESSES).bind(host.as_str())).await?.iter().map(success).collect()
     }

@@ -14,7 +14,7 @@ use crate::trigger::{RequestOutcome, RunId, RunState};
 #[async_trait]
 impl Requests for PostgresStore {
     async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
-        let call = self.work.call("ask for a run to be stopped").await?;
+        let call = self.work.call("request cancellation of a run").await?;
         let query = self
             .query(sql::REQUEST_CANCEL)
             .bind(*run.as_uuid())
@@ -24,19 +24,19 @@ impl Requests for PostgresStore {
             .bind(cancel.in_words());
         let (call, rows) = self.begun(call, query).await?;
         self.notify_after(call, Notified::Asked).await;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let outcome: String = column(row, "outcome")?;
         Ok(match outcome.as_str() {
             "asked" => CancelAsked::Asked,
             "cancelled" => CancelAsked::Cancelled,
             "over" => CancelAsked::Over(word(row, "state", RunState::from_column)?),
             "unknown" => CancelAsked::Unknown,
-            other => return Err(malformed(format!("column outcome holds {other:?}"))),
+            other => return Err(malformed(format!("column outcome has the unexpected value {other:?}"))),
         })
     }
 
     async fn asked_for(&self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
-        let call = self.work.call("look for requests").await?;
+        let call = self.work.call("check for requests").await?;
         let query = self.query(sql::ASKED_FOR).bind(*of.as_uuid()).bind(for_stuck);
         read_asked_for(&self.all(call, query).await?)
     }
@@ -46,7 +46,7 @@ impl Requests for PostgresStore {
     }
 
     async fn notify_of_waiting(&self) -> Result<(), StoreError> {
-        let call = self.work.call("tell the hosts that runs wait").await?;
+        let call = self.work.call("notify hosts of waiting runs").await?;
         self.notify(call, Notified::RunsWait).await
     }
 
@@ -55,13 +55,13 @@ impl Requests for PostgresStore {
     }
 
     async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let call = self.work.call("look for requests").await?;
+        let call = self.work.call("check for requests").await?;
         let query = self.query(sql::OPEN_CANCELS).bind(*instance.as_uuid());
         self.all(call, query).await?.iter().map(open_cancel).collect()
     }
 
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
-        let call = self.work.call("answer a request").await?;
+        let call = self.work.call("record a request's outcome").await?;
         let query = self.query(sql::ANSWER_REQUEST).bind(request).bind(*by.as_uuid()).bind(outcome.as_str());
         Ok(!self.all(call, query).await?.is_empty())
     }

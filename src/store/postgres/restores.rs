@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[async_trait]
 impl Restores for PostgresStore {
     async fn counter(&self) -> Result<Counter, StoreError> {
-        let call = self.work.call("read where the tokens stand").await?;
+        let call = self.work.call("read the fencing token counter").await?;
         counter(&self.one(call, self.query(sql::COUNTER)).await?)
     }
 
@@ -45,7 +45,7 @@ impl Restores for PostgresStore {
     }
 
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
-        let call = self.work.call("note that the tables are older").await?;
+        let call = self.work.call("record that the database was restored").await?;
         self.all(call, self.query(sql::NOTE_BEHIND).bind(seen.get()).bind(restored_at)).await?;
         Ok(())
     }
@@ -54,7 +54,7 @@ impl Restores for PostgresStore {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let within = deadline.saturating_duration_since(Instant::now());
-            let call = self.direct.call_within("put the tables right", within).await?;
+            let call = self.direct.call_within("recover from a restore", within).await?;
             match (Restoring { call, restore }).run().await {
                 Err(StoreError::Busy { .. }) if Instant::now() + PAUSE < deadline => tokio::time::sleep(PAUSE).await,
                 answer => return answer,
@@ -167,7 +167,7 @@ impl Restoring<'_> {
     }
 
     async fn one(&mut self, query: Statement<'_>) -> Result<PgRow, StoreError> {
-        self.all(query).await?.into_iter().next().ok_or_else(|| malformed("an answer without a row"))
+        self.all(query).await?.into_iter().next().ok_or_else(|| malformed("the query returned no rows"))
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) fn claimed(row: &PgRow, sent: BootInstant) -> Result<Claimed, StoreEr
         "forgotten" => Claimed::Forgotten,
         "settled" => Claimed::Settled,
         "too_late" => Claimed::TooLate,
-        other => return Err(malformed(format!("column outcome holds {other:?}"))),
+        other => return Err(malformed(format!("column outcome has the unexpected value {other:?}"))),
     })
 }
 
@@ -188,7 +188,7 @@ pub(super) fn lock_at_end(row: &PgRow) -> Result<LockAtEnd, StoreError> {
         "gone" => LockAtEnd::Gone,
         "forced" => LockAtEnd::Forced(forced),
         "forced_before" => LockAtEnd::ForcedBefore(forced),
-        other => return Err(malformed(format!("column lock holds {other:?}"))),
+        other => return Err(malformed(format!("column lock has the unexpected value {other:?}"))),
     })
 }
 

@@ -30,7 +30,7 @@ impl Runs for PostgresStore {
         let instants: Vec<_> = triggers.iter().map(|trigger| trigger.scheduled_at).collect();
         let targets: Vec<_> = triggers.iter().map(|trigger| trigger.target.as_str()).collect();
         let origins: Vec<_> = triggers.iter().map(|trigger| trigger.origin.as_str()).collect();
-        let call = self.work.call("look for claims").await?;
+        let call = self.work.call("check for unclaimed triggers").await?;
         let query = self.query(sql::UNCLAIMED).bind(jobs).bind(instants).bind(targets).bind(origins);
         let mut unclaimed = Vec::new();
         for row in self.all(call, query).await? {
@@ -54,7 +54,7 @@ impl Runs for PostgresStore {
     async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError> {
         let _stirs = self.stirs();
         let row = with_fallback(|text| async move {
-            let call = self.work.call("finish a run").await?;
+            let call = self.work.call("record a run's result").await?;
             let query = self
                 .ending_query(sql::FINISH, key, ending, text)
                 .bind(*RunId::generate().as_uuid())
@@ -75,7 +75,7 @@ impl Runs for PostgresStore {
     async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError> {
         let _stirs = self.stirs();
         with_fallback(|text| async move {
-            let call = self.work.call("try a run again").await?;
+            let call = self.work.call("schedule a retry").await?;
             let query = self.ending_query(sql::RETRY, key, ending, text).bind(*next.as_uuid()).bind(millis(pause));
             retried(&self.one(call, query).await?)
         })
@@ -85,7 +85,7 @@ impl Runs for PostgresStore {
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _stirs = self.stirs();
         with_fallback(|text| async move {
-            let call = self.work.call("give a claim back").await?;
+            let call = self.work.call("requeue a run").await?;
             let query = self
                 .query(sql::GIVE_BACK)
                 .bind(key.run.as_uuid())
@@ -106,7 +106,7 @@ impl Runs for PostgresStore {
 
     async fn take(&self, run: RunId, by: &Claimant) -> Result<Taken, StoreError> {
         let stirs = self.stirs();
-        let call = self.work.call("take a waiting run").await?;
+        let call = self.work.call("claim a waiting run").await?;
         let timely = Timeliness::of(by.expected_now, &call);
         let query = self
             .query(sql::TAKE)
@@ -130,7 +130,7 @@ impl Runs for PostgresStore {
 
     async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
         let _stirs = self.stirs();
-        let call = self.work.call("take up a run").await?;
+        let call = self.work.call("record an offline run").await?;
         let (by, timely) = (&claim.claimant, Timeliness::of(claim.claimant.expected_now, &call));
         let query = self
             .query(sql::ADOPT)
@@ -181,7 +181,7 @@ impl Runs for PostgresStore {
     }
 
     async fn newest_of_each(&self, jobs: &[JobName], most: u32) -> Result<Vec<RunRow>, StoreError> {
-        let call = self.work.call("list the newest runs of jobs").await?;
+        let call = self.work.call("list the latest runs").await?;
         let names: Vec<_> = jobs.iter().map(|job| job.as_str().to_owned()).collect();
         let query = self.query(sql::NEWEST_OF_EACH).bind(names).bind(i64::from(most));
         self.all(call, query).await?.iter().map(run_row).collect()

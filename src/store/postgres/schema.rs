@@ -21,17 +21,17 @@ pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(3);
 
 /// What is said where the tables can't be given their cluster's name: a role that may only use them can't.
-const NAMING: &str = "write the cluster's name (whoever owns the tables does, with `cronlatch migrate`)";
+const NAMING: &str = "set the cluster name (run `cronlatch migrate` as the role that owns the tables)";
 
 /// The same of a migration.
-const MIGRATING: &str = "bring the tables to this version (whoever owns them does, with `cronlatch migrate`)";
+const MIGRATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables)";
 
 /// `insufficient_privilege`.
 const NO_RIGHT: &str = "42501";
 
 /// What is said of a migration that never had the tables.
-const TABLES_IN_USE: &str = "migrate: another session uses the tables, a dump or a long transaction maybe; \
-                             end it (see pg_stat_activity) and run `cronlatch migrate` again";
+const TABLES_IN_USE: &str = "migrate the schema while another session, such as a dump or a long transaction, is using \
+                             the tables (find it in pg_stat_activity, end it and run `cronlatch migrate` again)";
 
 const MIGRATIONS: &[Migration] = &[
     Migration { version: 1, min_reader: 1, sql: include_str!("../../../migrations/postgres/0001_initial.sql") },
@@ -120,14 +120,14 @@ impl PostgresStore {
             }
         }
         let within = deadline.saturating_duration_since(Instant::now());
-        let mut call = self.direct.call_within("migrate", within).await?;
+        let mut call = self.direct.call_within("migrate the schema", within).await?;
         call.run(|connection| connection.execute(sqlx::raw_sql(sql::SCHEMA_TABLE))).await?;
         migrate_under_lock(call, self.cluster.as_ref()).await
     }
 
     /// The indexes of the history, each with whether it is whole; `None`: it is not there.
     async fn history_indexes(&self) -> Result<Vec<(&'static HistoryIndex, Option<bool>)>, StoreError> {
-        let call = self.work.call("look for indexes").await?;
+        let call = self.work.call("check the history indexes").await?;
         let names: Vec<_> = sql::HISTORY_INDEXES.iter().map(|index| index.name).collect();
         let rows = self.all(call, self.query(sql::INDEX_STATES).bind(names)).await?;
         let states = rows.iter().map(|row| column(row, "is_whole")).collect::<Result<Vec<_>, _>>()?;
@@ -136,7 +136,7 @@ impl PostgresStore {
 
     /// Whether somebody builds an index of the history.
     async fn is_indexing(&self) -> Result<bool, StoreError> {
-        let call = self.work.call("look for indexes").await?;
+        let call = self.work.call("check the history indexes").await?;
         column(&self.one(call, self.query(sql::IS_INDEXING)).await?, "is_indexing")
     }
 
@@ -144,7 +144,7 @@ impl PostgresStore {
     async fn found(&self) -> Result<Option<SchemaRow>, StoreError> {
         let mut call = self.work.call("check the schema").await?;
         let rows = self.run(&mut call, self.query(sql::SCHEMA_FOUND)).await?;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         if !column::<bool>(row, "found")? {
             call.done();
             return Ok(None);

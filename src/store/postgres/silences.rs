@@ -13,7 +13,7 @@ use crate::trigger::Target;
 #[async_trait]
 impl Silences for PostgresStore {
     async fn watch(&self, watched: &[Watched]) -> Result<(), StoreError> {
-        let mut call = self.work.call("watch jobs for silence").await?;
+        let mut call = self.work.call("register overdue-job alerts").await?;
         // Most schedules watch no job, and thousands of names would say so.
         if watched.iter().all(|watched| watched.alert_after.is_none()) {
             let (begun, found) = self.begun(call, self.query(sql::ANY_SILENCE)).await?;
@@ -33,12 +33,12 @@ impl Silences for PostgresStore {
     }
 
     async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
-        let call = self.work.call("look for silent jobs").await?;
+        let call = self.work.call("check for overdue jobs").await?;
         self.all(call, self.query(sql::SILENCES)).await?.iter().map(silence).collect()
     }
 
     async fn start_alert(&self, telling: &Telling, seen: &Silence, lasts: Duration) -> Result<bool, StoreError> {
-        let call = self.work.call("begin to tell of a silence").await?;
+        let call = self.work.call("claim an overdue-job alert").await?;
         let query = self
             .query(sql::START_ALERT)
             .bind(telling.job.as_str())
@@ -51,7 +51,7 @@ impl Silences for PostgresStore {
     }
 
     async fn stop_alert(&self, telling: &Telling, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
-        let call = self.work.call("note that a silence was told").await?;
+        let call = self.work.call("record an overdue-job alert").await?;
         let query = self
             .query(sql::STOP_ALERT)
             .bind(telling.job.as_str())

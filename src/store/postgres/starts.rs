@@ -16,7 +16,7 @@ use crate::trigger::{Origin, RunId};
 #[async_trait]
 impl Starts for PostgresStore {
     async fn request_start(&self, wish: &StartWish) -> Result<DateTime<Utc>, StoreError> {
-        let call = self.work.call("ask for a job to be run").await?;
+        let call = self.work.call("request a run").await?;
         let query = self
             .query(sql::REQUEST_START)
             .bind(wish.request)
@@ -31,16 +31,16 @@ impl Starts for PostgresStore {
             .bind(wish.at);
         let (call, rows) = self.begun(call, query).await?;
         self.notify_after(call, Notified::Asked).await;
-        column(rows.first().ok_or_else(|| malformed("an answer without a row"))?, "at")
+        column(rows.first().ok_or_else(|| malformed("the query returned no rows"))?, "at")
     }
 
     async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
-        let call = self.work.call("look for triggers by hand").await?;
+        let call = self.work.call("check for manual triggers").await?;
         self.all(call, self.query(sql::OPEN_STARTS)).await?.iter().map(open_start).collect()
     }
 
     async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
-        let call = self.work.call("close a trigger by hand").await?;
+        let call = self.work.call("close a manual trigger").await?;
         let query = self
             .query(sql::MISS_START)
             .bind(missed.request)
@@ -54,7 +54,7 @@ impl Starts for PostgresStore {
     }
 
     async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
-        let call = self.work.call("take a trigger by hand back").await?;
+        let call = self.work.call("cancel a manual trigger").await?;
         let query = self
             .query(sql::CANCEL_START)
             .bind(cancelled.request)
@@ -66,14 +66,14 @@ impl Starts for PostgresStore {
     }
 
     async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
-        let call = self.work.call("look for a run").await?;
+        let call = self.work.call("look up a requested run").await?;
         let query = self.query(sql::RUN_OF_START).bind(job.as_str()).bind(at).bind(request.to_string());
         self.all(call, query).await?.first().map(|row| run_id(row, "id")).transpose()
     }
 
     async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
         let Ok(request) = Uuid::parse_str(origin.as_str()) else { return Ok(None) };
-        let call = self.work.call("read who asked for a run").await?;
+        let call = self.work.call("read who requested a run").await?;
         let rows = self.all(call, self.query(sql::STARTED_BY).bind(request)).await?;
         rows.first().map(started_by).transpose()
     }

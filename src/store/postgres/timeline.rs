@@ -9,7 +9,7 @@ use super::{PostgresStore, Statement, sql};
 use crate::store::timeline::Reach;
 use crate::store::{BriefHolds, LockCount, StoreError, Timeline, TimelineQuery, Timelines};
 
-const OPERATION: &str = "read the timeline of locks";
+const OPERATION: &str = "read the lock timeline";
 
 #[async_trait]
 impl Timelines for PostgresStore {

@@ -24,7 +24,7 @@ where
 }
 
 pub(super) fn malformed(what: impl Into<String>) -> StoreError {
-    StoreError::Malformed { operation: "reading a row", what: what.into() }
+    StoreError::Malformed { operation: "decode a row", what: what.into() }
 }
 
 /// An instant in the one shape that sorts by time; parts below a millisecond are cut off, and what no year of four digits
@@ -45,7 +45,7 @@ pub(super) fn later(at: DateTime<Utc>, by: Duration) -> DateTime<Utc> {
 pub(super) fn parse(text: &str) -> Result<DateTime<Utc>, StoreError> {
     DateTime::parse_from_rfc3339(text)
         .map(|at| at.to_utc())
-        .map_err(|error| malformed(format!("{text:?} is no instant: {error}")))
+        .map_err(|error| malformed(format!("{text:?} is not a valid timestamp: {error}")))
 }
 
 pub(super) fn instant(row: &SqliteRow, name: &'static str) -> Result<DateTime<Utc>, StoreError> {
@@ -59,11 +59,11 @@ pub(super) fn optional_instant(row: &SqliteRow, name: &'static str) -> Result<Op
 /// A word of a column that this version has to know.
 pub(super) fn word<T>(row: &SqliteRow, name: &'static str, read: fn(&str) -> Option<T>) -> Result<T, StoreError> {
     let text: &str = column(row, name)?;
-    read(text).ok_or_else(|| malformed(format!("column {name} holds {text:?}")))
+    read(text).ok_or_else(|| malformed(format!("column {name} has the unexpected value {text:?}")))
 }
 
 pub(super) fn uuid(text: &str) -> Result<Uuid, StoreError> {
-    Uuid::try_parse(text).map_err(|error| malformed(format!("{text:?} is no UUID: {error}")))
+    Uuid::try_parse(text).map_err(|error| malformed(format!("{text:?} is not a valid UUID: {error}")))
 }
 
 pub(super) fn job_name(row: &SqliteRow) -> Result<JobName, StoreError> {

@@ -50,7 +50,7 @@ impl Drains for SqliteStore {
     }
 
     async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError> {
-        let call = self.work.call("count what runs").await?;
+        let call = self.work.call("count active runs").await?;
         let rows = all(call, sqlx::query(sql::UNDER_WAY)).await?;
         let count = |row: &SqliteRow| {
             let running = u64::try_from(column::<i64>(row, "running")?).unwrap_or_default();

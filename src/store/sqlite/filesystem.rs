@@ -30,8 +30,8 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     match network(u32::try_from(found.f_type & 0xffff_ffff).unwrap_or_default()) {
         None => Ok(()),
         Some(name) => Err(StoreError::Unusable(format!(
-            "{} lies on a network file system ({name}), where SQLite can't guard locks: \
-             use a local disk for one machine, or PostgreSQL for several",
+            "cannot use {}: it is on a network file system ({name}), where SQLite locking is unreliable; use a local \
+             disk for one host, or PostgreSQL for several",
             path.display()
         ))),
     }

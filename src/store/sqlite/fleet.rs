@@ -17,7 +17,7 @@ impl Hosts for SqliteStore {
     }
 
     async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
-        let mut transaction = self.begin("say that this host goes").await?;
+        let mut transaction = self.begin("record this host's shutdown").await?;
         transaction.all(sqlx::query(sql::LEAVE).bind(instance.to_string())).await?;
         transaction.commit().await
     }
@@ -35,8 +35,8 @@ impl Hosts for SqliteStore {
 #[async_trait]
 impl TimeZones for SqliteStore {
     async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError> {
-        let mut transaction = self.begin("say that this host lives").await?;
-        let labels = serde_json::to_string(&beat.labels).expect("strings can be written as JSON");
+        let mut transaction = self.begin("record this host's heartbeat").await?;
+        let labels = serde_json::to_string(&beat.labels).expect("strings serialize to JSON");
         let query = sqlx::query(sql::BEAT)
             .bind(beat.instance.to_string())
             .bind(beat.name.as_str())

@@ -10,7 +10,7 @@ use crate::store::{Evicted, Forced, ForcedRelease, Forcing, Freed, LockAtEnd, St
 #[async_trait]
 impl Forcing for SqliteStore {
     async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
-        let mut transaction = self.begin("take a lock away").await?;
+        let mut transaction = self.begin("force-release a lock").await?;
         let answer = transaction.force_release(release).await?;
         transaction.commit().await?;
         Ok(answer)

@@ -38,7 +38,7 @@ impl Holds for SqliteStore {
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
-        let mut transaction = self.begin("note a process").await?;
+        let mut transaction = self.begin("record a process ID").await?;
         transaction.all(sqlx::query(sql::NOTE_PROCESS).bind(token.get()).bind(pid)).await?;
         transaction.commit().await
     }
@@ -53,7 +53,7 @@ impl Holds for SqliteStore {
     }
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, Holding>, StoreError> {
-        let call = self.work.call("list who holds locks").await?;
+        let call = self.work.call("list lock holders").await?;
         let rows = all(call, sqlx::query(sql::HOLDINGS)).await?;
         let holding = |row: &sqlx::sqlite::SqliteRow| {
             let (user, command, pid) = (column(row, "made_by")?, column(row, "command")?, column(row, "pid")?);

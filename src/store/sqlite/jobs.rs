@@ -26,7 +26,7 @@ impl Jobs for SqliteStore {
             (job, seen.digest.clone(), target, millis(seen.start_delay), seen.has_watermark(), seen.schedule.clone())
         };
         let listed: Vec<_> = jobs.iter().map(listed).collect();
-        let listed = serde_json::to_string(&listed).expect("strings and numbers can be written as JSON");
+        let listed = serde_json::to_string(&listed).expect("strings and numbers serialize to JSON");
         let instance = instance.to_string();
         let mut transaction = self.begin("register jobs").await?;
         transaction.all(sqlx::query(sql::REGISTER).bind(listed.clone())).await?;
@@ -43,7 +43,7 @@ impl Jobs for SqliteStore {
     }
 
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError> {
-        let call = self.work.call("compare the hosts' jobs").await?;
+        let call = self.work.call("compare jobs across hosts").await?;
         let rows = all(call, sqlx::query(sql::DISAGREEMENTS)).await?;
         let found = rows.iter().map(|row| Ok((column(row, "job")?, column(row, "digest")?, host_name(row)?)));
         Ok(gather(found.collect::<Result<Vec<_>, StoreError>>()?))
@@ -119,7 +119,7 @@ impl Jobs for SqliteStore {
     }
 
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError> {
-        let call = self.work.call("list former jobs").await?;
+        let call = self.work.call("list removed jobs").await?;
         all(call, sqlx::query(sql::FORMER_JOBS)).await?.iter().map(job_name).collect()
     }
 
@@ -131,8 +131,8 @@ impl Jobs for SqliteStore {
     async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError> {
         let asked = |query: &ProgressQuery| (query.job.as_str().to_owned(), query.target.as_str().to_owned());
         let asked: Vec<_> = queries.iter().map(asked).collect();
-        let asked = serde_json::to_string(&asked).expect("strings can be written as JSON");
-        let mut call = self.work.call("read what is caught up").await?;
+        let asked = serde_json::to_string(&asked).expect("strings serialize to JSON");
+        let mut call = self.work.call("read catch-up progress").await?;
         let query = sqlx::query(sql::PROGRESS_JOBS).bind(asked.clone());
         let rows = call.run(|connection| query.fetch_all(connection)).await?;
         let mut progress = rows.iter().map(job_progress).collect::<Result<Vec<_>, _>>()?;
@@ -151,7 +151,7 @@ impl Jobs for SqliteStore {
     }
 
     async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("catch up").await?;
+        let mut transaction = self.begin("record catch-up progress").await?;
         let carried_out = transaction.catch_up(plan).await?;
         transaction.commit().await?;
         Ok(carried_out)

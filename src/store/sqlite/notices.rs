@@ -13,7 +13,7 @@ use crate::trigger::RunState;
 #[async_trait]
 impl Notices for SqliteStore {
     async fn standing(&self, end: &EndOf) -> Result<Option<Standing>, StoreError> {
-        let call = self.work.call("look how a job stands").await?;
+        let call = self.work.call("read a job's notification state").await?;
         let (at, origin, from) = match end {
             EndOf::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
             EndOf::Range { from, to, .. } => (*to, None, Some(*from)),
@@ -29,7 +29,7 @@ impl Notices for SqliteStore {
     }
 
     async fn start_telling(&self, telling: &Telling, told: Told, lasts: Duration) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("begin to tell").await?;
+        let mut transaction = self.begin("claim a notification").await?;
         let query = sqlx::query(sql::START_TELLING)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())
@@ -42,7 +42,7 @@ impl Notices for SqliteStore {
     }
 
     async fn stop_telling(&self, telling: &Telling, told: Option<Told>) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("note what was told").await?;
+        let mut transaction = self.begin("record a notification").await?;
         let query = sqlx::query(sql::STOP_TELLING)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())

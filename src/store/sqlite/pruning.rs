@@ -40,7 +40,7 @@ impl SqliteStore {
     async fn oldest_kept(&self, keep: i64) -> Result<String, StoreError> {
         let call = self.work.call("prune the history").await?;
         let rows = all(call, sqlx::query(sql::NOW)).await?;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let at = super::decode::instant(row, "now")?.timestamp_millis().saturating_sub(keep).max(0);
         Ok(Uuid::from_u128(u128::try_from(at).unwrap_or_default() << 80).to_string())
     }
@@ -53,7 +53,7 @@ impl SqliteStore {
         if found.is_empty() {
             return Ok(0);
         }
-        let found = serde_json::to_string(&found).expect("strings can be written as JSON");
+        let found = serde_json::to_string(&found).expect("strings serialize to JSON");
         let mut transaction = self.begin("prune the history").await?;
         let gone = transaction.all(sqlx::query(sql::PRUNE_RUNS).bind(found)).await?;
         for row in &gone {

@@ -42,7 +42,7 @@ impl SqliteStore {
     /// What the database's clock shows, and whether there are runs that nobody will end.
     pub(super) async fn stuck(&self, operation: &'static str) -> Result<(DateTime<Utc>, Stuck), StoreError> {
         let rows = all(self.work.call(operation).await?, sqlx::query(sql::RECOVERABLE)).await?;
-        let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let any = |name| Ok::<_, StoreError>(column::<i64>(row, name)? > 0);
         Ok((instant(row, "now")?, Stuck { lost: any("lost")?, overdue: any("overdue")? }))
     }

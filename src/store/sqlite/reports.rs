@@ -25,7 +25,7 @@ use crate::trigger::{RunId, RunState, Target};
 #[async_trait]
 impl Reports for SqliteStore {
     async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError> {
-        let call = self.work.call("read who had which lock").await?;
+        let call = self.work.call("read the lock history of runs").await?;
         let query = sqlx::query(sql::LOCK_USES)
             .bind(text(earlier(since)))
             .bind(text(since))
@@ -34,7 +34,7 @@ impl Reports for SqliteStore {
     }
 
     async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError> {
-        let call = self.work.call("read who else had which lock").await?;
+        let call = self.work.call("read the lock history of commands and API clients").await?;
         let query = sqlx::query(sql::LOCK_HOLDS)
             .bind(text(earlier(since)))
             .bind(text(since))
@@ -43,7 +43,7 @@ impl Reports for SqliteStore {
     }
 
     async fn lock_names(&self, asked: &Resource) -> Result<Vec<String>, StoreError> {
-        let call = self.work.call("list the names of locks").await?;
+        let call = self.work.call("list lock names").await?;
         all(call, sqlx::query(sql::LOCK_NAMES).bind(asked.as_str()))
             .await?
             .iter()
@@ -52,13 +52,13 @@ impl Reports for SqliteStore {
     }
 
     async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError> {
-        let call = self.work.call("read the attempts at a trigger").await?;
+        let call = self.work.call("read a trigger's attempts").await?;
         let query = sqlx::query(sql::ATTEMPTS).bind(job.as_str()).bind(text(within.start)).bind(text(within.end));
         all(call, query).await?.iter().map(attempt).collect()
     }
 
     async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError> {
-        let call = self.work.call("read what took a trigger").await?;
+        let call = self.work.call("read why a trigger has no run").await?;
         let query = sqlx::query(sql::RANGES_AT).bind(job.as_str()).bind(text(at));
         let range = |row: &SqliteRow| {
             Ok(RangeAt {
@@ -71,7 +71,7 @@ impl Reports for SqliteStore {
     }
 
     async fn job_standing(&self, job: &JobName) -> Result<Option<JobStanding>, StoreError> {
-        let call = self.work.call("read how a job stands").await?;
+        let call = self.work.call("read a job's status").await?;
         let rows = all(call, sqlx::query(sql::JOB_STANDING).bind(job.as_str())).await?;
         let Some(first) = rows.first() else { return Ok(None) };
         let mut caught_up_through = Vec::new();
@@ -90,12 +90,12 @@ impl Reports for SqliteStore {
     }
 
     async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError> {
-        let call = self.work.call("read what jobs came to last").await?;
+        let call = self.work.call("read the latest job results").await?;
         all(call, sqlx::query(sql::LAST_OUTCOMES).bind(failures())).await?.iter().map(run_row).collect()
     }
 
     async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError> {
-        let call = self.work.call("read when jobs last succeeded").await?;
+        let call = self.work.call("read the last successful run times").await?;
         let success = |row: &SqliteRow| Ok(LastSuccess { job: column(row, "job")?, at: instant(row, "succeeded_at")? });
         all(call, sqlx::query(sql::LAST_SUCCESSES).bind(host.as_str())).await?.iter().map(success).collect()
     }
@@ -135,9 +135,9 @@ impl Reports for SqliteStore {
 
 /// Runs that came as one document.
 pub(super) fn lock_uses(rows: &[SqliteRow]) -> Result<Vec<LockUse>, StoreError> {
-    let row = rows.first().ok_or_else(|| malformed("an answer without a row"))?;
+    let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
     let uses: Vec<PackedUse> =
-        serde_json::from_str(column(row, "uses")?).map_err(|error| malformed(format!("uses of locks: {error}")))?;
+        serde_json::from_str(column(row, "uses")?).map_err(|error| malformed(format!("column uses: {error}")))?;
     uses.into_iter().map(PackedUse::lock_use).collect()
 }
 
@@ -188,7 +188,7 @@ impl PackedUse {
             token: self.token.map(FencingToken::new),
             host: self.host,
             state: RunState::from_column(&self.state)
-                .ok_or_else(|| malformed(format!("column state holds {:?}", self.state)))?,
+                .ok_or_else(|| malformed(format!("column state has the unexpected value {:?}", self.state)))?,
             created_at: parse(&self.created_at)?,
             claimed_at: at(self.claimed_at)?,
             finished_at: at(self.finished_at)?,

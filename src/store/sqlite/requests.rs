@@ -14,7 +14,7 @@ use crate::trigger::{RequestOutcome, RunId, RunState};
 #[async_trait]
 impl Requests for SqliteStore {
     async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
-        let mut transaction = self.begin("ask for a run to be stopped").await?;
+        let mut transaction = self.begin("request cancellation of a run").await?;
         let Some(row) = transaction.optional(sqlx::query(sql::CANCEL_LOOK).bind(run.to_string())).await? else {
             transaction.commit().await?;
             return Ok(CancelAsked::Unknown);
@@ -45,7 +45,7 @@ impl Requests for SqliteStore {
     }
 
     async fn asked_for(&self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
-        let call = self.work.call("look for requests").await?;
+        let call = self.work.call("check for requests").await?;
         let query = sqlx::query(sql::ASKED_FOR).bind(of.to_string());
         let mut asked_for = AskedFor::default();
         for row in &all(call, query).await? {
@@ -58,7 +58,7 @@ impl Requests for SqliteStore {
             }
         }
         if for_stuck {
-            asked_for.runs_are_stuck = self.stuck("look for runs that nobody ends").await?.1.any();
+            asked_for.runs_are_stuck = self.stuck("check for stuck runs").await?.1.any();
         }
         Ok(asked_for)
     }
@@ -76,13 +76,13 @@ impl Requests for SqliteStore {
     }
 
     async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let call = self.work.call("look for requests").await?;
+        let call = self.work.call("check for requests").await?;
         let query = sqlx::query(sql::OPEN_CANCELS).bind(instance.to_string());
         all(call, query).await?.iter().map(open_cancel).collect()
     }
 
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("answer a request").await?;
+        let mut transaction = self.begin("record a request's outcome").await?;
         let query =
             sqlx::query(sql::ANSWER_REQUEST).bind(request.to_string()).bind(by.to_string()).bind(outcome.as_str());
         let answered = transaction.optional(query).await?.is_some();

@@ -12,20 +12,20 @@ use crate::trigger::Target;
 #[async_trait]
 impl Restores for SqliteStore {
     async fn counter(&self) -> Result<Counter, StoreError> {
-        let call = self.work.call("read where the tokens stand").await?;
+        let call = self.work.call("read the fencing token counter").await?;
         let rows = all(call, sqlx::query(sql::COUNTER)).await?;
-        counter(rows.first().ok_or_else(|| super::decode::malformed("an answer without a row"))?)
+        counter(rows.first().ok_or_else(|| super::decode::malformed("the query returned no rows"))?)
     }
 
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
-        let mut transaction = self.begin("note that the tables are older").await?;
+        let mut transaction = self.begin("record that the database was restored").await?;
         let note = sqlx::query(sql::NOTE_BEHIND).bind(seen.get()).bind(restored_at.map(text));
         transaction.all(note).await?;
         transaction.commit().await
     }
 
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
-        let mut transaction = self.begin("put the tables right").await?;
+        let mut transaction = self.begin("recover from a restore").await?;
         let restored = transaction.restore(restore).await?;
         if !restore.dry_run {
             transaction.commit().await?;

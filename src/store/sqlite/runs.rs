@@ -29,7 +29,7 @@ impl Runs for SqliteStore {
     }
 
     async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
-        let mut call = self.work.call("look for claims").await?;
+        let mut call = self.work.call("check for unclaimed triggers").await?;
         let mut unclaimed = Vec::new();
         for trigger in triggers {
             let query = sqlx::query(sql::UNCLAIMED)
@@ -58,7 +58,7 @@ impl Runs for SqliteStore {
     }
 
     async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError> {
-        let mut transaction = self.begin("finish a run").await?;
+        let mut transaction = self.begin("record a run's result").await?;
         let written = transaction.record_ending(key, ending).await?;
         let mut followed = Vec::new();
         if ending.state == RunState::Succeeded && !matches!(written, Written::NotOurs | Written::No) {
@@ -91,14 +91,14 @@ impl Runs for SqliteStore {
     }
 
     async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError> {
-        let mut transaction = self.begin("try a run again").await?;
+        let mut transaction = self.begin("schedule a retry").await?;
         let answer = transaction.retry(key, ending, next, pause).await?;
         transaction.commit().await?;
         Ok(answer)
     }
 
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("give a claim back").await?;
+        let mut transaction = self.begin("requeue a run").await?;
         let guarded = |sql| {
             sqlx::query(sql)
                 .bind(key.run.to_string())
@@ -126,14 +126,14 @@ impl Runs for SqliteStore {
     }
 
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
-        let mut transaction = self.begin("take a waiting run").await?;
+        let mut transaction = self.begin("claim a waiting run").await?;
         let answer = transaction.take(run, claimant).await?;
         transaction.commit().await?;
         Ok(answer)
     }
 
     async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
-        let mut transaction = self.begin("take up a run").await?;
+        let mut transaction = self.begin("record an offline run").await?;
         let answer = transaction.adopt(claim, since).await?;
         transaction.commit().await?;
         Ok(answer)
@@ -166,7 +166,7 @@ impl Runs for SqliteStore {
     }
 
     async fn newest_of_each(&self, jobs: &[JobName], most: u32) -> Result<Vec<RunRow>, StoreError> {
-        let call = self.work.call("list the newest runs of jobs").await?;
+        let call = self.work.call("list the latest runs").await?;
         let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
         let query = sqlx::query(sql::NEWEST_OF_EACH).bind(serde_json::json!(names).to_string()).bind(most);
         all(call, query).await?.iter().map(run_row).collect()
@@ -320,7 +320,7 @@ impl Transaction<'_> {
             .bind(upstream.to_string())
             .bind(follower.run.to_string())
             .bind(follower.job.as_str().to_owned())
-            .bind(serde_json::to_string(&upstreams).expect("strings can be written as JSON"))
+            .bind(serde_json::to_string(&upstreams).expect("strings serialize to JSON"))
             .bind(follower.resource.as_str().to_owned())
             .bind(millis(follower.start_deadline))
             .bind(i64::from(follower.reruns_left));
@@ -350,7 +350,7 @@ impl Transaction<'_> {
 
 /// The reasons of a missed trigger that are failures, as SQL reads them.
 pub(super) fn failures() -> String {
-    serde_json::to_string(&MissedReason::failures()).expect("strings can be written as JSON")
+    serde_json::to_string(&MissedReason::failures()).expect("strings serialize to JSON")
 }
 
 /// Milliseconds as the tables have them.

@@ -54,7 +54,7 @@ impl Schema for SqliteStore {
     async fn name_cluster(&self) -> Result<(), StoreError> {
         let Some(wanted) = &self.cluster else { return Ok(()) };
         if self.found().await?.is_some_and(|row| row.cluster.is_none()) {
-            let mut transaction = self.begin("write the cluster's name").await?;
+            let mut transaction = self.begin("set the cluster name").await?;
             transaction.all(sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
             transaction.commit().await?;
         }
@@ -83,9 +83,9 @@ impl SqliteStore {
 
     /// All pending migrations in one transaction that has the file to itself.
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
-        let _turn = self.gate.turn("migrate", deadline).await?;
+        let _turn = self.gate.turn("migrate the schema", deadline).await?;
         self.make_file();
-        let mut call = self.work.call("migrate").await?;
+        let mut call = self.work.call("migrate the schema").await?;
         execute(&mut call, sql::BEGIN).await?;
         execute(&mut call, sql::SCHEMA_TABLE).await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_READ)).await?;

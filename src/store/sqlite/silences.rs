@@ -18,8 +18,8 @@ impl Silences for SqliteStore {
             (job, target, watched.alert_after.map(millis))
         };
         let listed: Vec<_> = watched.iter().map(listed).collect();
-        let listed = serde_json::to_string(&listed).expect("strings and numbers can be written as JSON");
-        let mut transaction = self.begin("watch jobs for silence").await?;
+        let listed = serde_json::to_string(&listed).expect("strings and numbers serialize to JSON");
+        let mut transaction = self.begin("register overdue-job alerts").await?;
         for statement in [sql::WATCH, sql::WATCH_NO_MORE] {
             transaction.all(sqlx::query(statement).bind(listed.clone())).await?;
         }
@@ -27,12 +27,12 @@ impl Silences for SqliteStore {
     }
 
     async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
-        let call = self.work.call("look for silent jobs").await?;
+        let call = self.work.call("check for overdue jobs").await?;
         all(call, sqlx::query(sql::SILENCES)).await?.iter().map(silence).collect()
     }
 
     async fn start_alert(&self, telling: &Telling, seen: &Silence, lasts: Duration) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("begin to tell of a silence").await?;
+        let mut transaction = self.begin("claim an overdue-job alert").await?;
         let query = sqlx::query(sql::START_ALERT)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())
@@ -46,7 +46,7 @@ impl Silences for SqliteStore {
     }
 
     async fn stop_alert(&self, telling: &Telling, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("note that a silence was told").await?;
+        let mut transaction = self.begin("record an overdue-job alert").await?;
         let query = sqlx::query(sql::STOP_ALERT)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())

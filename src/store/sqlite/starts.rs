@@ -16,7 +16,7 @@ use crate::trigger::{Origin, RunId};
 #[async_trait]
 impl Starts for SqliteStore {
     async fn request_start(&self, wish: &StartWish) -> Result<DateTime<Utc>, StoreError> {
-        let mut transaction = self.begin("ask for a job to be run").await?;
+        let mut transaction = self.begin("request a run").await?;
         let query = sqlx::query(sql::REQUEST_START)
             .bind(wish.request.to_string())
             .bind(wish.job.as_str())
@@ -34,12 +34,12 @@ impl Starts for SqliteStore {
     }
 
     async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
-        let call = self.work.call("look for triggers by hand").await?;
+        let call = self.work.call("check for manual triggers").await?;
         all(call, sqlx::query(sql::OPEN_STARTS)).await?.iter().map(open_start).collect()
     }
 
     async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("close a trigger by hand").await?;
+        let mut transaction = self.begin("close a manual trigger").await?;
         let close = sqlx::query(sql::CLOSE_START).bind(missed.request.to_string()).bind(by.to_string());
         let mut is_missed = transaction.optional(close).await?.is_some();
         if is_missed {
@@ -57,7 +57,7 @@ impl Starts for SqliteStore {
     }
 
     async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("take a trigger by hand back").await?;
+        let mut transaction = self.begin("cancel a manual trigger").await?;
         let close = sqlx::query(sql::WITHDRAW_START).bind(cancelled.request.to_string());
         let mut is_cancelled = transaction.optional(close).await?.is_some();
         if is_cancelled {
@@ -74,13 +74,13 @@ impl Starts for SqliteStore {
     }
 
     async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
-        let call = self.work.call("look for a run").await?;
+        let call = self.work.call("look up a requested run").await?;
         let query = sqlx::query(sql::RUN_OF_START).bind(job.as_str()).bind(text(at)).bind(request.to_string());
         all(call, query).await?.first().map(|row| run_id(row, "id")).transpose()
     }
 
     async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
-        let call = self.work.call("read who asked for a run").await?;
+        let call = self.work.call("read who requested a run").await?;
         let rows = all(call, sqlx::query(sql::STARTED_BY).bind(origin.as_str())).await?;
         rows.first().map(started_by).transpose()
     }

@@ -223,7 +223,7 @@ impl Free {
     }
 
     fn granted(self, sent: BootInstant, ttl: Ttl, written: &[SqliteRow]) -> Result<Acquired, StoreError> {
-        let row = written.first().ok_or_else(|| malformed("an answer without a row"))?;
+        let row = written.first().ok_or_else(|| malformed("the query returned no rows"))?;
         let expires_at = later(self.now, ttl.get());
         Ok(Acquired::Granted(Grant {
             token: token(row, "token")?,

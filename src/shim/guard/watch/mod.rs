@@ -157,7 +157,9 @@ impl<'a, 'd> Watch<'a, 'd> {
     fn give_up_if_hung(&mut self) {
         if matches!(self.phase, Phase::Preparing { .. }) && self.prepared_by.has_passed() {
             let within = human(self.handed.request.start_within);
-            let message = format!("the preparation of the process hangs, and was given up after {within}");
+            let message = format!(
+                "cannot start the process: setup timed out after {within}; check for a hung file system or name service"
+            );
             self.refuse(NotStarted { cause: Cause::Hung, message });
         }
     }

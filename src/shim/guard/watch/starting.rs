@@ -16,7 +16,10 @@ impl Watch<'_, '_> {
                 Exit::Code(code) => format!("exit code {code}"),
                 Exit::Signal(signal) => format!("signal {signal}"),
             };
-            let message = format!("can't prepare the process: it ended by {how} (are its limits too low?)");
+            let message = format!(
+                "cannot start the process: it ended during setup with {how}; check whether the job's `limits` are too \
+                 low"
+            );
             self.refusal.get_or_insert(NotStarted { cause: Cause::Job, message });
         } else {
             // Nobody knows whether its program was executed before it was killed.

@@ -44,8 +44,8 @@ pub(super) fn roots(settings: &Settings) -> Result<Option<Roots>, String> {
             let file = settings.root_certificate.as_ref();
             let file = file.map_or_else(|| "~/.postgresql/root.crt".to_owned(), Parameter::describe);
             return Err(format!(
-                "{} requires a root certificate, but {file} does not exist or is inaccessible; name the authority's \
-                 certificate by sslrootcert=FILE in {}",
+                "{} requires a root certificate, but {file} does not exist or is inaccessible; set `sslrootcert=FILE` \
+                 in `{}` to the CA certificate",
                 settings.mode_origin, settings.setting
             ));
         }
@@ -88,7 +88,7 @@ pub(super) fn client_identity(settings: &Settings) -> Result<Option<(Chain, Priv
     };
     let Some(certificate) = certificate.filter(|_| settings.sends_client_certificate) else { return Ok(None) };
     let Some(key) = settings.client_key.as_ref().or(default_key.as_ref()) else {
-        return Err(format!("{} has no key; add sslkey=FILE to {}", certificate.describe(), settings.setting));
+        return Err(format!("{} has no key; add `sslkey=FILE` to `{}`", certificate.describe(), settings.setting));
     };
     // The parser's errors may quote the key.
     let parsed = PrivateKeyDer::from_pem_slice(&key.read()?)

@@ -49,7 +49,9 @@ where
     let name = match ServerName::try_from(settings.host.as_deref().unwrap_or(address).to_owned()) {
         Ok(name) => name,
         Err(_) if settings.mode != Mode::VerifyFull => stream.peer_addr()?.ip().into(),
-        Err(_) => return Err(error(format!("the host in {} is not a valid name; correct it", settings.setting))),
+        Err(_) => {
+            return Err(error(format!("the host in `{}` is not a valid host name; correct it", settings.setting)));
+        }
     };
     // The files are read for each connection, so that renewed certificates need no restart.
     let loading = tokio::task::spawn_blocking({
@@ -92,11 +94,11 @@ fn handshake_error(settings: &Settings, cause: &io::Error) -> sqlx::Error {
     let remedy = match cause.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
             let trusted = files::describe_roots(settings);
-            format!("only {trusted} is trusted; name the authority's certificate by sslrootcert=FILE in {setting}")
+            format!("only {trusted} is trusted; set `sslrootcert=FILE` in `{setting}` to the CA certificate")
         }
         Some(rustls::Error::InvalidCertificate(
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-        )) => format!("write the server's name in {setting} as its certificate has it in subjectAltName"),
+        )) => format!("use a host name in `{setting}` that matches the subjectAltName of the server's certificate"),
         Some(rustls::Error::InvalidCertificate(_)) => {
             "give the server a current X.509 version 3 certificate with a subjectAltName".to_owned()
         }

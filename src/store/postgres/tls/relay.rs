@@ -63,7 +63,7 @@ async fn relay(mut driver: UnixStream, server: impl AsyncRead + AsyncWrite) {
     };
     let download = async {
         if let Err(error) = copy(&mut from_server, &mut to_driver).await {
-            tracing::debug!("the TLS connection to the database ended: {error}");
+            tracing::debug!("The TLS connection to the database ended: {error}");
         }
         to_driver.shutdown().await.ok();
         std::future::pending().await
