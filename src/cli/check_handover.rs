@@ -11,19 +11,19 @@ use crate::config::{self, Loaded, Migrate, Settings};
 use crate::daemon::STATE_VERSION;
 use crate::shim::WIRE_VERSION;
 
-/// What the daemon that runs says of itself.
+/// The properties of the running daemon that this binary must match.
 #[derive(Debug, Args)]
 pub(super) struct CheckHandover {
-    /// Of what it would leave
+    /// Handover state format version of the running daemon
     #[arg(long)]
     state: u32,
-    /// Of what its shims speak
+    /// Shim protocol version of the running daemon
     #[arg(long)]
     wire: u8,
-    /// The one that it works with
+    /// Database that the running daemon uses
     #[arg(long)]
     database: String,
-    /// What it is called
+    /// Host name of the running daemon
     #[arg(long)]
     host: String,
 }
@@ -32,7 +32,8 @@ impl CheckHandover {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         if (self.state, self.wire) != (STATE_VERSION, WIRE_VERSION) {
             return Err(Failure::host(format!(
-                "its format ({STATE_VERSION}, {WIRE_VERSION}) is not that of the running version ({}, {}): restart the daemon",
+                "the new binary's handover format (state {STATE_VERSION}, shim protocol {WIRE_VERSION}) differs from \
+                 the running daemon's (state {}, shim protocol {}); restart the daemon instead",
                 self.state, self.wire
             )));
         }
@@ -40,7 +41,7 @@ impl CheckHandover {
         let settings = fit(&loaded)?;
         self.compare(settings)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| Failure::bug(format!("can't start the runtime: {error}")))?;
+        let runtime = runtime.map_err(|error| Failure::bug(format!("cannot start the async runtime: {error}")))?;
         runtime.block_on(async {
             let store = open_store(settings, settings.lock.call_timeout(), Missing::IsRefused)?;
             if settings.database.migrate == Migrate::Auto {
@@ -57,7 +58,9 @@ impl CheckHandover {
         for (what, new, old) in [("database.url", database.as_str(), &self.database), ("daemon.host", host, &self.host)]
         {
             if new != old.as_str() {
-                let text = format!("{what} is {new} now, and the daemon runs with {old}: restart the daemon");
+                let text = format!(
+                    "`{what}` changed from {old} to {new} since the daemon started; restart the daemon instead"
+                );
                 return Err(Failure::config(text));
             }
         }
@@ -72,7 +75,7 @@ fn fit(loaded: &Loaded) -> Result<&Settings, Failure> {
         _ => {
             let first = loaded.problems.first().map(ToString::to_string).unwrap_or_default();
             let first = first.lines().next().unwrap_or_default();
-            Err(Failure::config(format!("the schedule on disk is not fit, see `cronlatch check`: {first}")))
+            Err(Failure::config(format!("the configuration on disk is invalid (run `cronlatch check`): {first}")))
         }
     }
 }

@@ -28,12 +28,12 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     // Before anything else: what was inherited has no owner yet, and no other thread may take a signal.
     let mut legacy = shim::inherited().map_err(|error| {
-        Failure::bug(format!("what the version before has left can't be read, its jobs end: {error}"))
+        Failure::bug(format!("cannot read the previous version's handover state, so its jobs will be stopped: {error}"))
     })?;
-    Signals::block().map_err(|error| Failure::bug(format!("can't block signals: {error}")))?;
+    Signals::block().map_err(|error| Failure::bug(format!("cannot block signals: {error}")))?;
     // A package may be upgraded at any time.
     let executable =
-        Executable::own().map_err(|error| Failure::bug(format!("can't open the own executable: {error}")))?;
+        Executable::own().map_err(|error| Failure::bug(format!("cannot open the cronlatch executable: {error}")))?;
     let loaded = config::load_to_run(path);
     let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
         return Err(refusal(&loaded));
@@ -58,7 +58,8 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let dropped = log.dropped_lines();
     log.finish();
     if dropped > 0 {
-        say(&format!("{dropped} lines of the log were dropped, for nobody took them"));
+        let lines = crate::clock::counted(dropped, "log line");
+        say(&format!("dropped {lines} because the log destination was too slow or not writable"));
     }
     done
 }
@@ -66,18 +67,18 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
 /// Becomes the next version. If that can't be, this one goes on with what it would have left.
 fn depart(departure: Departure, log: &telemetry::Log) -> Legacy<State> {
     if !log.flush() {
-        events::daemon_upgrade_refused("nobody takes the lines of the log, and they would be lost");
+        events::daemon_upgrade_refused("cannot flush the log, so queued log lines would be lost");
         return departure.stay();
     }
     let (error, legacy) = departure.take_over();
-    events::daemon_upgrade_refused(&format!("it can't be executed: {error}"));
+    events::daemon_upgrade_refused(&format!("cannot execute the new binary: {error}"));
     legacy
 }
 
 /// All problems, as `check` prints them.
 fn refusal(loaded: &Loaded) -> Failure {
     let mut lines: Vec<_> = loaded.problems.iter().map(ToString::to_string).collect();
-    lines.push("not started: mend the schedule and see `cronlatch check`".to_owned());
+    lines.push("cannot start the daemon: the configuration is invalid; fix it and run `cronlatch check`".to_owned());
     Failure::config(lines.join("\n"))
 }
 
@@ -89,7 +90,7 @@ fn log_format(settings: &Settings) -> Result<telemetry::LogFormat, Failure> {
         Ok("journald") => Ok(telemetry::LogFormat::Journald),
         Ok("auto") => Ok(telemetry::LogFormat::Auto),
         Ok(other) => {
-            Err(Failure::config(format!("CRONLATCH_LOG_FORMAT={other:?}: write auto, text, json or journald")))
+            Err(Failure::config(format!("invalid CRONLATCH_LOG_FORMAT {other:?}; use auto, text, json or journald")))
         }
         Err(_) => Ok(match settings.log.format {
             config::LogFormat::Auto => telemetry::LogFormat::Auto,
@@ -122,7 +123,7 @@ impl Serving<'_> {
             .worker_threads(std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8))
             .enable_all()
             .build()
-            .map_err(|error| Failure::bug(format!("can't start the runtime: {error}")))?;
+            .map_err(|error| Failure::bug(format!("cannot start the async runtime: {error}")))?;
         let left = runtime.block_on(self.serve(legacy));
         // What is left would be waited for: a name look-up, a file of SQLite.
         runtime.shutdown_timeout(Duration::from_millis(200));
@@ -134,7 +135,9 @@ impl Serving<'_> {
         let heartbeat = heartbeat_timeout(&plan.borrow(), settings);
         let (store, door) = open_stores(settings, heartbeat)?;
         let server = bind(settings, legacy.as_mut())?;
-        let executable = executable.copy().map_err(|error| Failure::bug(format!("no descriptor is left: {error}")))?;
+        let executable = executable
+            .copy()
+            .map_err(|error| Failure::bug(format!("cannot duplicate the executable's file descriptor: {error}")))?;
         let (options, in_use) = (options(path, settings), plan.borrow().clone());
         let daemon = match legacy {
             None => Daemon::new(options, store, in_use, executable)?,
@@ -158,7 +161,7 @@ impl Serving<'_> {
         }
         let (order, orders) = mpsc::channel(8);
         let (new_plan, plans) = mpsc::channel(8);
-        let signals = Signals::listen().map_err(|error| Failure::bug(format!("can't listen for signals: {error}")))?;
+        let signals = Signals::listen().map_err(|error| Failure::bug(format!("cannot listen for signals: {error}")))?;
         let reload = Notify::new();
         let (manager, files_fit) = (daemon.manager(), daemon.files_fit());
         files_fit.set(are_files_fit.get());
@@ -231,7 +234,7 @@ fn open_stores(
 /// takes its time, and no TERM waits for it.
 async fn heed(signals: Signals, reload: &Notify, orders: mpsc::Sender<Order>) -> Result<Infallible, Failure> {
     loop {
-        let signal = signals.next().await.map_err(|error| Failure::bug(format!("can't take signals: {error}")))?;
+        let signal = signals.next().await.map_err(|error| Failure::bug(format!("cannot receive signals: {error}")))?;
         // The daemon takes orders until it ends; a full or closed queue means that it is ending.
         match signal {
             Signal::SIGHUP => reload.notify_one(),

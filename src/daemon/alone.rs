@@ -90,7 +90,7 @@ impl Shared {
         let plan = self.plan();
         let told = self.runner.record_alone(|name| plan.find(name).cloned());
         if let Ok(Err(error)) = tokio::time::timeout_at(gone_by, told).await {
-            tracing::debug!("what ran without the database is for the next daemon to tell: {error}");
+            tracing::debug!("Cannot record offline runs; the daemon will record them after its next start: {error}");
         }
     }
 }

@@ -31,7 +31,7 @@ const RELOADED: &str = "reloaded";
 pub(super) fn attend(shared: &Arc<Shared>, due: Vec<Due>) {
     if shared.is_drained() {
         // Others take them; what nobody can is told by catch-up.
-        return due.iter().for_each(|due| tracing::debug!(job = due.job.name.as_str(), "this host is drained"));
+        return due.iter().for_each(|due| log_unclaimed(due, "this host is drained"));
     }
     if !shared.is_firm() {
         return shared.unsettled.add(due.into_iter().map(|due| due.job.name.clone()));
@@ -326,9 +326,9 @@ impl Shared {
                 }
                 self.look_for_waiting.notify_one();
             }
-            Claimed::Paused => tracing::debug!(job = due.job.name.as_str(), "the job is paused"),
-            Claimed::Forgotten => tracing::debug!(job = due.job.name.as_str(), "the trigger lies before the history"),
-            Claimed::Settled => tracing::debug!(job = due.job.name.as_str(), "catch-up has settled the trigger"),
+            Claimed::Paused => log_unclaimed(due, "the job is paused"),
+            Claimed::Forgotten => log_unclaimed(due, "the trigger is older than the retained history"),
+            Claimed::Settled => log_unclaimed(due, "catch-up has already handled the trigger"),
             // Nobody else may be there.
             Claimed::TooLate | Claimed::Drained | Claimed::Restored => self.unsettled.add([due.job.name.clone()]),
             // Answered where it is waited for.
@@ -362,13 +362,20 @@ fn say_granted(assignment: &Assignment, grant: &Grant) {
     }
 }
 
+fn log_unclaimed(due: &Due, why: &str) {
+    let job = due.job.name.as_str();
+    tracing::debug!(job, "Did not claim the trigger of job {job}: {why}.");
+}
+
 /// The lock is somebody else's.
 pub(super) fn say_held(label: RunLabel<'_>, holder: Option<&Holder>, became: Became) {
     let at = |until: DateTime<Utc>| until.to_rfc3339_opts(chrono::SecondsFormat::Secs, true);
     let outcome = match became {
         Became::Skipped(reason) => format!("it is skipped ({reason})"),
         Became::Waiting { until } => format!("it waits until {}", at(until)),
-        Became::Replacing { until } => format!("it replaces that run, and waits for its end until {}", at(until)),
+        Became::Replacing { until } => {
+            format!("it replaces the current run and waits until {} for it to stop", at(until))
+        }
     };
     if let Some(holder) = holder {
         events::lock_contended(

@@ -183,7 +183,7 @@ impl Said {
         let found = if differ { shared.store.disagreements().await } else { Ok(Vec::new()) };
         let found = match found {
             Ok(found) => found,
-            Err(error) => return tracing::debug!("can't say which hosts disagree: {error}"),
+            Err(error) => return tracing::debug!("Cannot compare job definitions between hosts: {error}"),
         };
         self.asked_at = Some(BootInstant::now());
         self.digests = digests;
@@ -218,11 +218,11 @@ fn peer(host: HostRow) -> Peer {
     Peer { instance: host.instance, alive_since: host.started_at, site }
 }
 
-/// `web-1, web-2 (0a1b..); web-3 (2c3d..); not on web-4`
+/// `web-1, web-2 (0a1b..); web-3 (2c3d..); not defined on web-4`
 fn in_words(found: &Disagreement) -> String {
     let names = |hosts: &[HostName]| hosts.iter().map(HostName::as_str).collect::<Vec<_>>().join(", ");
     let versions = found.versions.iter().map(|(digest, hosts)| format!("{} ({digest})", names(hosts)));
-    let missing = (!found.missing_on.is_empty()).then(|| format!("not on {}", names(&found.missing_on)));
+    let missing = (!found.missing_on.is_empty()).then(|| format!("not defined on {}", names(&found.missing_on)));
     versions.chain(missing).collect::<Vec<_>>().join("; ")
 }
 

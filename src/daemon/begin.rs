@@ -119,7 +119,7 @@ impl Shared {
             match self.store.index_history().await {
                 Ok(true) => return,
                 Ok(false) => {}
-                Err(error) => tracing::debug!("the history is not indexed yet: {error}"),
+                Err(error) => tracing::debug!("Cannot index the run history and will retry: {error}"),
             }
             tokio::time::sleep(INDEX_AGAIN.mul_f64(0.5 + fastrand::f64() / 2.0)).await;
         }

@@ -128,7 +128,11 @@ impl Shared {
             match self.runner.take_on(run, &mut from) {
                 Ok(carried) => self.resume(carried),
                 // Its shim ends it, and its lock runs out.
-                Err(error) => tracing::error!(run = %id, "{trigger} can't be taken over: {error}"),
+                Err(error) => tracing::error!(
+                    run = %id,
+                    "Cannot adopt the run of job {trigger} after the upgrade. The job will be stopped and its lock \
+                     will expire. Cause: {error}"
+                ),
             }
         }
         count
@@ -146,8 +150,16 @@ fn leave(run: Carried, to: &mut Descriptors) -> Option<CarriedRun> {
     let assignment = run.assignment().clone();
     match run.leave(to) {
         Ok(Some(run)) => return Some(run),
-        Ok(None) => tracing::error!(run = %assignment.run, "its shim is gone: it is left to its lease"),
-        Err(error) => tracing::error!(run = %assignment.run, "it can't be handed over and is ended: {error}"),
+        Ok(None) => tracing::error!(
+            run = %assignment.run,
+            "Cannot hand over the run of job {} because its shim has exited. Its lock will expire.",
+            assignment.trigger
+        ),
+        Err(error) => tracing::error!(
+            run = %assignment.run,
+            "Cannot hand over the run of job {} to the new version, so it will be stopped: {error}",
+            assignment.trigger
+        ),
     }
     None
 }

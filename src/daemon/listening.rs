@@ -149,7 +149,7 @@ impl Listening {
     pub(super) fn tell_others(&mut self, shared: &Shared, runs_wait: bool) {
         while let Some(told) = self.telling.try_join_next() {
             if let Ok(Err(error)) = told {
-                tracing::debug!("nobody is told that runs wait: {error}");
+                tracing::debug!("Cannot notify other hosts of waiting runs: {error}");
                 self.may_have_left = true;
             }
         }
@@ -167,7 +167,7 @@ impl Listening {
             }
             // What lies between is most likely as it is for good.
             Some(Ok(None)) => self.pause = TRY_AGAIN.1,
-            Some(Err(error)) => tracing::debug!("can't listen for requests: {error}"),
+            Some(Err(error)) => tracing::debug!("Cannot listen for database notifications and will retry: {error}"),
             // A panic, which was said already.
             None => {}
         }
@@ -176,7 +176,7 @@ impl Listening {
     }
 
     fn lose(&mut self, error: &StoreError) {
-        tracing::debug!("no longer listens for requests: {error}");
+        tracing::debug!("Stopped listening for database notifications: {error}");
         self.listener = None;
     }
 }

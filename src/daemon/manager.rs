@@ -45,7 +45,7 @@ impl Manager {
         let way = variable("NOTIFY_SOCKET").and_then(|address| match way_to(&address) {
             Ok(way) => Some(way),
             Err(error) => {
-                tracing::debug!("the service manager can't be told anything at {address:?}: {error}");
+                tracing::debug!("Cannot use the service manager's notification socket {address:?}: {error}");
                 None
             }
         });
@@ -102,7 +102,7 @@ impl Manager {
     fn say(&self, words: &str) {
         let Some((socket, address)) = &self.way else { return };
         if let Err(error) = socket.send_to_addr(words.as_bytes(), address) {
-            tracing::debug!("the service manager was not told {words:?}: {error}");
+            tracing::debug!("Cannot send {words:?} to the service manager: {error}");
         }
     }
 
@@ -116,7 +116,7 @@ fn way_to(address: &OsString) -> io::Result<(UnixDatagram, SocketAddr)> {
     let address = match address.as_bytes() {
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
         [b'/', ..] => SocketAddr::from_pathname(address)?,
-        _ => return Err(io::Error::other("neither a path nor an abstract name")),
+        _ => return Err(io::Error::other("NOTIFY_SOCKET is neither an absolute path nor an abstract socket name")),
     };
     let socket = UnixDatagram::unbound()?;
     socket.set_write_timeout(Some(PATIENCE))?;

@@ -161,7 +161,7 @@ pub enum DaemonError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// What every job needs can't be had or is gone: the fork server, or the heartbeat.
-    #[error("no job can be run: {0}")]
+    #[error("cannot run jobs: {0}")]
     Spawner(std::io::Error),
 }
 
@@ -363,7 +363,7 @@ impl Daemon {
         let shared = self.shared;
         shared.record_the_last(gone_by).await;
         if let Err(error) = tokio::time::timeout_at(gone_by, shared.store.leave(shared.instance)).await {
-            tracing::debug!("did not say goodbye: {error}");
+            tracing::debug!("Cannot record this daemon's shutdown in the database: {error}");
         }
         shared.tell_the_last(orders, gone_by).await;
         events::last_folded_failures();
@@ -376,8 +376,8 @@ impl Daemon {
     /// would be claimed only to be killed.
     async fn broken(&mut self) -> &'static str {
         tokio::select! {
-            () = self.keeper.gone() => "the heartbeat is gone, which is a bug",
-            () = self.shared.runner.spawner.gone() => "the task that starts fork servers is gone, which is a bug",
+            () = self.keeper.gone() => "the lease renewal task has exited; this is a bug",
+            () = self.shared.runner.spawner.gone() => "the task that starts fork servers has exited; this is a bug",
         }
     }
 }

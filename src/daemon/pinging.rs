@@ -84,13 +84,13 @@ impl Shared {
     /// What is wrong with this daemon; `None` if it is well.
     fn ailment(&self) -> Option<&'static str> {
         if self.ticking.has_stopped() || self.beating.has_stopped() || self.runner.keeper.pulse().has_stopped() {
-            return Some("the daemon does not get on");
+            return Some("the scheduler, heartbeat or lease renewal loop has stalled");
         }
         if !self.health.is_reachable() {
-            return Some("the database is not reachable");
+            return Some("the database is unreachable");
         }
         if !self.files_fit.get() {
-            return Some("the schedule files have problems; see `cronlatch check`");
+            return Some("the configuration files have problems; run `cronlatch check`");
         }
         None
     }

@@ -19,16 +19,19 @@ const ENDLESS_STEP: Duration = Duration::from_secs(15);
 /// What a machine under load may need on top.
 const LOADED: Duration = Duration::from_secs(5);
 
+/// The status while the database lacks commits that a daemon has seen.
+const BEHIND: &str = "No jobs start: the database is missing recent commits. Run `cronlatch migrate --after-restore`.";
+
 impl Shared {
     /// The database was not there at the first try: it is waited for, as weather is, and no start fails by it.
     pub(super) fn report_waiting(&self, error: &StoreError) {
-        self.manager.status(&format!("waiting for the database: {error}"));
+        self.manager.status(&format!("Waiting for the database: {error}"));
         self.manager.ready();
     }
 
     /// The database is older than what was seen of it: somebody has to put it right.
     pub(super) fn report_behind(&self) {
-        self.manager.status("nothing runs: the database is older than what was seen of it");
+        self.manager.status(BEHIND);
         self.manager.ready();
     }
 
@@ -48,14 +51,14 @@ impl Shared {
 
     fn report(&self) {
         self.manager.status(&format!(
-            "{}, {} here, {} live{}",
+            "{}, {} running on this host, {}{}",
             counted(self.plan().len(), "job"),
-            counted(self.running(), "run"),
-            counted(self.live().len(), "daemon"),
+            self.running(),
+            counted(self.live().len(), "live daemon"),
             match (self.health.is_reachable(), self.tokens.is_behind()) {
-                (false, _) => "; the database does not answer",
-                (true, true) => "; nothing runs: the database is older than what was seen of it",
-                (true, false) => "",
+                (false, _) => ". The database is unreachable.".to_owned(),
+                (true, true) => format!(". {BEHIND}"),
+                (true, false) => String::new(),
             }
         ));
     }
@@ -78,14 +81,14 @@ impl Shared {
     pub(super) async fn report_migration(&self) -> std::convert::Infallible {
         loop {
             tokio::time::sleep(ENDLESS_STEP).await;
-            self.manager.status("bringing the tables to this version");
+            self.manager.status("Migrating the database schema");
             self.manager.extend(ENDLESS);
             self.manager.feed();
         }
     }
 
     fn report_drain(&self) {
-        self.manager.status(&format!("draining: {} under way", counted(self.running(), "run")));
+        self.manager.status(&format!("Shutting down: waiting for {}", counted(self.running(), "running job")));
     }
 
     /// Goes on asking for time, until it is dropped, for a drain that has no end.

@@ -76,7 +76,7 @@ impl Shared {
             },
         };
         self.go_on();
-        events::daemon_upgrade_refused("the daemon stops");
+        events::daemon_upgrade_refused("the daemon is shutting down");
         self.begin_to_stop(signal);
         Some(Obeyed::Stop)
     }
@@ -154,7 +154,9 @@ impl Shared {
             match self.next_order(orders).await {
                 Order::State => self.say_state(),
                 Order::Stop(signal) => return signal,
-                Order::Upgrade => events::daemon_upgrade_refused("the daemon starts, stops or is being upgraded"),
+                Order::Upgrade => {
+                    events::daemon_upgrade_refused("the daemon is starting, shutting down or already being upgraded")
+                }
             }
         }
     }
@@ -166,7 +168,7 @@ impl Shared {
         tokio::select! {
             told = tokio::time::timeout_at(until, self.runner.notices.finish()) => {
                 if told.is_err() {
-                    tracing::debug!("not everybody was told how jobs fared");
+                    tracing::debug!("Some notifications were not sent before shutdown.");
                 }
             }
             signal = self.obey_until_next_stop(orders), if !is_hurried => events::daemon_hurried(signal, 0),

@@ -32,13 +32,15 @@ impl Shared {
     /// [`Self::go_on`] has to follow then, and when this is dropped.
     pub(super) async fn upgrade(&self) -> Result<Departure, String> {
         let since = BootInstant::now();
-        let successor = Successor::on_disk().map_err(|error| format!("there is no program to execute: {error}"))?;
+        let successor = Successor::on_disk().map_err(|error| format!("cannot open the new binary: {error}"))?;
         self.check(&successor).await?;
         self.come_to_rest().await?;
         if !successor.is_unchanged() {
             return Err(format!("{} has changed since it was checked; try again", successor.path().display()));
         }
-        let spawner = self.leave_spawner().map_err(|error| format!("no descriptor is left: {error}"))?;
+        let spawner = self
+            .leave_spawner()
+            .map_err(|error| format!("cannot duplicate file descriptors for the handover: {error}"))?;
         Ok(self.depart(successor, since, spawner))
     }
 
@@ -57,7 +59,7 @@ impl Shared {
             kill_grace: CHECK_GRACE,
             start_within: CHECK_WITHIN - CHECK_GRACE,
         };
-        let refused = |why: String| format!("{} can't take over: {why}", successor.path().display());
+        let refused = |why: String| format!("{} failed the handover check: {why}", successor.path().display());
         let child = self.runner.spawner.spawn(&request, request.deadline.reached()).await;
         let child = child.map_err(|error| refused(error.to_string()))?;
         to_the_end(child, CHECK_WITHIN).await.map_err(refused)
@@ -69,7 +71,7 @@ impl Shared {
         handover.tell(Phase::Quiet);
         self.wait_until_none(QUIET_WITHIN, || self.tasks.len().saturating_sub(handover.places().calm)).await?;
         // Kept in memory only.
-        self.note_outages().await.map_err(|error| format!("an outage can't be recorded: {error}"))?;
+        self.note_outages().await.map_err(|error| format!("cannot record a database outage: {error}"))?;
         handover.tell(Phase::Rest);
         self.wait_until_none(REST_WITHIN, || self.tasks.len().saturating_sub(handover.places().resting)).await?;
         handover.tell(Phase::LetGo);
@@ -94,16 +96,16 @@ impl Shared {
 
     fn what_moves(&self, tasks: usize, within: Duration) -> String {
         let what = if !self.health.is_reachable() {
-            "the database does not answer".to_owned()
+            "the database is unreachable".to_owned()
         } else if tasks > 0 {
-            format!("{} being started, stopped or written", counted(tasks, "run"))
+            format!("{} still starting, stopping or being recorded", counted(tasks, "run"))
         } else if self.runner.notices.is_telling() {
-            "a command of `on_failure` or `on_recovery` is running".to_owned()
+            "an `on_failure` or `on_recovery` command is running".to_owned()
         } else {
-            "a look at the tables is not over".to_owned()
+            "a database query is still running".to_owned()
         };
         format!(
-            "after {} there was no moment in which nothing was under way: {what}; try again",
+            "the daemon did not reach a safe point for the handover within {} ({what}); try again",
             crate::clock::human(within)
         )
     }

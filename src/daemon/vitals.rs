@@ -27,9 +27,9 @@ impl Vitals {
     /// Which one has stopped, if one has.
     pub fn stopped(&self) -> Option<&'static str> {
         [
-            (&self.ticking, "the tick loop"),
-            (&self.beating, "the beat of this host"),
-            (&self.renewing, "the heartbeat of locks"),
+            (&self.ticking, "the scheduler loop"),
+            (&self.beating, "the host heartbeat"),
+            (&self.renewing, "the lease renewal loop"),
         ]
         .into_iter()
         .find_map(|(pulse, what)| pulse.has_stopped().then_some(what))

@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::wording::with_period;
 use super::{event, human, ms};
 
 /// How long equal failures are counted before they are said once more, with their number.
@@ -94,24 +95,25 @@ fn emit(told: &Told) {
     let (count, within_ms) = (told.count, ms(told.within));
     let again = match told.count {
         _ if told.within.is_zero() => String::new(),
-        1 => format!(" (once more in {})", human(told.within)),
-        count => format!(" ({count} times more in {})", human(told.within)),
+        1 => format!(" (repeated once in the last {})", human(told.within)),
+        count => format!(" (repeated {count} times in the last {})", human(told.within)),
     };
     match &told.failure {
         Failure::Ping { job, service, reason } => {
             event!(warn, "ping.failed", {
                 job, service, reason, count, within_ms,
-            }, "{job} could not be told to {service}: {reason}{again}");
+            }, "Ping for job {job} to {service} failed and was discarded{again}: {}", with_period(reason));
         }
         Failure::Notice { job, reason } => {
             event!(error, "notice.failed", {
                 job, reason, count, within_ms,
-            }, "a notice of {job} failed: {reason}{again}");
+            }, "Notification for job {job} failed{again}: {}", with_period(reason));
         }
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {
                 reason, count, within_ms,
-            }, "the fork server died ({reason}) and is started again{again}");
+            }, "The fork server died and is being restarted{again}. Running jobs are unaffected. Cause: {}",
+                with_period(reason));
         }
     }
 }

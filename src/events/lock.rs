@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use super::wording::{scheduled, with_period};
 use super::{RunLabel, at, event, human, ms};
 use crate::job::OnLeaseLost;
 use crate::lock::{FencingToken, PublicOwner, Resource};
@@ -56,7 +57,7 @@ pub fn lock_acquired(label: RunLabel<'_>, remaining: Duration) {
     event!(debug, "lock.acquired", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), remaining_ms = ms(remaining),
-    }, "{} holds {}", label.trigger, label.lock);
+    }, "Job {} acquired lock {}.", scheduled(label.trigger), label.lock);
 }
 
 /// A run has a lock whose holder never released it.
@@ -66,20 +67,27 @@ pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), holder = from.holder.as_str(), holder_host = from.holder.host(),
         holder_token = from.holder_token.get(), held_ms = ms(from.held),
-    }, "{} takes {} over from {}, which let it expire", label.trigger, label.lock, from.holder);
+    }, "Job {} took over expired lock {} from {}. The previous holder may have crashed or lost its database \
+        connection.", scheduled(label.trigger), label.lock, from.holder);
 }
 
 /// The lock was still held when a trigger came.
 pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     metrics::lock_contended(label.trigger.job.as_str());
+    let (held, remaining) = (human(by.held), human(by.remaining));
+    let state = match by.holder.forced_by() {
+        Some(user) => format!("was force-released by {user} and will be free in at most {remaining}"),
+        None => {
+            format!("has been held by {} for {held} and expires in {remaining} unless renewed", by.holder.in_words())
+        }
+    };
     event!(warn, "lock.contended", {
         job = label.trigger.job.as_str(), run = %label.run, scheduled_at = at(label.trigger.scheduled_at),
         attempt = label.attempt, lock = by.held_lock.as_str(),
         holder = by.holder.forced_by().is_none().then_some(by.holder.as_str()), holder_host = by.holder.host(),
         holder_run = by.holder_run.map(|run| run.to_string()), forced_by = by.holder.forced_by(),
         held_ms = ms(by.held), remaining_ms = ms(by.remaining), became = by.became,
-    }, "{} is held off: {} has held {} for {}, {} left unless renewed; {}",
-        label.trigger, by.holder.in_words(), by.held_lock, human(by.held), human(by.remaining), by.became);
+    }, "Job {} is blocked, so {}. Lock {} {state}.", scheduled(label.trigger), by.became, by.held_lock);
 }
 
 /// A renewal went well: it `took` so long, and came when there was this `margin` left.
@@ -88,20 +96,21 @@ pub fn lock_renewed(lease: LeaseLabel<'_>, remaining: Duration, took: Duration, 
     event!(debug, "lock.renewed", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(),
         remaining_ms = ms(remaining),
-    }, "{} renewed", lease.lock);
+    }, "Renewed lock {}.", lease.lock);
 }
 
 /// A lease could not be renewed when it was due; it is tried again until its deadline.
 pub fn lock_renew_late(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
     metrics::lease_not_renewed(margin);
     let threat = match lease.on_lost {
-        OnLeaseLost::Kill => "its job is stopped",
-        OnLeaseLost::Continue => "its job goes on, but others may take the lock",
+        OnLeaseLost::Kill => "its job will be stopped",
+        OnLeaseLost::Continue => "its job continues but another holder can take the lock",
     };
     event!(warn, "lock.renew_late", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(),
         remaining_ms = ms(margin.left), reason,
-    }, "{} could not be renewed ({reason}); {} in {} unless it can", lease.lock, threat, human(margin.left));
+    }, "Cannot renew lock {}. Retrying. Unless a renewal succeeds within {}, {threat}. Cause: {}",
+        lease.lock, human(margin.left), with_period(reason));
 }
 
 /// Nor could it be at a later try, after [`lock_renew_late`] has said so.
@@ -110,19 +119,19 @@ pub fn lock_still_late(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
     event!(debug, "lock.renew_late", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(),
         remaining_ms = ms(margin.left), reason,
-    }, "{} could not be renewed yet ({reason}); {} left", lease.lock, human(margin.left));
+    }, "Still cannot renew lock {} ({} left): {}", lease.lock, human(margin.left), with_period(reason));
 }
 
 /// A lease is gone for good.
 pub fn lock_lost(lease: LeaseLabel<'_>, reason: &str) {
     metrics::lock_lost();
     let outcome = match lease.on_lost {
-        OnLeaseLost::Kill => "is stopped",
-        OnLeaseLost::Continue => "goes on without it (`on_lease_lost`)",
+        OnLeaseLost::Kill => "is being stopped",
+        OnLeaseLost::Continue => "continues without the lock, as `on_lease_lost` specifies",
     };
     event!(error, "lock.lost", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(), reason,
-    }, "{} is lost: {reason}; its job {outcome}", lease.lock);
+    }, "Lost lock {}: {reason}. Its job {outcome}.", lease.lock);
 }
 
 /// A run's lock is free.
@@ -131,7 +140,7 @@ pub fn lock_released(label: RunLabel<'_>, held: Duration) {
     event!(debug, "lock.released", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), held_ms = ms(held),
-    }, "{} is free after {}", label.lock, human(held));
+    }, "Released lock {} after {}.", label.lock, human(held));
 }
 
 /// What became of a run whose lock somebody took away.
@@ -148,9 +157,9 @@ pub enum Evicted {
 /// Somebody took a run's lock away, and nobody waits for the run any more.
 pub fn lock_forced(label: RunLabel<'_>, held: Duration, reason: &str, run: Evicted) {
     let became = match run {
-        Evicted::Ended => "has ended, and it is free",
+        Evicted::Ended => "has ended and the lock is free",
         Evicted::OutlivedIt => "has ended",
-        Evicted::LostWithItsHost => "is lost with its host, and it is free",
+        Evicted::LostWithItsHost => "was lost with its host and the lock is free",
     };
     if !matches!(run, Evicted::LostWithItsHost) {
         metrics::lock_held(held);
@@ -158,7 +167,7 @@ pub fn lock_forced(label: RunLabel<'_>, held: Duration, reason: &str, run: Evict
     event!(warn, "lock.forced", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), held_ms = ms(held), reason,
-    }, "{} was released by force after {}; {} {became}", label.lock, human(held), label.trigger);
+    }, "Lock {} was force-released after {}. Job {} {became}.", label.lock, human(held), scheduled(label.trigger));
 }
 
 /// A run ended after its lock, and nobody had noticed until then: another may have run beside it.
@@ -166,7 +175,8 @@ pub fn lock_outlived(label: RunLabel<'_>, found: &str) {
     event!(warn, "lock.outlived", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
         token = label.token.map(FencingToken::get), reason = found,
-    }, "{} ended after its lock {}: {found}", label.trigger, label.lock);
+    }, "Job {} no longer held lock {} when it ended: {found}. Check whether another run overlapped with it.",
+        scheduled(label.trigger), label.lock);
 }
 
 /// Somebody who asked over HTTP for a lock has it. `holder`: whoever had let it expire.
@@ -175,7 +185,7 @@ pub fn hold_acquired(lock: &Resource, owner: &PublicOwner, token: FencingToken, 
     count(NO_JOB);
     event!(debug, "hold.acquired", {
         lock = lock.as_str(), owner = owner.as_str(), token = token.get(), holder = holder.map(PublicOwner::as_str),
-    }, "{owner} holds {lock}");
+    }, "HTTP client {owner} acquired lock {lock}.");
 }
 
 /// Somebody who asked over HTTP for a lock met its holder.
@@ -184,5 +194,5 @@ pub fn hold_contended(lock: &Resource, owner: &PublicOwner, holder: &PublicOwner
     event!(debug, "hold.contended", {
         lock = lock.as_str(), owner = owner.as_str(), holder = holder.as_str(), holder_host = holder.host(),
         held_ms = ms(held), remaining_ms = ms(remaining),
-    }, "{owner} asks for {lock}, which {} has held for {}", holder.in_words(), human(held));
+    }, "HTTP client {owner} is blocked: lock {lock} has been held by {} for {}.", holder.in_words(), human(held));
 }

@@ -18,6 +18,7 @@ mod output;
 mod run;
 mod silence;
 mod time_zones;
+mod wording;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -48,6 +49,7 @@ pub use lock::{
 pub use output::{
     OutputDropped, run_output, run_output_dropped, run_output_is_wanted, run_output_to_file, run_output_unwritten,
 };
+pub(crate) use run::run_left_behind_at_stop;
 pub use run::{
     AfterLoss, RunEnded, RunLabel, host_unlockable, notice_dropped, notice_failed, notice_sent, ping_failed,
     run_abandoned, run_cancelled, run_claimed_elsewhere, run_failed, run_followed, run_given_back, run_left_behind,

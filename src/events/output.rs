@@ -1,6 +1,7 @@
 use std::path::Path;
 
 use super::run::{RunLabel, run_event};
+use super::wording::{count_of, with_period};
 use super::{at, event};
 use crate::lock::FencingToken;
 use crate::telemetry::OUTPUT;
@@ -19,9 +20,9 @@ pub enum OutputDropped {
 impl OutputDropped {
     fn as_str(self) -> &'static str {
         match self {
-            Self::LogIsBehind => "the log does not take it that fast",
-            Self::WriterIsStuck => "its file takes nothing",
-            Self::WriterIsGone => "the writer of its file is gone",
+            Self::LogIsBehind => "the job writes faster than the log can accept",
+            Self::WriterIsStuck => "writing to the output file has stalled",
+            Self::WriterIsGone => "the process that writes the output file is not running",
         }
     }
 }
@@ -34,7 +35,7 @@ pub fn run_output_is_wanted() -> bool {
 /// One line of output. `text` holds no control characters. The log drops it unless
 /// [`output_has_room`](crate::telemetry::output_has_room).
 pub fn run_output(label: RunLabel<'_>, stream: &'static str, text: &str, cut: bool) {
-    let mark = if cut { " [cut: the line goes on]" } else { "" };
+    let mark = if cut { " [line continues]" } else { "" };
     run_event!(
         info target: OUTPUT, "run.output", label,
         { stream, line = text, cut, }, "{}: {}{mark}", label.trigger.job, text
@@ -46,7 +47,8 @@ pub fn run_output_dropped(label: RunLabel<'_>, count: u64, bytes: u64, why: Outp
     let reason = why.as_str();
     run_event!(
         warn, "run.output_dropped", label, { count, bytes, reason, },
-        "{}: {count} lines of output ({bytes} bytes) were dropped: {reason}", label.trigger.job
+        "Dropped {} ({}) of output from job {}: {reason}. The job continues.",
+        count_of(count, "line"), count_of(bytes, "byte"), label.trigger.job
     );
 }
 
@@ -54,11 +56,14 @@ pub fn run_output_dropped(label: RunLabel<'_>, count: u64, bytes: u64, why: Outp
 pub fn run_output_to_file(label: RunLabel<'_>, path: &Path) {
     run_event!(
         info, "run.output_to_file", label, { path = %path.display(), },
-        "{} writes to {}", label.trigger.job, path.display()
+        "Job {} writes its output to {}", label.trigger.job, path.display()
     );
 }
 
 /// Some or all of its output is not in its file.
 pub fn run_output_unwritten(label: RunLabel<'_>, why: &str) {
-    run_event!(warn, "run.output_unwritten", label, { reason = why, }, "output of {}: {why}", label.trigger.job);
+    run_event!(
+        warn, "run.output_unwritten", label, { reason = why, },
+        "Output of job {} may be missing from its output file: {}", label.trigger.job, with_period(why)
+    );
 }

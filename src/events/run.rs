@@ -3,6 +3,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use super::folding::{Failure, say};
+use super::wording::{because, count_of, processes, scheduled, with_period};
 use super::{at, event, human, ms};
 use crate::lock::{FencingToken, Resource};
 use crate::metrics::{self, Outcome};
@@ -50,10 +51,10 @@ impl RunEnded<'_> {
 
     fn how(&self) -> String {
         match (self.exit_code, self.signal, self.reason) {
-            (_, _, Some(reason)) => reason.to_owned(),
-            (Some(code), ..) => format!("exit code {code}"),
-            (None, Some(signal), None) => format!("ended by {}", EndingSignal(signal)),
-            (None, None, None) => "it never started".to_owned(),
+            (_, _, Some(reason)) => because(reason),
+            (Some(code), ..) => format!("exit code {code}."),
+            (None, Some(signal), None) => format!("terminated by {}.", EndingSignal(signal)),
+            (None, None, None) => "it never started.".to_owned(),
         }
     }
 }
@@ -90,7 +91,8 @@ pub(super) use run_event;
 pub fn run_claimed_elsewhere(trigger: &Trigger, other: RunId, by: Option<&str>) {
     event!(debug, "run.claimed_elsewhere", {
         job = trigger.job.as_str(), run = %other, scheduled_at = at(trigger.scheduled_at), holder_host = by,
-    }, "{} is run by {}", trigger, by.unwrap_or("nobody yet"));
+    }, "Job {} is already {}.", scheduled(trigger),
+        by.map_or_else(|| "recorded, but no host has claimed it yet".to_owned(), |by| format!("claimed by host {by}")));
 }
 
 /// The process is there.
@@ -100,21 +102,27 @@ pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid:
     run_event!(
         info, "run.started", label,
         { late_ms = late.map(ms), trigger = kind, pid, },
-        "{} started", label.trigger.job
+        "Job {} started.", label.trigger.job
     );
-}
-
-fn processes(count: usize) -> String {
-    if count == 1 { "1 process".to_owned() } else { format!("{count} processes") }
 }
 
 /// Processes outlived the main process and did not finish within the job's `linger` time. They are sent TERM, because the
 /// lock is released only when none is left.
 pub fn run_left_behind(label: RunLabel<'_>, names: &[String], count: usize) {
+    left_behind(label, names, count, "when `linger` expired. Sending SIGTERM. Raise `linger` to allow more time");
+}
+
+/// Like [`run_left_behind`], but a timeout, a cancellation, a shutdown or the end of the lease cut the wait short, so a
+/// longer `linger` would not have helped.
+pub(crate) fn run_left_behind_at_stop(label: RunLabel<'_>, names: &[String], count: usize) {
+    left_behind(label, names, count, "when the run was stopped. Sending SIGTERM");
+}
+
+fn left_behind(label: RunLabel<'_>, names: &[String], count: usize, when: &str) {
     run_event!(
         warn, "run.left_behind", label,
         { processes = count, names = names.join(" "), },
-        "{} left {} running ({}); stopping them now. Raise `linger` if they need more time",
+        "Job {} had exited but still had {} running ({}) {when}.",
         label.trigger.job, processes(count), names.join(", ")
     );
 }
@@ -124,8 +132,9 @@ pub fn run_unkillable(label: RunLabel<'_>, names: &[String], count: usize) {
     run_event!(
         error, "run.unkillable", label,
         { processes = count, names = names.join(" "), },
-        "{} of {} ({}), killed, won't die; its lock is held until then",
-        processes(count), label.trigger.job, names.join(", ")
+        "Job {} still has {} ({}) after SIGKILL. Lock {} stays held until no process remains. \
+         Check for hung I/O, such as an unresponsive network mount.",
+        label.trigger.job, processes(count), names.join(", "), label.lock
     );
 }
 
@@ -136,8 +145,10 @@ pub fn run_abandoned(label: RunLabel<'_>) {
         "run.abandoned",
         label,
         {},
-        "nobody hears the shim of {} any more, the process that guards it: what is left of it is killed, and its lock runs out by itself",
-        label.trigger.job
+        "Lost contact with the shim (supervisor process) of job {}. The job's remaining processes will be killed, \
+         and lock {} will be left to expire.",
+        label.trigger.job,
+        label.lock
     );
 }
 
@@ -147,7 +158,7 @@ pub fn run_succeeded(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     run_event!(
         info, "run.succeeded", label,
         { duration_ms = ms(ended.duration), exit_code = ended.exit_code, },
-        "{} succeeded after {}", label.trigger.job, human(ended.duration)
+        "Job {} succeeded after {}.", label.trigger.job, human(ended.duration)
     );
 }
 
@@ -160,7 +171,7 @@ pub fn run_failed(label: RunLabel<'_>, ended: &RunEnded<'_>) {
             duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
             reason = ended.reason,
         },
-        "{} failed after {}: {}", label.trigger.job, human(ended.duration), ended.how()
+        "Job {} failed after {}: {}", label.trigger.job, human(ended.duration), ended.how()
     );
 }
 
@@ -173,7 +184,7 @@ pub fn run_timed_out(label: RunLabel<'_>, ended: &RunEnded<'_>) {
             duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
             reason = ended.reason,
         },
-        "{} was stopped after {}: it took longer than its timeout", label.trigger.job, human(ended.duration)
+        "Job {} exceeded its `timeout` and was stopped after {}.", label.trigger.job, human(ended.duration)
     );
 }
 
@@ -186,24 +197,31 @@ pub fn run_cancelled(label: RunLabel<'_>, ended: &RunEnded<'_>) {
             duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
             reason = ended.reason,
         },
-        "{} was stopped after {}: {}", label.trigger.job, human(ended.duration), ended.reason.unwrap_or("cancelled")
+        "Job {} was stopped after {}: {}",
+        label.trigger.job, human(ended.duration), because(ended.reason.unwrap_or("cancelled"))
     );
 }
 
 /// Somebody cancelled it while it waited: it has never run.
 pub fn run_withdrawn(label: RunLabel<'_>, reason: &str) {
     label.count(Outcome::Cancelled, None);
-    run_event!(warn, "run.cancelled", label, { reason, }, "{} was cancelled while it waited: {reason}", label.trigger);
+    run_event!(
+        warn, "run.cancelled", label, { reason, },
+        "Job {} was waiting and will not start: {}", scheduled(label.trigger), because(reason)
+    );
 }
 
 /// Somebody triggered it by hand, and this host has claimed it.
 pub fn run_requested(label: RunLabel<'_>, by: &str, reason: Option<&str>) {
-    run_event!(info, "run.requested", label, { by, reason, }, "{} is asked for by {by}", label.trigger);
+    run_event!(
+        info, "run.requested", label, { by, reason, },
+        "Job {} was requested by {by}.", scheduled(label.trigger)
+    );
 }
 
 /// Somebody wants it stopped, or a newer trigger of its job; it gets TERM, its grace and KILL.
 pub fn run_stop_asked(run: RunId, reason: &str) {
-    event!(info, "run.stop_asked", { run = %run, reason, }, "{run} is asked to stop: {reason}");
+    event!(info, "run.stop_asked", { run = %run, reason, }, "Stopping run {run}: {}", with_period(reason));
 }
 
 /// A failed run is tried again after a pause; this is the next attempt.
@@ -211,7 +229,7 @@ pub fn run_retrying(label: RunLabel<'_>, pause: Duration) {
     run_event!(
         warn, "run.retrying", label,
         { pause_ms = ms(pause), },
-        "{} is tried again in {} (attempt {})", label.trigger.job, human(pause), label.attempt
+        "Retrying job {} in {} (attempt {}).", label.trigger.job, human(pause), label.attempt
     );
 }
 
@@ -220,19 +238,18 @@ pub fn run_retrying(label: RunLabel<'_>, pause: Duration) {
 pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reason: &str, after: AfterLoss) {
     label.count(Outcome::Lost, None);
     let (rerun, next) = match after {
-        AfterLoss::Rerun(run) => (Some(run.to_string()), "it will be run again".to_owned()),
-        AfterLoss::NotRerun => (None, "it is not run again".to_owned()),
+        AfterLoss::Rerun(run) => (Some(run.to_string()), "It will be rerun".to_owned()),
+        AfterLoss::NotRerun => (None, "It will not be rerun".to_owned()),
         AfterLoss::NoRerunLeft { max } => {
-            (None, format!("it is not run again: `max_reruns` ({max}) is used up, or somebody wanted it stopped"))
+            (None, format!("It will not be rerun, because `max_reruns` ({max}) was reached or a stop was requested"))
         }
-        AfterLoss::Undecided => {
-            (None, "whether it is run again is decided by `on_crash` when its end is recorded".to_owned())
-        }
+        AfterLoss::Undecided => (None, "Once the loss is recorded, `on_crash` decides whether it is rerun".to_owned()),
     };
     run_event!(
         error, "run.lost", label,
         { holder_host = on_host, held_ms = held.map(ms), reason, rerun, },
-        "{} on {on_host} is lost ({reason}): how far it came is unknown; {next}", label.trigger
+        "Job {} was lost on host {on_host} and may have done only part of its work. {next}. Cause: {}",
+        scheduled(label.trigger), because(reason)
     );
 }
 
@@ -240,13 +257,19 @@ pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reas
 /// alone is no warning.
 pub fn run_skipped_as_said(label: RunLabel<'_>, reason: SkipReason) {
     label.count(Outcome::Skipped, None);
-    run_event!(info, "run.skipped", label, { reason = reason.as_str(), }, "{} was skipped: {reason}", label.trigger);
+    run_event!(
+        info, "run.skipped", label, { reason = reason.as_str(), },
+        "Job {} was skipped: {}", scheduled(label.trigger), because(reason.as_str())
+    );
 }
 
 /// It was held off and is over, and nothing was said of it yet.
 pub fn run_skipped(label: RunLabel<'_>, reason: SkipReason) {
     label.count(Outcome::Skipped, None);
-    run_event!(warn, "run.skipped", label, { reason = reason.as_str(), }, "{} was skipped: {reason}", label.trigger);
+    run_event!(
+        warn, "run.skipped", label, { reason = reason.as_str(), },
+        "Job {} was skipped: {}", scheduled(label.trigger), because(reason.as_str())
+    );
 }
 
 /// It has run while this host did not reach the database, which knows of it now.
@@ -254,7 +277,7 @@ pub fn run_recorded(label: RunLabel<'_>, state: &str) {
     run_event!(
         info, "run.recorded", label,
         { state, },
-        "{} ran without the database, which now knows: {state}", label.trigger
+        "Recorded the offline run of job {} in the database with state {state}.", scheduled(label.trigger)
     );
 }
 
@@ -263,26 +286,36 @@ pub fn host_unlockable(label: RunLabel<'_>, error: &str) {
     run_event!(
         warn, "host.unlockable", label,
         { reason = error, },
-        "{} has the lock of the database alone: that of this host can't be taken: {error}; make [daemon] state_dir a folder \
-         that the daemon may write",
-        label.trigger
+        "Cannot take the host-local lock for job {}. The job relies on its database lock and cannot run while the \
+         database is unreachable. Set `daemon.state_dir` to a writable directory. Cause: {}",
+        scheduled(label.trigger), with_period(error)
     );
 }
 
 /// Nobody could take it in time.
 pub fn run_missed(label: RunLabel<'_>, reason: &str) {
     label.count(Outcome::Missed, None);
-    run_event!(warn, "run.missed", label, { reason, }, "{} was missed: {reason}", label.trigger);
+    run_event!(
+        warn, "run.missed", label, { reason, },
+        "Job {} was missed: {}", scheduled(label.trigger), because(reason)
+    );
 }
 
 /// A claim was given back before anything was started; any host may take it.
 pub fn run_given_back(label: RunLabel<'_>, reason: &str) {
-    run_event!(warn, "run.given_back", label, { reason, }, "{} was given back: {reason}", label.trigger);
+    run_event!(
+        warn, "run.given_back", label, { reason, },
+        "Job {} was not started and is requeued for any eligible host: {}", scheduled(label.trigger), because(reason)
+    );
 }
 
 /// The end of a run could not be written; recovery will count it as lost.
 pub fn run_unrecorded(label: RunLabel<'_>, error: &str) {
-    run_event!(error, "run.unrecorded", label, { reason = error, }, "the end of {} was not recorded: {error}", label.trigger);
+    run_event!(
+        error, "run.unrecorded", label, { reason = error, },
+        "Cannot record the result of job {}. The run will count as lost when its lease expires. Cause: {}",
+        scheduled(label.trigger), with_period(error)
+    );
 }
 
 /// Another end of it was recorded before this one.
@@ -292,8 +325,8 @@ pub fn run_second_result(label: RunLabel<'_>) {
         "run.second_result",
         label,
         {},
-        "the end of {} was not recorded: it has another result already, or another host",
-        label.trigger
+        "Discarded this host's result for job {}: the run already has a result or belongs to another host.",
+        scheduled(label.trigger)
     );
 }
 
@@ -308,7 +341,7 @@ pub fn triggers_missed(
     metrics::triggers_missed(job.as_str(), count);
     event!(warn, "run.missed", {
         job = job.as_str(), from = at(from), to = at(to), count, reason = reason.as_str(),
-    }, "{job} missed {count} triggers from {} to {}: {reason}", at(from), at(to));
+    }, "Job {job} missed {}: {}", trigger_range(from, to, count), because(reason.as_str()));
 }
 
 /// Triggers that a pause or a blackout took: as somebody wanted.
@@ -321,7 +354,16 @@ pub fn triggers_left_out(
 ) {
     event!(info, "run.left_out", {
         job = job.as_str(), from = at(from), to = at(to), count, reason = reason.as_str(),
-    }, "{job} left out {count} triggers from {} to {}: {reason}", at(from), at(to));
+    }, "Job {job} skipped {}: {}", trigger_range(from, to, count), because(reason.as_str()));
+}
+
+fn trigger_range(from: DateTime<Utc>, to: DateTime<Utc>, count: u64) -> String {
+    let triggers = count_of(count, "trigger");
+    if from == to {
+        format!("{triggers} at {}", at(from))
+    } else {
+        format!("{triggers} from {} to {}", at(from), at(to))
+    }
 }
 
 /// The success of one job has made another one due.
@@ -329,13 +371,13 @@ pub fn run_followed(label: RunLabel<'_>, follower: &crate::job::JobName, run: Ru
     run_event!(
         info, "run.followed", label,
         { follower = follower.as_str(), next = %run, },
-        "{follower} follows {}", label.trigger
+        "Job {} triggered downstream job {follower}.", scheduled(label.trigger)
     );
 }
 
 /// A command has told how a job fares.
 pub fn notice_sent(job: &crate::job::JobName, what: &str) {
-    event!(info, "notice.sent", { job = job.as_str(), notice = what, }, "{what} of {job} has been run");
+    event!(info, "notice.sent", { job = job.as_str(), notice = what, }, "Ran the `{what}` command of job {job}.");
 }
 
 /// Nobody was told how a job fares, or not well.
@@ -345,7 +387,10 @@ pub fn notice_failed(job: &crate::job::JobName, why: &str) {
 
 /// Of what ended of a job more waited to be told than may; the oldest is told no more.
 pub fn notice_dropped(job: &crate::job::JobName) {
-    event!(error, "notice.dropped", { job = job.as_str(), }, "a notice of {job} was dropped: too many wait");
+    event!(error, "notice.dropped", {
+        job = job.as_str(),
+    }, "Dropped the oldest notification for job {job} because too many are queued. Check whether its `on_failure` or \
+        `on_recovery` command is slow.");
 }
 
 /// A monitoring service was not reached. What its address holds after the host is as good as a password.

@@ -22,11 +22,11 @@ pub struct SilenceLabel<'a> {
 }
 
 impl SilenceLabel<'_> {
-    /// `job`, or `job on host`.
+    /// `job`, or `job on host NAME`.
     fn subject(&self) -> String {
         match self.target.as_str() {
             "" => self.job.to_string(),
-            host => format!("{} on {host}", self.job),
+            host => format!("{} on host {host}", self.job),
         }
     }
 }
@@ -37,8 +37,9 @@ pub fn job_overdue(label: SilenceLabel<'_>) {
     event!(error, "job.overdue", {
         job = label.job.as_str(), target = label.target.as_str(), last_success_at = label.last_success.map(at),
         quiet_ms = ms(label.quiet), alert_after_ms = ms(label.alert_after),
-    }, "{} has not succeeded for {}, and should every {}; last success: {last}",
-        label.subject(), human(label.quiet), human(label.alert_after));
+    }, "Job {} has not succeeded for {} (`alert_if_no_success` is {}). Last success: {last}. \
+        Check its recent runs with `cronlatch runs {}`.",
+        label.subject(), human(label.quiet), human(label.alert_after), label.job);
 }
 
 /// It has succeeded after that was said.
@@ -46,5 +47,5 @@ pub fn job_recovered(label: SilenceLabel<'_>) {
     event!(info, "job.recovered", {
         job = label.job.as_str(), target = label.target.as_str(), last_success_at = label.last_success.map(at),
         alert_after_ms = ms(label.alert_after),
-    }, "{} has succeeded again", label.subject());
+    }, "Job {} has succeeded again and is no longer overdue.", label.subject());
 }

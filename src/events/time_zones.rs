@@ -7,7 +7,8 @@ pub(crate) fn tzdata_changed(zone: &str, previous: &str, version: &str, switch_f
     let switch_from = at(switch_from);
     event!(info, "tzdata.changed", {
         zone, previous, version, switch_from,
-    }, "the rules of {zone} change from tzdata {previous} to {version}; jobs switch from {switch_from}");
+    }, "The rules of time zone {zone} changed from tzdata {previous} to {version}. Jobs use the new rules from \
+        {switch_from}.");
 }
 
 /// Jobs stay on outdated rules until some daemons are upgraded.

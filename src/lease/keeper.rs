@@ -166,7 +166,10 @@ impl KeeperHandle {
         };
         if self.commands.send(Command::Hold(Box::new(held))).await.is_err() {
             // The keeper is gone with the daemon: the deadline stands, and the run stops by it.
-            tracing::debug!(lock = resource.as_str(), "no keeper: the lease will not be renewed");
+            tracing::debug!(
+                lock = resource.as_str(),
+                "The lease on lock {resource} will not be renewed because the renewal task has exited."
+            );
         }
         Lease { resource, owner, token, state, keeper: self.clone() }
     }
@@ -239,7 +242,7 @@ impl Beating {
             }
             Command::Stop { token, done } => {
                 if let Some(held) = self.leases.remove(&token).filter(|held| held.ran_out || held.has_run_out()) {
-                    events::lock_lost(held.label(), "it could not be renewed in time");
+                    events::lock_lost(held.label(), "the lease could not be renewed in time");
                 }
                 // The run may have stopped waiting; there is nobody else to tell.
                 done.send(()).ok();
@@ -312,7 +315,7 @@ impl Beating {
         let Some(held) = self.leases.get_mut(&token) else { return };
         match answer {
             Renewed::Renewed { valid_until, .. } => held.renewed(sent, valid_until),
-            Renewed::Unknown => held.missed("its row is locked by somebody else"),
+            Renewed::Unknown => held.missed("another transaction has locked the lock's database row"),
             Renewed::Lost(loss) => {
                 if let Some(held) = self.leases.remove(&token) {
                     held.lost(loss);
@@ -377,12 +380,12 @@ impl Held {
 
     fn lost(self, loss: Loss) {
         let reason = match &loss {
-            Loss::Expired => "it expired before it could be renewed".to_owned(),
+            Loss::Expired => "the lease expired before it could be renewed".to_owned(),
             Loss::TakenOver(other) => match other.forced_by() {
-                Some(by) => format!("it was released by force by {by}"),
-                None => format!("{other} holds it now"),
+                Some(by) => format!("it was force-released by {by}"),
+                None => format!("it was taken over by {other}"),
             },
-            Loss::Gone => "its row is gone or released".to_owned(),
+            Loss::Gone => "it was deleted or released in the database".to_owned(),
         };
         events::lock_lost(self.label(), &reason);
         self.state.send_modify(|state| *state = LeaseState::Lost(loss, state.deadline()));

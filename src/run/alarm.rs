@@ -17,7 +17,7 @@ impl Alarm {
     /// To be made in a runtime.
     pub fn new() -> Self {
         let timer = Timer::new().and_then(|timer| shim::register(timer.into()));
-        Self { timer: timer.inspect_err(|error| tracing::debug!("no timer of the kernel: {error}")).ok() }
+        Self { timer: timer.inspect_err(|error| tracing::debug!("Cannot create a kernel timer: {error}")).ok() }
     }
 
     /// Waits so long, the time in which the machine sleeps included.

@@ -67,7 +67,7 @@ impl HostLocks {
     /// # Cancel safety
     /// Dropped, the trigger may be remembered; the lock is free.
     pub async fn take(&self, lock: &Resource, trigger: &Trigger, again: bool) -> io::Result<HostLocked> {
-        let folder = self.folder.clone().ok_or_else(|| io::Error::other("there is no state directory"))?;
+        let folder = self.folder.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
         let at = trigger.scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true);
         let line = format!("{at} {} {}", trigger.origin.as_str(), trigger.job);
         let name = file_name(lock);

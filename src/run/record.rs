@@ -185,14 +185,16 @@ fn say_recorded(label: RunLabel<'_>, ending: &Ending, written: &Written, held: D
             if *recorded != Recorded::AfterLoss {
                 events::lock_forced(label, held, why, Evicted::OutlivedIt);
             }
-            events::lock_outlived(label, "it was taken away");
+            events::lock_outlived(label, "the lock was force-released");
         }
         // Said already, when the lease was lost.
         _ if ending.state == RunState::Lost => {}
         // The try before this one may have freed it.
         LockAtEnd::Gone if written.again => {}
-        LockAtEnd::Expired => events::lock_outlived(label, "it had expired, but nobody had taken it"),
-        LockAtEnd::Gone => events::lock_outlived(label, "it was not this run's any more"),
+        LockAtEnd::Expired => {
+            events::lock_outlived(label, "the lease had expired, but no other holder had taken the lock")
+        }
+        LockAtEnd::Gone => events::lock_outlived(label, "the lock had been taken over or released"),
     }
 }
 

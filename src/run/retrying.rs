@@ -51,7 +51,7 @@ impl Runner {
             if !has_another || !is_held(&lease.borrow()) {
                 return if tries.maybe_written() { Next::Unknown } else { Next::End };
             }
-            tracing::debug!(run = %key.run, "the next attempt is not claimed yet: {error}");
+            tracing::debug!(run = %key.run, "Cannot claim the next attempt and will retry: {error}");
             tokio::select! {
                 () = tokio::time::sleep(tries.pause()) => {}
                 Ok(_) = stop.wait_for(|stop| *stop != asked) => {}

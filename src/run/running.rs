@@ -181,6 +181,9 @@ impl<'a> Running<'a> {
                 event = self.tree.next() => match event {
                     TreeEvent::Child(ChildEvent::Ended(ended)) => return Watched::Ended(ended),
                     TreeEvent::Child(ChildEvent::Vanished) => return Watched::Vanished,
+                    TreeEvent::Child(ChildEvent::LeftBehind(survivors)) if told || self.tree.is_lease_ending() => {
+                        events::run_left_behind_at_stop(self.label(), &survivors.names, survivors.count);
+                    }
                     TreeEvent::Child(ChildEvent::LeftBehind(survivors)) => {
                         events::run_left_behind(self.label(), &survivors.names, survivors.count);
                     }
@@ -283,6 +286,6 @@ async fn rest(phase: &mut watch::Receiver<Phase>, mut pump: Option<&mut Pump>, i
 async fn mark_as_running(runner: &Runner, key: &RunKey, started_at: DateTime<Utc>) {
     tokio::time::sleep(MARK_AFTER).await;
     if let Err(error) = runner.store.start(key, started_at).await {
-        tracing::debug!(run = %key.run, "not marked as running: {error}");
+        tracing::debug!(run = %key.run, "Cannot mark the run as running: {error}");
     }
 }

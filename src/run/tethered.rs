@@ -145,6 +145,11 @@ impl Tethered {
         !self.outlives_its_lease() && self.deadline.kill_at.has_passed()
     }
 
+    /// Whether the lease is so close to its end that the shim stops the tree without being asked.
+    pub(super) fn is_lease_ending(&self) -> bool {
+        self.term_at().is_some_and(|at| at.has_passed())
+    }
+
     fn outlives_its_lease(&self) -> bool {
         self.on_lease_lost == OnLeaseLost::Continue
     }

@@ -18,7 +18,7 @@ pub async fn to_the_end(mut child: Child, within: Duration) -> Result<(), String
     let ended = loop {
         match child.next().await {
             ChildEvent::Ended(ended) => break ended,
-            ChildEvent::Vanished => return Err("its shim is gone".to_owned()),
+            ChildEvent::Vanished => return Err("its shim exited unexpectedly".to_owned()),
             ChildEvent::LeftBehind(_) | ChildEvent::Unkillable(_) => {}
         }
     };
@@ -32,10 +32,10 @@ pub async fn to_the_end(mut child: Child, within: Duration) -> Result<(), String
     let how = match ended.exit {
         Exit::Code(0) if ended.by_itself.is_none() => return Ok(()),
         _ if ended.by_itself.is_some() => {
-            format!("it took longer than {} and was stopped", human(within))
+            format!("timed out after {}", human(within))
         }
         Exit::Code(code) => format!("exit code {code}"),
-        Exit::Signal(signal) => format!("ended by signal {signal}"),
+        Exit::Signal(signal) => format!("terminated by signal {signal}"),
     };
     let last = tail.as_deref().and_then(|tail| tail.lines().next_back()).unwrap_or_default();
     Err(if last.is_empty() { how } else { format!("{how}: {last}") })

@@ -127,7 +127,10 @@ impl FileWriter {
         let ended = async { while !matches!(self.child.next().await, ChildEvent::Ended(_) | ChildEvent::Vanished) {} };
         let in_time = tokio::time::timeout(LAST_BYTES, ended).await.is_ok();
         if !in_time {
-            events::run_output_unwritten(self.assignment.label(Some(self.token)), "its files take too long");
+            events::run_output_unwritten(
+                self.assignment.label(Some(self.token)),
+                "timed out waiting for the last writes",
+            );
             return;
         }
         if let Some(complaints) = self.complaints.take() {

@@ -60,7 +60,7 @@ pub struct Log {
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The level is none that is known.
-    #[error("log level {level:?}: {source}; write error, warn, info, debug or trace")]
+    #[error("invalid log level {level:?}: {source}; use error, warn, info, debug or trace")]
     Level {
         /// What was asked for.
         level: String,
@@ -68,13 +68,17 @@ pub enum LogError {
         source: tracing_subscriber::filter::ParseError,
     },
     /// Something else in this process has set one up.
-    #[error("a log is set up already")]
+    #[error("logging is already initialized")]
     Twice,
     /// The journal was asked for by name, and can't be reached.
-    #[error("log format \"journald\": nobody listens at {at}: {0}; write \"auto\", or start systemd-journald", at = SOCKET)]
+    #[error(
+        "cannot connect to the journal at {at} for log format \"journald\": {0}; \
+         start systemd-journald or use \"auto\"",
+        at = SOCKET
+    )]
     NoJournal(io::Error),
     /// There is no thread for it.
-    #[error("can't start the log's thread: {0}")]
+    #[error("cannot start the logging thread: {0}")]
     Thread(io::Error),
 }
 

@@ -99,7 +99,7 @@ fn a_lost_run_is_run_again_on_another_host_as_often_as_its_job_says() {
     assert_eq!(attempts.len(), 2, "max_reruns is 1: {attempts:#?}");
     let is_said = |daemon: &Daemon| {
         let said = daemon.log().events("run.lost").into_iter().find(|event| event["run"] == lost.id.as_str())?;
-        said["message"].as_str().map(|text| text.contains("it is not run again: `max_reruns` (1) is used up"))
+        said["message"].as_str().map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
     };
     assert!(eventually_some("its loss is told", PATIENCE, || fleet.daemons().find_map(is_said)));
     assert!(attempts.iter().all(|run| run.state == "lost"), "{attempts:#?}");

@@ -25,7 +25,7 @@ fn each_trigger_runs_once_and_the_log_and_status_name_the_hosts_that_disagree() 
     fleet.wait_until_up();
     let said = fleet["a"].wait_for_event("schedule.disagreement", |event| {
         // It may be said before all three are known.
-        let names_all = |hosts: &str| ["a (", "b (", "not on c"].iter().all(|part| hosts.contains(part));
+        let names_all = |hosts: &str| ["a (", "b (", "not defined on c"].iter().all(|part| hosts.contains(part));
         event["job"] == "edited" && event["hosts"].as_str().is_some_and(names_all)
     });
     assert_eq!(said["level"], "WARN", "{said}");

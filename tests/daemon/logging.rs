@@ -63,5 +63,5 @@ fn a_journal_that_was_asked_for_by_name_and_is_not_there_refuses_the_start() {
     let said = command.stdin(Stdio::null()).output().unwrap();
     assert_eq!(said.status.code(), Some(78));
     let text = String::from_utf8(said.stderr).unwrap();
-    assert!(text.contains("/run/systemd/journal/socket") && text.contains("write \"auto\""), "{text}");
+    assert!(text.contains("/run/systemd/journal/socket") && text.contains("use \"auto\""), "{text}");
 }

@@ -90,7 +90,7 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     manager.wait_for(ready, "WATCHDOG=1");
     fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
-    manager.wait_for(ready, "STATUS=1 job, 1 run here, 1 daemon live");
+    manager.wait_for(ready, "STATUS=1 job, 1 running on this host, 1 live daemon");
 
     fleet["a"].signal(Signal::STOP);
     let fed = manager.count("WATCHDOG=1");
@@ -107,7 +107,7 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     }
     fleet["a"].signal(Signal::TERM);
     let stopping = manager.wait_for(ready, "STOPPING=1");
-    manager.wait_for(stopping, "STATUS=draining: 1 run under way");
+    manager.wait_for(stopping, "STATUS=Shutting down: waiting for 1 running job");
     let extended = manager.wait_for(stopping, "EXTEND_TIMEOUT_USEC=");
     let asked: u64 = manager.heard()[extended - 1].rsplit('=').next().unwrap().parse().unwrap();
     // The drain, the grace of the job, and what the kill and the goodbye may take.
@@ -161,16 +161,17 @@ fn a_database_that_is_away_fails_no_start_and_starves_no_watchdog() {
     let manager = Manager::abstractly("away");
     manager.launch(&mut fleet, "a");
     let ready = manager.wait_for(0, "READY=1");
-    assert!(manager.heard()[..ready].iter().any(|heard| heard.starts_with("STATUS=waiting for the database: ")));
+    assert!(manager.heard()[..ready].iter().any(|heard| heard.starts_with("STATUS=Waiting for the database: ")));
     cluster.start_again();
     manager.wait_for(ready, "STATUS=1 job, ");
 
     let paused = cluster.pause_all();
-    let away = manager.wait_for(ready, "STATUS=1 job, 0 runs here, 1 daemon live; the database does not answer");
+    let away =
+        manager.wait_for(ready, "STATUS=1 job, 0 running on this host, 1 live daemon. The database is unreachable.");
     let fed = manager.count("WATCHDOG=1");
     eventually("waiting for a database that hangs is progress", PATIENCE, || manager.count("WATCHDOG=1") > fed + 3);
     drop(paused);
     eventually("it answers again", PATIENCE, || {
-        manager.heard().iter().skip(away).any(|heard| heard.starts_with("STATUS=") && !heard.contains("answer"))
+        manager.heard().iter().skip(away).any(|heard| heard.starts_with("STATUS=") && !heard.contains("unreachable"))
     });
 }

@@ -103,7 +103,7 @@ fn odd_bytes_a_huge_line_and_a_last_line_without_end_are_logged() {
     let (first, rest) = huge.split_at(16_383);
     assert_eq!(said("stdout"), [(odd, false), (first, true), (rest, false), ("no end", false)]);
     assert_eq!(said("stderr"), [("word", false)]);
-    let is_said = |event: &Value| event["message"].as_str().unwrap().ends_with("[cut: the line goes on]");
+    let is_said = |event: &Value| event["message"].as_str().unwrap().ends_with("[line continues]");
     assert_eq!(events.iter().filter(|event| is_said(event)).count(), 1);
     let tail = ended.row["output_tail"].as_str().unwrap();
     assert!(tail.len() <= 8_192 && tail.contains("no end\n"), "{tail}");

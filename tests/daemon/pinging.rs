@@ -46,14 +46,14 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_files_are_fit() {
     };
     let mark = fleet["a"].log().mark();
     proxy.set(Mode::Reset);
-    silent("the database is not reachable", mark);
+    silent("the database is unreachable", mark);
     proxy.set(Mode::Ok);
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
     let mark = fleet["a"].log().mark();
     fleet.configure("a", &text(&schedule, &service.url).replace(NEVER, "odd"));
     fleet["a"].signal(Signal::HUP);
-    silent("the schedule files have problems", mark);
+    silent("the configuration files have problems", mark);
     fleet.configure("a", &text(&schedule, &service.url));
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);

@@ -172,7 +172,7 @@ fn a_job_that_goes_on_without_its_lease_is_not_killed_and_its_result_is_recorded
     cluster.stop(Shutdown::Immediate);
     let late = fleet["a"].wait_for_event("lock.renew_late", |_| true);
     assert!(
-        late["message"].as_str().unwrap().contains("its job goes on, but others may take the lock in "),
+        late["message"].as_str().unwrap().contains("its job continues but another holder can take the lock."),
         "{late:#}"
     );
     let over = std::time::Instant::now() + schedule.ttl() + schedule.heartbeat();
@@ -180,7 +180,13 @@ fn a_job_that_goes_on_without_its_lease_is_not_killed_and_its_result_is_recorded
     assert!(is_alive(held.pid), "it was killed");
     cluster.start_again();
     let lost = fleet["a"].wait_for_event("lock.lost", |_| true);
-    assert!(lost["message"].as_str().unwrap().ends_with("its job goes on without it (`on_lease_lost`)"), "{lost:#}");
+    assert!(
+        lost["message"]
+            .as_str()
+            .unwrap()
+            .ends_with("Its job continues without the lock, as `on_lease_lost` specifies."),
+        "{lost:#}"
+    );
     assert!(is_alive(held.pid), "it was killed");
     let_go(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == held.run && run.state == "succeeded");

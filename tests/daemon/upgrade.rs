@@ -317,12 +317,12 @@ fn the_service_manager_hears_of_a_reload_and_its_end_and_nothing_of_a_stop() {
     let ready = manager.wait_for(0, "READY=1");
     fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
-    manager.wait_for(ready, "STATUS=1 job, 1 run here");
+    manager.wait_for(ready, "STATUS=1 job, 1 running on this host");
     let before = manager.heard().len();
     upgrade(&fleet, &a);
     let reloading = manager.wait_for(before, "RELOADING=1\nMONOTONIC_USEC=");
     manager.wait_for(reloading, "READY=1");
-    manager.wait_for(reloading, "STATUS=1 job, 1 run here, 1 daemon live");
+    manager.wait_for(reloading, "STATUS=1 job, 1 running on this host, 1 live daemon");
     assert!(manager.heard().iter().all(|word| !word.starts_with("STOPPING")), "{:?}", manager.heard());
 }
 

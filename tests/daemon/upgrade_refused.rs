@@ -94,7 +94,7 @@ fn a_program_that_is_broken_does_not_take_over_and_a_good_one_does_after_it() {
     replace_by_script(&fleet, "exit 0");
     let reason = refused(&daemon);
     let refused_at = Utc::now();
-    assert!(reason.contains("can't be executed"), "{reason}");
+    assert!(reason.contains("cannot execute the new binary"), "{reason}");
     assert_goes_on(&fleet, &database, &running);
     database.wait_for_run("new", "goes on", |run| run.scheduled_at > refused_at && run.state == "succeeded");
     assert!(daemon.log().events("daemon.upgraded").is_empty(), "nobody has taken over");
@@ -137,7 +137,7 @@ fn what_is_the_running_daemons_own_can_not_change_by_an_upgrade() {
     for (config, word) in [
         (schedule.clone().url(other.url()).on("a"), "database.url"),
         (schedule.on("other"), "daemon.host"),
-        (schedule.on("a").replace("* * * * * *", "61 * * * * *"), "the schedule on disk is not fit"),
+        (schedule.on("a").replace("* * * * * *", "61 * * * * *"), "the configuration on disk is invalid"),
     ] {
         fleet.configure("a", &config);
         let reason = refused(&daemon);
@@ -177,7 +177,7 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
     };
     eventually_some("it waits for its output to be taken", PATIENCE, waits);
     let reason = refused(&daemon);
-    assert!(reason.contains("after 3s"), "{reason}");
+    assert!(reason.contains("within 3s"), "{reason}");
     assert_goes_on(&fleet, &database, &running);
     kill_process(writer, Signal::CONT).unwrap();
     pause(&fleet, &database, "tick");
@@ -205,7 +205,7 @@ fn a_run_that_is_being_stopped_holds_an_upgrade_up_and_not_for_long() {
         || fleet.ledger().read().of_run(&running.run).any(|entry| entry.mark == crate::support::ledger::Mark::Term);
     eventually_some("it is told to end", PATIENCE, || told().then_some(()));
     let reason = refused(&daemon);
-    assert!(reason.contains("1 run being started, stopped or written"), "{reason}");
+    assert!(reason.contains("1 run still starting, stopping or being recorded"), "{reason}");
     assert_goes_on(&fleet, &database, &other);
     database.wait_for_run("job", "is killed", |run| run.id == running.run && run.is_final());
     upgrade(&fleet, &daemon);

@@ -119,7 +119,7 @@ fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
     assert_eq!(field(&held_off, "PRIORITY"), "4");
     assert_eq!(Some(field(&held_off, "CRONLATCH_HOLDER_HOST")), first.host.as_deref());
     assert_eq!(field(&held_off, "CRONLATCH_LOCK"), "disk");
-    assert!(field(&held_off, "MESSAGE").contains("is held off"));
+    assert!(field(&held_off, "MESSAGE").contains("is blocked"));
 
     at.must(&format!("kill -KILL {}", at.property(UNIT, "MainPID")));
     eventually("nothing of it is left", PATIENCE, || at.processes(UNIT).is_empty());

@@ -84,6 +84,10 @@ enum Standing {
     Ending(FencingToken),
 }
 
+fn warn_unreadable(cause: &str) {
+    tracing::warn!("Cannot read the files of earlier offline runs. They stay unrecorded until the next start: {cause}");
+}
+
 impl Alone {
     /// Those of a state directory.
     pub fn new(state_dir: Option<&Path>) -> Self {
@@ -100,8 +104,8 @@ impl Alone {
         let reading = tokio::task::spawn_blocking(move || Page::all_in(&folder));
         let left = match timeout(PATIENCE, reading).await {
             Ok(Ok(left)) => left,
-            Ok(Err(panic)) => return tracing::warn!("what ran without the database can't be read: {panic}"),
-            Err(_) => return tracing::warn!("what ran without the database can't be read: the disk hangs"),
+            Ok(Err(panic)) => return warn_unreadable(&panic.to_string()),
+            Err(_) => return warn_unreadable("reading the state directory timed out"),
         };
         for (page, begun, ending) in left {
             let page = Arc::new(page);

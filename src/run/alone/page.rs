@@ -59,15 +59,23 @@ impl Page {
             Err(_) => Err(io::ErrorKind::TimedOut.into()),
         };
         if let Err(error) = written {
-            tracing::warn!("can't write how a run ended to {}: {error}", path.display());
+            tracing::warn!(
+                "Cannot save the result of an offline run to `{}`. The run will count as lost if the daemon stops \
+                 before the database is reachable. Cause: {error}",
+                path.display()
+            );
         }
     }
 
     /// Removes it. One that stays is recorded once more, which changes nothing.
     pub(super) async fn remove(self: Arc<Self>) {
+        let path = self.path.clone();
         let removing = tokio::task::spawn_blocking(move || std::fs::remove_file(&self.path));
         if !matches!(timeout(PATIENCE, removing).await, Ok(Ok(Ok(())))) {
-            tracing::warn!("what ran without the database is recorded, but its file can't be removed");
+            tracing::warn!(
+                "Cannot remove `{}`, the file of an offline run that is already recorded. It is safe to delete.",
+                path.display()
+            );
         }
     }
 

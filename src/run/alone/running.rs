@@ -49,7 +49,7 @@ impl Runner {
             HostLocked::Held if self.alone.hold_off(claim) => return Ok(BegunAlone::HeldOff),
             HostLocked::Held => return Ok(BegunAlone::Held),
         };
-        let folder = self.alone.folder.clone().ok_or_else(|| io::Error::other("there is no state directory"))?;
+        let folder = self.alone.folder.clone().ok_or_else(|| io::Error::other("no state directory is configured"))?;
         // It may be handed out ahead of its instant.
         let since = self.clock.now().max(assignment.due_at());
         let begun = Begun { claim: claim.clone(), since, followers: assignment.followers.clone() };

@@ -39,7 +39,7 @@ pub(super) async fn tell(spawner: &Spawner, job: &Job, which: Which, told: &Valu
     let is_told = done.is_ok();
     match done {
         Ok(()) => events::notice_sent(&job.name, name),
-        Err(why) => events::notice_failed(&job.name, &format!("{name}: {why}")),
+        Err(why) => events::notice_failed(&job.name, &format!("`{name}` command: {why}")),
     }
     is_told
 }

@@ -99,7 +99,9 @@ impl Occasion {
     fn why(&self) -> String {
         match self {
             Self::Ended { state, reason, .. } => reason.clone().unwrap_or_else(|| state.to_string()),
-            Self::Missed { count, reason, .. } => format!("missed {count}: {reason}"),
+            Self::Missed { count, reason, .. } => {
+                format!("missed {count} trigger{}: {reason}", if *count == 1 { "" } else { "s" })
+            }
         }
     }
 }
@@ -139,7 +141,7 @@ impl Notifier {
         match self.lines.queue(&job.name, Waiting { job: job.clone(), subject }) {
             Queued::Waits => {}
             Queued::InPlaceOfTheOldest => events::notice_dropped(&job.name),
-            Queued::Closed => events::notice_failed(&job.name, "the daemon is ending"),
+            Queued::Closed => events::notice_failed(&job.name, "the daemon is shutting down"),
         }
     }
 

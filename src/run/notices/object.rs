@@ -87,6 +87,6 @@ pub(super) fn reason_of_silence(silence: &Silence, due: Due) -> String {
     let allowed = format!("alert_if_no_success is {}", human(silence.alert_after));
     match due {
         Due::Alert => format!("no success for {}; {allowed}", human(silence.quiet)),
-        Due::End => format!("it has succeeded again; {allowed}"),
+        Due::End => format!("the job has succeeded again; {allowed}"),
     }
 }

@@ -75,9 +75,9 @@ impl Pings {
         });
         match queued {
             Some(Queued::Waits) => {}
-            Some(Queued::Closed) => events::ping_failed(job, &url.shown(), "the daemon is ending"),
+            Some(Queued::Closed) => events::ping_failed(job, &url.shown(), "the daemon is shutting down"),
             Some(Queued::InPlaceOfTheOldest) | None => {
-                events::ping_failed(job, &url.shown(), "too many pings are on their way");
+                events::ping_failed(job, &url.shown(), "too many pings are queued");
             }
         }
     }
@@ -171,7 +171,7 @@ pub async fn ping_once(url: &PingUrl) -> Result<(), String> {
     match sent.await {
         Ok(answer) => answer.map_err(|refused| refused.why),
         // A panic was told by the hook.
-        Err(_) => Err("the request broke off".to_owned()),
+        Err(_) => Err("the request was aborted".to_owned()),
     }
 }
 
@@ -187,13 +187,13 @@ fn judged<T>(sent: Result<T, ureq::Error>) -> Result<(), Refused> {
     match sent {
         Ok(_) => Ok(()),
         Err(ureq::Error::StatusCode(code)) => Err(Refused {
-            why: format!("the service answered {code}"),
+            why: format!("the service returned HTTP {code}"),
             is_final: (400..500).contains(&code) && !LATER.contains(&code),
         }),
         Err(ureq::Error::Io(error)) => Err(again(&error.to_string())),
-        Err(ureq::Error::Timeout(_)) => Err(again("no answer in time")),
-        Err(ureq::Error::HostNotFound) => Err(again("its name is not known")),
-        Err(ureq::Error::ConnectionFailed) => Err(again("no connection")),
+        Err(ureq::Error::Timeout(_)) => Err(again("the request timed out")),
+        Err(ureq::Error::HostNotFound) => Err(again("cannot resolve the host name")),
+        Err(ureq::Error::ConnectionFailed) => Err(again("cannot connect")),
         Err(_) => Err(again("the request failed")),
     }
 }

@@ -105,7 +105,7 @@ impl Teller {
         let turn = match self.turn(job, notices, &occasion.end_of(&job.name, target)).await {
             Ok(Some(turn)) => turn,
             Ok(None) => return,
-            Err(error) => return events::notice_failed(&job.name, &format!("the history can't be read: {error}")),
+            Err(error) => return events::notice_failed(&job.name, &format!("cannot read the run history: {error}")),
         };
         let which = match turn.verdict {
             Verdict::Failure { .. } => Which::OnFailure,
@@ -115,7 +115,7 @@ impl Teller {
         let is_told = command::tell(&self.spawner, job, which, &what).await;
         let told = is_told.then(|| turn.verdict.told(&turn.standing));
         if let Err(error) = self.stop(&turn.telling, told).await {
-            events::notice_failed(&job.name, &format!("it may be told again, for that can't be noted: {error}"));
+            events::notice_failed(&job.name, &format!("cannot record its delivery, so it may be repeated: {error}"));
         }
     }
 
@@ -127,14 +127,16 @@ impl Teller {
             Ok(true) => {}
             Ok(false) => return,
             // It is found again.
-            Err(error) => return tracing::debug!("can't tell of a silence: {error}"),
+            Err(error) => {
+                return tracing::debug!("Cannot start the overdue alert for job {} and will retry: {error}", job.name);
+            }
         }
         if !self.say_silence(job, silence, due).await {
             return;
         }
         let told_for = (due == Due::Alert).then_some(silence.since);
         if let Err(error) = tried(|| self.store.stop_alert(&telling, told_for)).await {
-            events::notice_failed(&job.name, &format!("it may be told again, for that can't be noted: {error}"));
+            events::notice_failed(&job.name, &format!("cannot record its delivery, so it may be repeated: {error}"));
         }
     }
 
@@ -182,7 +184,7 @@ impl Teller {
                 }
             }
             if Instant::now() >= until {
-                events::notice_failed(&job.name, "other hosts tried to tell all the time");
+                events::notice_failed(&job.name, "timed out waiting for other hosts to finish their notifications");
                 return Ok(None);
             }
             tokio::time::sleep(PAUSE).await;

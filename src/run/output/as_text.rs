@@ -9,5 +9,5 @@ pub(super) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
     let text = String::deserialize(from)?;
-    text.chars().map(|c| u8::try_from(c).map_err(|_| D::Error::custom("a character that stands for no byte"))).collect()
+    text.chars().map(|c| u8::try_from(c).map_err(|_| D::Error::custom("character is outside the byte range"))).collect()
 }

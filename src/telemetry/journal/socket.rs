@@ -48,7 +48,7 @@ impl JournalSocket {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut ancillary = SendAncillaryBuffer::new(&mut space);
         let files = [file.as_fd()];
-        assert!(ancillary.push(SendAncillaryMessage::ScmRights(&files)), "there is space for one descriptor");
+        assert!(ancillary.push(SendAncillaryMessage::ScmRights(&files)), "the buffer has space for one descriptor");
         let to = SocketAddrUnix::new(&self.path)?;
         let nothing = [IoSlice::new(&[])];
         rustix::io::retry_on_intr(|| sendmsg_addr(&self.socket, &to, &nothing, &mut ancillary, SendFlags::NOSIGNAL))?;
