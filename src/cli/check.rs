@@ -9,8 +9,12 @@ use crate::config::{self, InWords, Loaded, Problem, Settings};
 use crate::job::OnLeaseLost;
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch check
+  cronlatch check --config ./cronlatch.toml
+  cronlatch check --json")]
 pub(super) struct Check {
-    /// One JSON array of problems, warnings and what each job does, instead of text
+    /// Print errors, warnings and job schedule descriptions as a JSON array
     #[arg(long)]
     json: bool,
 }
@@ -32,7 +36,10 @@ impl Check {
             print(&problems.chain(warnings).chain(words).collect::<String>())?;
         }
         if !loaded.problems.is_empty() {
-            return Err(Failure::config(counted(loaded.problems.len(), "problem")));
+            return Err(Failure::config(format!(
+                "found {} in the configuration",
+                counted(loaded.problems.len(), "problem")
+            )));
         }
         match &loaded.settings {
             Some(settings) if !self.json => print(&summary(path, &loaded, settings)),
@@ -47,7 +54,7 @@ fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
         0 => String::new(),
         number => format!(", {}", counted(number, "warning")),
     };
-    format!("{}: {jobs}, no problem{warnings}\n{}\n", path.display(), outage_tolerance(loaded, settings))
+    format!("{}: {jobs}, no problems{warnings}\n{}\n", path.display(), outage_tolerance(loaded, settings))
 }
 
 /// States the longest database outage that every job survives, and names the job that limits it if its timing is its own.
@@ -58,7 +65,7 @@ fn outage_tolerance(loaded: &Loaded, settings: &Settings) -> String {
     let timing = weakest.map_or(settings.lock, |job| job.timing);
     let limit = weakest.filter(|_| timing != settings.lock).map(|job| format!(" (limited by {})", job.name));
     let outage = human(timing.survived_outage());
-    format!("an outage of the database of up to {outage} stops no running job{}", limit.unwrap_or_default())
+    format!("Running jobs survive a database outage of up to {outage}{}.", limit.unwrap_or_default())
 }
 
 /// What `Display` says, for programs in its parts too.

@@ -18,29 +18,35 @@ use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch next
+  cronlatch next nightly-backup -n 10
+  cronlatch next --expr '15 2 * * MON-FRI' --timezone Europe/Berlin
+  cronlatch next --expr 'H 3 * * *' --name nightly-backup --from 2027-01-01")]
 pub(super) struct Next {
-    /// Only this job
+    /// Show only this job [default: all enabled jobs]
     #[arg(conflicts_with = "expr")]
     job: Option<String>,
-    /// A crontab expression instead of the schedule file; may be repeated
+    /// Evaluate this cron expression instead of the configured jobs (repeatable)
     #[arg(long)]
     expr: Vec<String>,
-    /// The job's name, which H in an expression is derived from
+    /// Job name from which `H` in `--expr` is derived
     #[arg(long, requires = "expr", value_parser = |name: &str| JobName::new(name))]
     name: Option<JobName>,
-    /// The time zone of the expressions, of --from and of what is shown [default: UTC; for jobs their own]
+    /// Time zone for `--expr`, `--from` and the output [default: each job's time zone, or UTC with `--expr`]
     #[arg(long, value_parser = parse_zone)]
     timezone: Option<Tz>,
-    /// How many
+    /// Number of run times to show, from 1 to 10000
     #[arg(short = 'n', default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     count: u32,
-    /// Instants later than this one: 2026-12-02T08:00:00Z; or in the time zone: 2026-12-02T08:00, 08:00, or 2026-12-02 for its midnight [default: now]
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// Show run times after this time: a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02T08:00 or 08:00),
+    /// a date (2026-12-02, meaning midnight) or a duration from now (24h) [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     from: Option<Typed>,
-    /// Show instants in UTC
+    /// Show times in UTC
     #[arg(long)]
     utc: bool,
-    /// One JSON array instead of a table
+    /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
 }
@@ -79,7 +85,7 @@ impl Next {
         if self.json {
             return print_json(&ticks.iter().map(|tick| self.object(tick)).collect::<Vec<_>>());
         }
-        if ticks.is_empty() { print("nothing is scheduled\n") } else { print(&self.table(ticks, now)) }
+        if ticks.is_empty() { print("No runs are scheduled.\n") } else { print(&self.table(ticks, now)) }
     }
 
     fn typed(&self) -> Result<Ticking, Failure> {
@@ -87,7 +93,7 @@ impl Next {
         let reading = Reading { job: self.name.as_ref(), ..Reading::in_zone(zone) };
         let schedule = Schedule::read(&self.expr, &reading).map_err(|error| match &error {
             InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => {
-                Failure::usage(format!("{error}, or name the job with --name NAME"))
+                Failure::usage(format!("{error} To use `H` here, pass the job name with `--name NAME`."))
             }
             _ => Failure::usage(error.to_string()),
         })?;
@@ -102,7 +108,7 @@ impl Next {
         match (&self.job, found.as_slice()) {
             (Some(name), [job]) if job.schedule.is_by_hand() => {
                 let words = job.ticks_in_words();
-                Ok(Asked::Never(format!("{name} has no instants of its own: it runs {words}\n")))
+                Ok(Asked::Never(format!("Job {name} has no schedule of its own. It runs {words}.\n")))
             }
             (_, [_, ..]) => {
                 let ticking = found.into_iter().filter(|job| !job.schedule.is_by_hand());
@@ -114,7 +120,7 @@ impl Next {
             }
             (Some(job), []) => {
                 let meant = did_you_mean(job, loaded.jobs.iter().map(|known| known.name.as_str()));
-                Err(Failure::usage(format!("no enabled job {job:?} in {}{meant}", path.display())))
+                Err(Failure::usage(format!("no enabled job named {job:?} in {}{meant}", path.display())))
             }
             (None, []) => Ok(Asked::Ticking(Vec::new())),
         }
@@ -141,7 +147,7 @@ impl Next {
     /// `--from`, by the clocks of a zone where it has no offset.
     fn later_than(&self, zone: Tz, now: DateTime<Utc>) -> Result<DateTime<Utc>, Failure> {
         let Some(from) = &self.from else { return Ok(now) };
-        from.at(zone, now, Side::Future).map_err(|error| Failure::usage(format!("--from {error}")))
+        from.at(zone, now, Side::Future).map_err(|error| Failure::usage(format!("invalid `--from` value {error}")))
     }
 
     fn table(&self, ticks: Vec<Tick>, now: DateTime<Utc>) -> String {
@@ -149,7 +155,7 @@ impl Next {
         let is_splayed = ticks.iter().any(|tick| tick.starts_at > tick.at);
         let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Fit::Wraps));
         let starts: Option<Column<'_>> = is_splayed.then_some(("STARTS", Fit::Whole));
-        let rest = [(at.as_str(), Fit::Whole)].into_iter().chain(starts).chain([("THAT IS", Fit::Whole)]);
+        let rest = [(at.as_str(), Fit::Whole)].into_iter().chain(starts).chain([("DUE", Fit::Whole)]);
         let columns: Vec<_> = job.into_iter().chain(rest).collect();
         let cells = |tick: Tick| {
             let name = tick.name.clone().filter(|_| self.expr.is_empty());

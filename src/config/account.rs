@@ -47,8 +47,8 @@ impl Accounts {
     fn refusals_of(&mut self, job: &NamedJob, keys: &TypedJob, uid: Uid, gid: Gid) -> Vec<Problem> {
         let (user, group) = (&keys.process.user, &keys.process.group);
         if uid.is_root() {
-            let wrong = "missing, and the daemon runs as root";
-            let remedy = "write user = \"NAME\", or user = \"root\" if the job needs that";
+            let wrong = "This key is required because the daemon runs as root.";
+            let remedy = "Set `user = \"NAME\"`, or `user = \"root\"` if the job needs root privileges.";
             return missing(job, user, wrong, remedy).into_iter().collect();
         }
         let is_other = |answer: Answer<u32>, own: u32| match answer {
@@ -58,12 +58,12 @@ impl Accounts {
         };
         let user = named(user).filter(|(name, _)| is_other(self.user(name), uid.as_raw()));
         let user = user.map(|(_, place)| {
-            let wrong = format!("the daemon runs as user {uid}, and only root starts jobs as somebody else");
-            place.problem(wrong, "remove it, or run the daemon as root").resting_on_others()
+            let wrong = format!("The daemon runs as user ID {uid}, and only root can start jobs as another user.");
+            place.problem(wrong, "Remove the key, or run the daemon as root.").resting_on_others()
         });
         let group = group.typed().filter(|group| is_other(self.group(&group.value), gid.as_raw())).map(|group| {
-            let wrong = format!("the daemon runs as group {gid}, and only root starts jobs as another");
-            group.place.problem(wrong, "remove it, or run the daemon as root").resting_on_others()
+            let wrong = format!("The daemon runs as group ID {gid}, and only root can start jobs as another group.");
+            group.place.problem(wrong, "Remove the key, or run the daemon as root.").resting_on_others()
         });
         user.into_iter().chain(group).collect()
     }
@@ -71,11 +71,11 @@ impl Accounts {
     /// What a daemon on another host, or as another user, would stumble over.
     pub fn doubts(&mut self, job: &NamedJob, keys: &TypedJob) -> Vec<Problem> {
         let (user, group) = (&keys.process.user, &keys.process.group);
-        let wrong = "missing, so a daemon that runs as root refuses the job";
-        let remedy = "write user = \"NAME\", or user = \"@daemon\" for the daemon's own, whoever that is";
+        let wrong = "This key is not set, so a daemon running as root will reject the job.";
+        let remedy = "Set `user = \"NAME\"`, or `user = \"@daemon\"` to run the job as the daemon's user.";
         let missing = missing(job, user, wrong, remedy);
-        let unknown = |what| format!("no {what} of this name on this host");
-        const REMEDY: &str = "make it before the job is due, or mend the name";
+        let unknown = |what| format!("This {what} does not exist on this host.");
+        const REMEDY: &str = "Create it before the job is due, or correct the name.";
         let user = named(user).filter(|(name, _)| self.user(name) == Answer::Nobody);
         let user = user.map(|(_, place)| place.problem(unknown("user"), REMEDY));
         let group = group.typed().filter(|group| self.group(&group.value) == Answer::Nobody);

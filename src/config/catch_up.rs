@@ -45,7 +45,12 @@ impl TypedCatchUp {
             max_runs: section.field("catch_up_max_runs", |value| value.whole_number(1..=MOST_RUNS)),
             spacing: section.field("catch_up_spacing", |value| {
                 let spacing = value.duration(Duration::ZERO)?;
-                let refused = || value.refuse("too long: at most 1day", "write it like catch_up_spacing = \"30s\"");
+                let refused = || {
+                    value.refuse(
+                        "The duration must be at most 1 day.",
+                        "Use a value such as `catch_up_spacing = \"30s\"`.",
+                    )
+                };
                 if spacing > DAY { Err(refused()) } else { Ok(spacing) }
             }),
         }
@@ -76,8 +81,8 @@ impl TypedCatchUp {
     /// What means nothing among a job's own keys, which were merged into `keys`. `has_instants` is
     /// whether the job ticks by itself; `None` if that is not known.
     pub fn meaningless(&self, keys: &Self, has_instants: Option<bool>) -> Vec<Problem> {
-        const TICKING: &str = "schedule, every or at";
-        const ALL: &str = "catch_up = \"all\"";
+        const TICKING: &str = "`schedule`, `every` or `at`";
+        const ALL: &str = "`catch_up = \"all\"`";
         let found = match (has_instants, &keys.policy) {
             (Some(false), _) => [
                 self.policy.needs("catch_up", TICKING),

@@ -11,7 +11,7 @@ pub fn read_command(section: &mut Section<'_>) -> Field<Command> {
         (command, Field::Absent) => command,
         (Field::Absent, shell) => shell,
         (Field::Typed(_), Field::Typed(shell)) => {
-            section.push(shell.place.problem("command is there too", "keep one of the two"));
+            section.push(shell.place.problem("A job cannot have both `command` and `shell`.", "Remove one of them."));
             Field::Refused
         }
         _ => Field::Refused,
@@ -22,15 +22,17 @@ pub fn read_command(section: &mut Section<'_>) -> Field<Command> {
 pub fn read_shell(value: &Value<'_>) -> Result<Command, Refused> {
     let line = value.c_string()?;
     if line.trim().is_empty() {
-        return Err(value.refuse("an empty line", format!("write {} = \"PROGRAM | PROGRAM\"", value.key)));
+        return Err(
+            value.refuse("The shell command is empty.", format!("Use `{} = \"PROGRAM | PROGRAM\"`.", value.key))
+        );
     }
     Ok(Command::Shell(line))
 }
 
 fn read_own_argv(value: &Value<'_>) -> Result<Command, Refused> {
     if value.is_string() {
-        let remedy = "write command = [\"PROGRAM\", \"ARGUMENT\"], or shell = \"...\" for a line of /bin/sh";
-        return Err(value.refuse("expected a list of strings, not a string", remedy));
+        let remedy = "Use `command = [\"PROGRAM\", \"ARGUMENT\"]`, or `shell = \"...\"` for a /bin/sh command line.";
+        return Err(value.refuse("Expected a list of strings, found a string.", remedy));
     }
     read_argv(value)
 }
@@ -39,8 +41,8 @@ fn read_own_argv(value: &Value<'_>) -> Result<Command, Refused> {
 pub fn read_argv(value: &Value<'_>) -> Result<Command, Refused> {
     let argv: Vec<String> = value.list_of(Value::c_string)?.into_iter().map(|argument| argument.value).collect();
     if argv.first().is_none_or(String::is_empty) {
-        let remedy = format!("write {} = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]", value.key);
-        return Err(value.refuse("names no program", remedy));
+        let remedy = format!("Use `{} = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]`.", value.key);
+        return Err(value.refuse("The program name is missing.", remedy));
     }
     Ok(Command::Argv(argv))
 }
@@ -56,10 +58,12 @@ pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, Refused> 
 
 fn judge_variable(name: &str) -> Result<(), (&'static str, &'static str)> {
     match name {
-        "" => Err(("a variable without a name", "name it")),
-        name if name.contains(['=', '\0']) => Err(("a variable's name can't hold '=' or NUL", "rename it")),
+        "" => Err(("The variable name is empty.", "Give the variable a name.")),
+        name if name.contains(['=', '\0']) => {
+            Err(("A variable name cannot contain '=' or NUL.", "Rename the variable."))
+        }
         name if name.starts_with("CRONLATCH_") => {
-            Err(("names that start with CRONLATCH_ are set by cronlatch", "rename it"))
+            Err(("Names that start with `CRONLATCH_` are reserved.", "Rename the variable."))
         }
         _ => Ok(()),
     }

@@ -19,34 +19,34 @@ pub struct PostgresUrl(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidDatabaseUrl {
     /// Neither of the two databases.
-    #[error("not a URL of PostgreSQL or SQLite")]
+    #[error("This is not a PostgreSQL or SQLite URL.")]
     Scheme,
     /// Nothing behind the scheme.
-    #[error("names no database")]
+    #[error("The URL does not specify a database.")]
     Empty,
     /// A space, a line feed, NUL.
-    #[error("holds white space or control characters")]
+    #[error("The URL contains whitespace or control characters.")]
     Space,
     /// Not a number where the port belongs: as a rule a password with a `/` or `#` in it.
-    #[error("the port is not a number")]
+    #[error("The port is not a valid number.")]
     Port,
     /// `@`, `#`, `/` or `?` where it ends the user and password too early or too late.
-    #[error("an '@', '#', '/' or '?' of the user, the password or a parameter is not escaped")]
+    #[error("The user name, the password or a parameter contains an unescaped '@', '#', '/' or '?'.")]
     Unescaped,
     /// A parameter that the driver would ignore, and with it what the writer relies on.
-    #[error("unknown parameter {0:?}")]
+    #[error("Unknown URL parameter `{0}`.")]
     Parameter(String),
     /// A parameter without a name that can be shown: it may be a piece of a password.
-    #[error("a parameter that is not NAME=VALUE")]
+    #[error("A URL parameter is not in the form `NAME=VALUE`.")]
     NoParameter,
     /// A path that starts at the current directory, which is another one for each caller.
-    #[error("not an absolute path")]
+    #[error("The database path must be absolute.")]
     Relative,
     /// SQLite in memory.
-    #[error("a database in memory is not shared with anybody")]
+    #[error("An in-memory database cannot be shared between processes.")]
     Memory,
     /// `?mode=...`.
-    #[error("parameters of SQLite are set by cronlatch")]
+    #[error("A SQLite URL cannot have parameters, because cronlatch sets them itself.")]
     SqliteParameters,
 }
 
@@ -55,14 +55,14 @@ impl InvalidDatabaseUrl {
     pub fn remedy(&self) -> Cow<'static, str> {
         let remedy = match self {
             Self::Parameter(name) => return Cow::Owned(remedy_of_parameter(name)),
-            Self::Scheme | Self::Empty => "write \"postgres://USER@HOST/DATABASE\" or \"sqlite:///PATH/TO/FILE.db\"",
-            Self::Space => "remove them; in a password a space is written %20",
-            Self::Port => "write HOST:PORT; in a password / is written %2F, # %23, ? %3F, : %3A and @ %40",
-            Self::Unescaped => "percent-encode it: @ is %40, # is %23, / is %2F, ? is %3F, : is %3A and % is %25",
-            Self::NoParameter => "write ?NAME=VALUE&NAME=VALUE; in a password ? is written %3F",
-            Self::Relative => "write three slashes and an absolute path: \"sqlite:///PATH/TO/FILE.db\"",
-            Self::Memory => "name a file: \"sqlite:///PATH/TO/FILE.db\"",
-            Self::SqliteParameters => "remove everything from the question mark on",
+            Self::Scheme | Self::Empty => "Use \"postgres://USER@HOST/DATABASE\" or \"sqlite:///PATH/TO/FILE.db\".",
+            Self::Space => "Remove them. In a password, encode a space as %20.",
+            Self::Port => "Use `HOST:PORT`. In a password, encode / as %2F, # as %23, ? as %3F, : as %3A and @ as %40.",
+            Self::Unescaped => "Percent-encode @ as %40, # as %23, / as %2F, ? as %3F, : as %3A and % as %25.",
+            Self::NoParameter => "Use `?NAME=VALUE&NAME=VALUE`. In a password, encode ? as %3F.",
+            Self::Relative => "Use three slashes, as in \"sqlite:///PATH/TO/FILE.db\".",
+            Self::Memory => "Use a file, as in \"sqlite:///PATH/TO/FILE.db\".",
+            Self::SqliteParameters => "Remove the question mark and everything after it.",
         };
         Cow::Borrowed(remedy)
     }
@@ -172,8 +172,8 @@ fn remedy_of_parameter(name: &str) -> String {
     let known = PARAMETERS.iter().chain(&OTHER_PARAMETERS).filter(|_| name.len() <= 64);
     let near = known.map(|known| (strsim::osa_distance(known, name), known)).min_by_key(|(distance, _)| *distance);
     match near {
-        Some((distance, near)) if distance <= name.chars().count().div_ceil(3) => format!("did you mean {near:?}?"),
-        _ => format!("remove it; the parameters are {}", PARAMETERS.join(", ")),
+        Some((distance, near)) if distance <= name.chars().count().div_ceil(3) => format!("Did you mean `{near}`?"),
+        _ => format!("Remove it. Supported parameters: {}.", PARAMETERS.join(", ")),
     }
 }
 
@@ -307,10 +307,10 @@ mod tests {
     #[test]
     fn a_parameter_that_the_driver_would_ignore_is_refused_without_its_value() {
         for (parameter, remedy) in [
-            ("ssl_mode", "did you mean \"sslmode\"?"),
-            ("sslmod", "did you mean \"sslmode\"?"),
-            ("passwrd", "did you mean \"password\"?"),
-            ("connect_timeout", "remove it; the parameters are sslmode, "),
+            ("ssl_mode", "Did you mean `sslmode`?"),
+            ("sslmod", "Did you mean `sslmode`?"),
+            ("passwrd", "Did you mean `password`?"),
+            ("connect_timeout", "Remove it. Supported parameters: sslmode, "),
         ] {
             let error = DatabaseUrl::parse(&format!("postgres://u@h/d?sslmode=require&{parameter}=hunter2"));
             let error = error.expect_err("it is unknown");

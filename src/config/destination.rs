@@ -29,26 +29,26 @@ pub fn unfit(job: &Job, place: &Place, user: Option<u32>) -> Option<Problem> {
 fn unfit_file(path: &Path, found: &Metadata, user: Option<u32>) -> Option<(String, &'static str)> {
     let shown = path.display();
     if found.is_symlink() {
-        let wrong = format!("{shown} is a symbolic link on this host, which is not followed");
-        return Some((wrong, "write the path of the file itself"));
+        let wrong = format!("On this host, {shown} is a symbolic link, and links are not followed for output.");
+        return Some((wrong, "Use the path of the link's target."));
     }
     if !found.is_file() {
-        let wrong = format!("{shown} is no regular file on this host, and nothing else is written to");
-        return Some((wrong, "write the path of a regular file, or output = \"discard\""));
+        let wrong = format!("On this host, {shown} is not a regular file, so output cannot be written to it.");
+        return Some((wrong, "Use the path of a regular file, or `output = \"discard\"`."));
     }
     let is_denied = user.is_some_and(|user| is_denied(found, user, WRITE));
-    let wrong = format!("the job's user may not write to {shown} on this host");
-    is_denied.then_some((wrong, "change its owner or its permissions, or write another path"))
+    let wrong = format!("The job's user cannot write to {shown} on this host.");
+    is_denied.then_some((wrong, "Change the file's owner or permissions, or use another path."))
 }
 
 /// Directories that are missing are made by the job's user.
 fn unfit_folder(folder: &Path, user: u32) -> Option<(String, &'static str)> {
     let (there, found) = folder.ancestors().find_map(|there| Some((there, fs::metadata(there).ok()?)))?;
     if !found.is_dir() {
-        return Some((format!("{} is no directory on this host", there.display()), "mend the path"));
+        return Some((format!("On this host, {} is not a directory.", there.display()), "Correct the path."));
     }
-    let wrong = format!("the job's user may not make files in {} on this host", there.display());
-    is_denied(&found, user, MAKE_FILES).then_some((wrong, "make a directory that belongs to that user"))
+    let wrong = format!("The job's user cannot create files in {} on this host.", there.display());
+    is_denied(&found, user, MAKE_FILES).then_some((wrong, "Create a directory owned by that user."))
 }
 
 /// Whether a user certainly lacks a permission. Nobody asks here for the groups of a user, so one that any group has

@@ -78,7 +78,7 @@ impl Canon {
 
     /// Adds a named value. Its length stands before it, so that no two lists of values look alike.
     pub fn add(&mut self, name: &str, value: impl fmt::Display) {
-        const TAKEN: &str = "a String takes all that is written";
+        const TAKEN: &str = "writing to a String cannot fail";
         self.value.clear();
         write!(self.value, "{value}").expect(TAKEN);
         self.text.push_str(name);

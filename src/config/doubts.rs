@@ -12,8 +12,8 @@ use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap};
 pub fn doubts(job: &Job, keys: &TypedJob) -> Vec<Problem> {
     let going_on = keys.outcome.on_lease_lost.typed().filter(|lost| lost.value == OnLeaseLost::Continue);
     let going_on = going_on.filter(|_| !job.runs_alone()).map(|lost| {
-        let wrong = "another host may run the job at the same time then";
-        lost.place.problem(wrong, "write \"kill\", or let the job refuse old values of CRONLATCH_FENCING_TOKEN")
+        let wrong = "If the lease is lost, another host can start the job while this run continues.";
+        lost.place.problem(wrong, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")
     });
     going_on.into_iter().chain(hasty(job, keys)).collect()
 }
@@ -23,8 +23,11 @@ fn hasty(job: &Job, keys: &TypedJob) -> Option<Problem> {
     let grace = job.timing.kill_grace();
     let wait_for = keys.wait_for.typed().filter(|wait_for| wait_for.value <= grace)?;
     matches!(job.overlap, Overlap::Replace(_)).then(|| {
-        let wrong = format!("not longer than kill_grace ({}), which the run that is stopped may take", human(grace));
-        wait_for.place.problem(wrong, "lengthen it").resting_on_others()
+        let wrong = format!(
+            "The wait can end before the replaced run has stopped, which can take up to `kill_grace` ({}).",
+            human(grace)
+        );
+        wait_for.place.problem(wrong, "Make `wait_for` longer than `kill_grace`.").resting_on_others()
     })
 }
 
@@ -43,7 +46,7 @@ impl Outputs {
             self.0.insert(file.pattern.clone(), job.name.clone());
             return None;
         };
-        let wrong = format!("jobs {first} and {} write to the same files, and each rotates them", job.name);
-        Some(place.problem(wrong, "put {job} into the path"))
+        let wrong = format!("Jobs {first} and {} write to the same files, and both rotate them.", job.name);
+        Some(place.problem(wrong, "Add `{job}` to the path."))
     }
 }

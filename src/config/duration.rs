@@ -14,16 +14,16 @@ const MOST: Duration = Duration::from_secs(100 * 366 * 24 * 60 * 60);
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum InvalidDuration {
     /// It can't be read.
-    #[error("not a duration: {0}")]
+    #[error("Invalid duration: {0}.")]
     Unreadable(#[from] humantime::DurationError),
     /// `"5M"`: five months to the parser, five minutes to whoever wrote it.
-    #[error("\"M\" would be months, minutes are \"m\"")]
+    #[error("The unit \"M\" (months) is not supported. The unit for minutes is \"m\".")]
     Months,
     /// Below what the key allows.
-    #[error("too short: at least {}", format_duration(*.0))]
+    #[error("The duration must be at least {}.", format_duration(*.0))]
     TooShort(Duration),
     /// Beyond [`MOST`].
-    #[error("too long: at most 100 years")]
+    #[error("The duration must be at most 100 years.")]
     TooLong,
 }
 

@@ -23,14 +23,19 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, Field<PathBuf>)
         && !address.ip().is_loopback()
         && token_file.is_absent()
     {
-        let remedy = "write token_file = \"/etc/cronlatch/http-token\" in [http], or listen on 127.0.0.1";
-        section.push(typed.place.problem("open to other machines without a token", remedy).resting_on_others());
+        let remedy = "Set `token_file = \"/etc/cronlatch/http-token\"` in [http], or listen on `127.0.0.1`.";
+        section.push(
+            typed
+                .place
+                .problem("Other machines could connect to this address without authentication.", remedy)
+                .resting_on_others(),
+        );
     }
     if let Some(typed) = writers.typed()
         && matches!(listen.value(), Some(Listen::Tcp(_)))
     {
-        let remedy = "remove it, or listen on \"unix:/run/cronlatch/http.sock\"";
-        section.push(typed.place.problem("means nothing without a unix socket", remedy).resting_on_others());
+        let remedy = "Remove it, or set `listen = \"unix:/run/cronlatch/http.sock\"`.";
+        section.push(typed.place.problem("This key applies only to a Unix socket.", remedy).resting_on_others());
     }
     let writers = writers.value_or(Vec::new()).into_iter().map(|user| user.value).collect::<BTreeSet<_>>();
     let settings = listen.value().map(|listen| HttpSettings {
@@ -43,19 +48,23 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, Field<PathBuf>)
 }
 
 fn read_listen(value: &Value<'_>) -> Result<Listen, Refused> {
-    const REMEDY: &str = "write listen = \"127.0.0.1:8470\" or listen = \"unix:/run/cronlatch/http.sock\"";
+    const REMEDY: &str = "Use `listen = \"127.0.0.1:8470\"` or `listen = \"unix:/run/cronlatch/http.sock\"`.";
     // `sun_path` holds 108 bytes with its NUL (unix(7)).
     const LONGEST_PATH: usize = 107;
     let text = value.c_string()?;
     let Some(path) = text.strip_prefix("unix:") else {
         let address = text.parse::<SocketAddr>();
-        return address.map(Listen::Tcp).map_err(|_| value.refuse("no address with a port, and no socket", REMEDY));
+        return address
+            .map(Listen::Tcp)
+            .map_err(|_| value.refuse("Expected an IP address with a port, or a Unix socket.", REMEDY));
     };
     if !path.starts_with('/') {
-        return Err(value.refuse("the socket's path is not absolute", REMEDY));
+        return Err(value.refuse("The socket path must be absolute.", REMEDY));
     }
     if path.len() > LONGEST_PATH {
-        return Err(value.refuse(format!("a socket's path has at most {LONGEST_PATH} bytes"), "choose a shorter one"));
+        return Err(
+            value.refuse(format!("The socket path is longer than {LONGEST_PATH} bytes."), "Use a shorter path.")
+        );
     }
     Ok(Listen::Unix(PathBuf::from(path)))
 }
@@ -95,13 +104,13 @@ pub enum UnfitTokenFile {
     #[error(transparent)]
     File(#[from] UnfitPasswordFile),
     /// A line that is neither empty, nor a comment, nor `read TOKEN` or `write TOKEN`.
-    #[error("line {0} is not \"read TOKEN\" or \"write TOKEN\"")]
+    #[error("Line {0} of the token file is malformed.")]
     Line(usize),
     /// A token that may be guessed, or that no header can hold.
-    #[error("the token of line {0} has not 16 to 512 characters of letters, digits and -._~+/=")]
+    #[error("The token on line {0} must be 16 to 512 characters long and contain only letters, digits and `-._~+/=`.")]
     Token(usize),
     /// Comments at most.
-    #[error("no token in it")]
+    #[error("The file contains no tokens.")]
     Empty,
 }
 
@@ -110,12 +119,12 @@ impl UnfitTokenFile {
     pub fn remedy(&self, path: &Path) -> String {
         match self {
             Self::File(UnfitPasswordFile::Unreadable(error)) if error.kind() == std::io::ErrorKind::NotFound => {
-                "create it: a line \"write TOKEN\", with a token from `openssl rand -hex 32`".to_owned()
+                "Create it with the line \"write TOKEN\", using a token from `openssl rand -hex 32`.".to_owned()
             }
-            Self::File(UnfitPasswordFile::Irregular) => "name a file with a token a line".to_owned(),
+            Self::File(UnfitPasswordFile::Irregular) => "Specify a file that contains one token per line.".to_owned(),
             Self::File(unfit) => unfit.remedy(path),
-            Self::Line(_) | Self::Empty => "write lines \"read TOKEN\" or \"write TOKEN\"".to_owned(),
-            Self::Token(_) => "make one with `openssl rand -hex 32`".to_owned(),
+            Self::Line(_) | Self::Empty => "Use lines of the form \"read TOKEN\" or \"write TOKEN\".".to_owned(),
+            Self::Token(_) => "Generate one with `openssl rand -hex 32`.".to_owned(),
         }
     }
 }
@@ -174,12 +183,12 @@ mod tests {
     #[test]
     fn a_line_that_is_not_fit_is_told_by_its_number_and_not_quoted() {
         let unfit = |text: &str| HttpTokens::parse(text).unwrap_err().to_string();
-        assert_eq!(unfit("# none\n"), "no token in it");
-        assert_eq!(unfit("\n0123456789abcdef0"), "line 2 is not \"read TOKEN\" or \"write TOKEN\"");
-        assert!(unfit("admin 0123456789abcdef").starts_with("line 1 is not"));
+        assert_eq!(unfit("# none\n"), "The file contains no tokens.");
+        assert_eq!(unfit("\n0123456789abcdef0"), "Line 2 of the token file is malformed.");
+        assert!(unfit("admin 0123456789abcdef").starts_with("Line 1 of the token file is malformed"));
         for token in ["short", "0123456789abcdef with", "0123456789abcdefä"] {
             let said = unfit(&format!("write {token}"));
-            assert!(said.starts_with("the token of line 1") && !said.contains(token), "{said}");
+            assert!(said.starts_with("The token on line 1") && !said.contains(token), "{said}");
         }
     }
 }

@@ -18,8 +18,16 @@ pub fn list(folder: &Path, root: bool) -> (Vec<PathBuf>, Vec<Problem>) {
         Ok((metadata, files)) => (files, if root { unsafe_as_root(folder, &scope, &metadata) } else { Vec::new() }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => (Vec::new(), Vec::new()),
         Err(error) => {
-            let remedy = "let the user that runs cronlatch list it, or remove it";
-            (Vec::new(), vec![Problem::of_file(scope, folder.to_owned(), format!("can't be read: {error}"), remedy)])
+            let remedy = "Make it readable by the user that runs cronlatch, or remove it.";
+            (
+                Vec::new(),
+                vec![Problem::of_file(
+                    scope,
+                    folder.to_owned(),
+                    format!("Cannot read the directory: {error}."),
+                    remedy,
+                )],
+            )
         }
     }
 }

@@ -225,10 +225,10 @@ impl Loading {
         };
         if self.roster.is_empty() && self.syntax.is_empty() && !self.problems.iter().any(of_jobs) {
             let remedy = format!(
-                "write [jobs.NAME] with schedule and command, here or in {}",
+                "Add a [jobs.NAME] table with `schedule` and `command` to this file or to `{}`.",
                 folder.join("NAME.toml").display()
             );
-            self.problems.push(Problem::of_file(Scope::Settings, main.to_owned(), "no job is defined", remedy));
+            self.problems.push(Problem::of_file(Scope::Settings, main.to_owned(), "No jobs are defined.", remedy));
         }
     }
 

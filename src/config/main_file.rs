@@ -88,8 +88,9 @@ fn read_database(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Field<
         section.field("max_connections", |value| value.whole_number(LEAST_CONNECTIONS..=MOST_CONNECTIONS));
     let cluster = section.field("cluster", |value| value.checked(ClusterName::new));
     if url.is_absent() {
-        let remedy = "write url = \"postgres://USER@HOST/DATABASE\" in [database]; all hosts share it";
-        section.push(section.place().absent("url").problem("missing", remedy).resting_on_others());
+        let remedy =
+            "Set `url = \"postgres://USER@HOST/DATABASE\"` in [database]. All hosts must use the same database.";
+        section.push(section.place().absent("url").problem("This key is required.", remedy).resting_on_others());
     }
     if matches!(url.value(), Some(DatabaseUrl::Sqlite(_))) {
         let places = [
@@ -98,7 +99,7 @@ fn read_database(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Field<
             direct_url.typed().map(|typed| &typed.place),
         ];
         for place in places.into_iter().flatten() {
-            section.push(place.problem("means nothing with SQLite", "remove it").resting_on_others());
+            section.push(place.problem("This key has no effect with SQLite.", "Remove it.").resting_on_others());
         }
     }
     let settings = url.value().map(|url| DatabaseSettings {
@@ -126,8 +127,8 @@ fn read_url(value: &Value<'_>) -> Result<DatabaseUrl, Refused> {
 fn read_direct_url(value: &Value<'_>) -> Result<DatabaseUrl, Refused> {
     let url = read_url(value)?;
     if url.sqlite_path().is_some() {
-        let remedy = "write the URL that leads around the pooler to PostgreSQL";
-        return Err(value.secret().refuse("SQLite has no pooler", remedy));
+        let remedy = "Use a PostgreSQL URL that bypasses the connection pooler.";
+        return Err(value.secret().refuse("This key does not accept a SQLite URL.", remedy));
     }
     Ok(url)
 }
@@ -142,7 +143,7 @@ fn read_daemon(section: &mut Section<'_>) -> (Option<DaemonSettings>, Field<Tz>)
     let ping_url = section.secret_field("ping_url", read_ping_url);
     let ping_interval = section.field("ping_interval", |value| value.duration(SHORTEST_PING));
     if ping_url.is_absent()
-        && let Some(problem) = ping_interval.needs("ping_interval", "ping_url")
+        && let Some(problem) = ping_interval.needs("ping_interval", "`ping_url`")
     {
         section.push(problem);
     }
@@ -166,8 +167,8 @@ fn machine_name(section: &mut Section<'_>) -> Option<HostName> {
     let checked = HostName::new(&name);
     checked
         .map_err(|error| {
-            let wrong = format!("missing, and the machine's name {name:?} can't be taken: {error}");
-            section.push(section.place().absent("host").problem(wrong, "write host = \"NAME\" in [daemon]"));
+            let wrong = format!("This key is required because the system host name {name:?} is not valid. {error}");
+            section.push(section.place().absent("host").problem(wrong, "Set `host = \"NAME\"` in [daemon]."));
         })
         .ok()
 }
@@ -178,7 +179,7 @@ fn read_drain(value: &Value<'_>) -> Result<Drain, Refused> {
     }
     let refused = |Refused(mut problems): Refused| {
         let remedies = problems.iter_mut().filter_map(|problem| problem.remedy.as_mut());
-        remedies.for_each(|remedy| remedy.push_str(", or drain = \"infinite\""));
+        remedies.for_each(|remedy| remedy.push_str(" To wait without a limit, use `drain = \"infinite\"`."));
         Refused(problems)
     };
     value.duration(Duration::ZERO).map(Drain::Within).map_err(refused)

@@ -116,7 +116,7 @@ impl Making<'_> {
 
     fn command(&mut self) -> Option<Command> {
         if self.keys.command.is_absent() {
-            self.miss("command", "write command = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"] or shell = \"...\"");
+            self.miss("command", "Set `command = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]` or `shell = \"...\"`.");
         }
         self.keys.command.value()
     }
@@ -144,7 +144,8 @@ impl Making<'_> {
             OverlapWord::Skip => {}
         }
         if !self.keys.overlap.is_refused() {
-            self.problems.extend(self.job.keys.wait_for.needs("wait_for", "overlap = \"wait\" or \"replace\""));
+            self.problems
+                .extend(self.job.keys.wait_for.needs("wait_for", "`overlap = \"wait\"` or `overlap = \"replace\"`"));
         }
         Overlap::Skip
     }
@@ -155,7 +156,7 @@ impl Making<'_> {
             return OnCrash::Rerun { max: self.keys.max_reruns.value_or(MAX_RERUNS) };
         }
         if !self.keys.on_crash.is_refused() {
-            self.problems.extend(self.job.keys.max_reruns.needs("max_reruns", "on_crash = \"rerun\""));
+            self.problems.extend(self.job.keys.max_reruns.needs("max_reruns", "`on_crash = \"rerun\"`"));
         }
         OnCrash::Record
     }
@@ -186,7 +187,7 @@ impl Making<'_> {
     }
 
     fn miss(&mut self, key: &str, remedy: &str) {
-        self.problems.push(self.job.place.absent(key).problem("missing", remedy).resting_on_others());
+        self.problems.push(self.job.place.absent(key).problem("This key is required.", remedy).resting_on_others());
     }
 }
 

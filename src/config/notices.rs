@@ -69,7 +69,7 @@ impl TypedNotices {
         if notices.iter().any(|notice| notice.is_refused() || notice.value().flatten().is_some()) {
             return None;
         }
-        self.failures_before_notice.needs("failures_before_notice", "on_failure or on_recovery")
+        self.failures_before_notice.needs("failures_before_notice", "`on_failure` or `on_recovery`")
     }
 }
 
@@ -94,18 +94,21 @@ fn read_notice(value: &Value<'_>) -> Result<Notice, Refused> {
 
 /// What comes behind the address (`/start`, `/fail`) is put to its path.
 pub fn read_ping_url(value: &Value<'_>) -> Result<PingUrl, Refused> {
-    const REMEDY: &str = "write ping_url = \"https://HOST/PATH\"";
+    const REMEDY: &str = "Use `ping_url = \"https://HOST/PATH\"`.";
     let text = value.string()?;
     // None of the parser's messages quotes the address.
-    let url = Url::parse(&text).map_err(|error| value.refuse(format!("not an address: {error}"), REMEDY))?;
+    let url = Url::parse(&text).map_err(|error| value.refuse(format!("Invalid URL: {error}."), REMEDY))?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
-        return Err(value.refuse("not an address of http or https", REMEDY));
+        return Err(value.refuse("This is not an HTTP or HTTPS URL.", REMEDY));
     }
     if url.query().is_some() || url.fragment().is_some() {
-        return Err(value.refuse("has a query or a fragment, and /start and /fail must go behind its path", REMEDY));
+        return Err(value
+            .refuse("The URL cannot have a query or fragment, because /start and /fail are appended to it.", REMEDY));
     }
     if !url.username().is_empty() || url.password().is_some() {
-        return Err(value.refuse("has a user or a password in it, which is not sent", REMEDY));
+        return Err(
+            value.refuse("The URL cannot contain a user name or password, because they would not be sent.", REMEDY)
+        );
     }
     Ok(PingUrl::from_checked(url.as_str().trim_end_matches('/').to_owned()))
 }

@@ -56,7 +56,7 @@ impl TypedOutcome {
 
     /// What is wrong between a job's own keys and all of them, which are in `keys`.
     pub fn problems(&self, keys: &Self) -> Vec<Problem> {
-        const RETRIES: &str = "retries";
+        const RETRIES: &str = "`retries`";
         if keys.retries.value_or(0) == 0 && !keys.retries.is_refused() {
             let needy = [
                 self.retry_delay.needs("retry_delay", RETRIES),
@@ -74,11 +74,11 @@ impl TypedOutcome {
             return None;
         }
         let problem = if self.retry_max_delay.is_absent() && !self.retry_delay.is_absent() {
-            let wrong = format!("longer than retry_max_delay ({})", longest.place.seen_from(&delay.place));
-            delay.place.problem(wrong, "shorten it, or lengthen retry_max_delay")
+            let wrong = format!("This is longer than `retry_max_delay` ({}).", longest.place.seen_from(&delay.place));
+            delay.place.problem(wrong, "Decrease it, or increase `retry_max_delay`.")
         } else {
-            let wrong = format!("shorter than retry_delay ({})", delay.place.seen_from(&longest.place));
-            longest.place.problem(wrong, "lengthen it, or shorten retry_delay")
+            let wrong = format!("This is shorter than `retry_delay` ({}).", delay.place.seen_from(&longest.place));
+            longest.place.problem(wrong, "Increase it, or decrease `retry_delay`.")
         };
         Some(problem.resting_on_others())
     }
@@ -86,6 +86,10 @@ impl TypedOutcome {
 
 fn read_codes(value: &Value<'_>) -> Result<SuccessCodes, Refused> {
     let codes: BTreeSet<u8> = value.whole_numbers(0..=u8::MAX)?.into_iter().collect();
-    SuccessCodes::new(codes)
-        .ok_or_else(|| value.refuse("an empty list, so no run could succeed", "write success_codes = [0]"))
+    SuccessCodes::new(codes).ok_or_else(|| {
+        value.refuse(
+            "The list is empty, so no run could succeed.",
+            "List at least one exit code, as in `success_codes = [0]`.",
+        )
+    })
 }

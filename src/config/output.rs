@@ -42,7 +42,11 @@ impl TypedOutput {
             to: section.field("output", read_to),
             keep: section.field("output_keep", |value| {
                 value
-                    .record(&OUTPUT_KEEP, "write output_keep = { size = \"10M\", files = 5 }", TypedKeep::read)
+                    .record(
+                        &OUTPUT_KEEP,
+                        "Use a value such as `output_keep = { size = \"10M\", files = 5 }`.",
+                        TypedKeep::read,
+                    )
                     .map(Box::new)
             }),
         }
@@ -74,7 +78,7 @@ impl TypedOutput {
         if has_files || keys.to.is_refused() {
             return None;
         }
-        self.keep.needs("output_keep", "output = \"/PATH/TO/{job}.log\"")
+        self.keep.needs("output_keep", "`output = \"/PATH/TO/{job}.log\"`")
     }
 }
 
@@ -106,16 +110,14 @@ impl TypedKeep {
 }
 
 fn read_to(value: &Value<'_>) -> Result<To, Refused> {
-    const REMEDY: &str = "write output = \"log\", \"discard\" or \"/PATH/TO/{job}.log\"";
+    const REMEDY: &str = "Use \"log\", \"discard\" or an absolute path such as \"/PATH/TO/{job}.log\".";
     match value.c_string()?.as_str() {
         "log" => Ok(To::Log),
         "discard" => Ok(To::Discard),
-        pattern if !pattern.starts_with('/') => {
-            Err(value.refuse("neither \"log\" nor \"discard\" nor an absolute path", REMEDY))
-        }
+        pattern if !pattern.starts_with('/') => Err(value.refuse("Invalid output destination.", REMEDY)),
         // Nothing that could be rotated, on no host.
-        "/dev/null" => Err(value.refuse("no regular file", "write output = \"discard\"")),
-        "/dev/stdout" | "/dev/stderr" => Err(value.refuse("no regular file", "write output = \"log\"")),
+        "/dev/null" => Err(value.refuse("This is not a regular file.", "Use `output = \"discard\"`.")),
+        "/dev/stdout" | "/dev/stderr" => Err(value.refuse("This is not a regular file.", "Use `output = \"log\"`.")),
         pattern => {
             judge_pattern(pattern).map_err(|(wrong, remedy)| value.refuse(wrong, remedy))?;
             Ok(To::Files(pattern.to_owned()))
@@ -125,20 +127,20 @@ fn read_to(value: &Value<'_>) -> Result<To, Refused> {
 
 /// What is wrong with the pattern of an absolute path, and the remedy.
 fn judge_pattern(pattern: &str) -> Result<(), (String, String)> {
-    let known = || format!("write {}", PLACEHOLDERS.map(|name| format!("{{{name}}}")).join(", "));
+    let known = || format!("Supported placeholders: {}.", PLACEHOLDERS.map(|name| format!("{{{name}}}")).join(", "));
     if pattern.split('/').any(|part| part == "..") {
-        return Err(("a way up, \"..\", is in it".to_owned(), "write the path without it".to_owned()));
+        return Err(("The path cannot contain \"..\".".to_owned(), "Use a path without it.".to_owned()));
     }
     if pattern.ends_with('/') || pattern.ends_with("/.") {
-        return Err(("names a folder, not a file".to_owned(), "write the name of a file behind it".to_owned()));
+        return Err(("The path refers to a directory.".to_owned(), "Append a file name.".to_owned()));
     }
     let mut rest = pattern;
     while let Some(at) = rest.find(['{', '}']) {
         let Some((name, behind)) = rest[at..].strip_prefix('{').and_then(|opened| opened.split_once('}')) else {
-            return Err(("a brace without its other half".to_owned(), known()));
+            return Err(("The path has an unmatched brace.".to_owned(), known()));
         };
         if !PLACEHOLDERS.contains(&name) {
-            return Err((format!("{{{name}}} stands for nothing"), known()));
+            return Err((format!("Unknown placeholder {{{name}}}."), known()));
         }
         rest = behind;
     }

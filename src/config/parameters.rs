@@ -2,7 +2,7 @@ use super::document::{Field, PARAMETER, Refused, Section, Value, all};
 use super::problem::Problem;
 use crate::job::{Accepts, Parameter, Pattern};
 
-const REMEDY: &str = "write parameters = { day = { default = \"today\" } }";
+const REMEDY: &str = "Use a value such as `parameters = { day = { default = \"today\" } }`.";
 
 /// `parameters`.
 pub fn read_parameters(value: &Value<'_>) -> Result<Vec<Parameter>, Refused> {
@@ -12,10 +12,16 @@ pub fn read_parameters(value: &Value<'_>) -> Result<Vec<Parameter>, Refused> {
             value.record(&PARAMETER, REMEDY, |section| (Parts::read(section), section.place().clone()))?;
         let parameter = parts.parameter(name);
         if parts.values.typed().is_some() && parts.pattern.typed().is_some() {
-            return Err(place.problem("has values and a pattern", "keep one of the two").into());
+            return Err(place
+                .problem("A parameter cannot have both `values` and `pattern`.", "Remove one of them.")
+                .into());
         }
         let judged = parameter.default.as_deref().map(|default| parameter.judge(default)).transpose();
-        judged.map_err(|wrong| Refused::from(place.problem(format!("default: {wrong}"), "mend one of the two")))?;
+        judged.map_err(|wrong| {
+            Refused::from(
+                place.problem(format!("Invalid default: {wrong}."), "Change the default or the accepted values."),
+            )
+        })?;
         Ok(parameter)
     });
     all(read)
@@ -25,8 +31,8 @@ pub fn read_parameters(value: &Value<'_>) -> Result<Vec<Parameter>, Refused> {
 pub fn missing_default(parameters: &Field<Vec<Parameter>>) -> Option<Problem> {
     let typed = parameters.typed()?;
     let missing = typed.value.iter().find(|parameter| parameter.default.is_none())?;
-    let wrong = format!("{} has no default, and a run that nobody starts by hand needs one", missing.name);
-    Some(typed.place.problem(wrong, "give it a default, or let the job run by hand alone: schedule = []"))
+    let wrong = format!("Parameter {} has no default, but runs that start automatically need one.", missing.name);
+    Some(typed.place.problem(wrong, "Add a default, or set `schedule = []` to run the job only manually."))
 }
 
 struct Parts {
@@ -44,7 +50,7 @@ impl Parts {
             values: section.field("values", |value| {
                 Ok(value.list_of(Value::c_string)?.into_iter().map(|typed| typed.value).collect())
             }),
-            pattern: section.field("pattern", |value| value.checked(Pattern::new)),
+            pattern: section.field("pattern", |value| value.checked(read_pattern)),
         }
     }
 
@@ -58,10 +64,25 @@ impl Parts {
     }
 }
 
+fn read_pattern(text: String) -> Result<Pattern, String> {
+    Pattern::new(text).map_err(|error| {
+        let cause = error.trim_start_matches("error: ").trim_end_matches('.');
+        format!("Invalid regular expression: {cause}.")
+    })
+}
+
 /// The names become those of variables, which differ in more than capitals then.
 fn judge_name(value: &Value<'_>, name: &str) -> Result<(), Refused> {
     let is_fit = name.len() <= 64
         && name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
-    if is_fit { Ok(()) } else { Err(value.refuse("a parameter's name is of small letters, digits and _", "rename it")) }
+    if is_fit {
+        Ok(())
+    } else {
+        Err(value.refuse(
+            "A parameter name must start with a lowercase letter and consist of at most 64 lowercase letters, \
+             digits and underscores.",
+            "Rename the parameter.",
+        ))
+    }
 }

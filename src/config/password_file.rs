@@ -7,16 +7,16 @@ use std::path::Path;
 #[derive(Debug, thiserror::Error)]
 pub enum UnfitPasswordFile {
     /// It is not there, or not for this user.
-    #[error("can't be read: {0}")]
+    #[error("Cannot read the file: {0}.")]
     Unreadable(#[from] io::Error),
     /// A folder, a device, a pipe.
-    #[error("not a regular file")]
+    #[error("This is not a regular file.")]
     Irregular,
     /// Every user of the machine could read or change it.
-    #[error("readable or writable by others (mode {:04o})", .0 & 0o7777)]
+    #[error("The file is readable or writable by all users (mode {:04o}).", .0 & 0o7777)]
     Open(u32),
     /// No password in its first line.
-    #[error("its first line is empty")]
+    #[error("The first line of the file is empty.")]
     Empty,
 }
 
@@ -25,12 +25,12 @@ impl UnfitPasswordFile {
     pub fn remedy(&self, path: &Path) -> String {
         match self {
             Self::Unreadable(error) if error.kind() == io::ErrorKind::NotFound => {
-                "create it: one line, the password".to_owned()
+                "Create it with the password on the first line.".to_owned()
             }
-            Self::Unreadable(_) => "let the user that runs cronlatch read it".to_owned(),
-            Self::Irregular => "name a file with one line, the password".to_owned(),
-            Self::Open(_) => format!("chmod 640 {}", path.display()),
-            Self::Empty => "write the password into it".to_owned(),
+            Self::Unreadable(_) => "Make it readable by the user that runs cronlatch.".to_owned(),
+            Self::Irregular => "Specify a file that has the password on its first line.".to_owned(),
+            Self::Open(_) => format!("Run `chmod 640 {}`.", path.display()),
+            Self::Empty => "Put the password on that line.".to_owned(),
         }
     }
 }

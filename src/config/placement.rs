@@ -53,8 +53,8 @@ impl TypedPlacement {
     pub fn judge_alone(&self, keys: &Self) -> Option<Problem> {
         let own = self.when_unreachable.typed().filter(|own| own.value == WhenUnreachable::Run)?;
         (!keys.runs_alone() && !keys.run_on.is_refused()).then(|| {
-            let wrong = "without the database nobody can say which one host runs it";
-            own.place.problem(wrong, "write run_on = \"every\", or remove when_unreachable").resting_on_others()
+            let wrong = "A job that runs on one host needs the database to choose that host.";
+            own.place.problem(wrong, "Set `run_on = \"every\"`, or remove `when_unreachable`.").resting_on_others()
         })
     }
 
@@ -75,19 +75,21 @@ impl TypedPlacement {
         let chars = lock.as_str().chars().count();
         (self.run_on.value() == Some(RunOn::Every) && chars > MOST).then(|| {
             let wrong = format!(
-                "with run_on = \"every\" a lock's name has at most {MOST} characters ({}, less @ and a host's {}), \
-                 this one has {chars}",
+                "The lock name has {chars} characters, but the limit with `run_on = \"every\"` is {MOST} ({} minus \
+                 \"@\" and {} for the host name).",
                 Resource::MAX_CHARS,
                 HostName::MAX_CHARS
             );
-            place.problem(wrong, "write a shorter lock").resting_on_others()
+            place.problem(wrong, "Set `lock` to a shorter name.").resting_on_others()
         })
     }
 }
 
 fn read_pattern(value: &Value<'_>) -> Result<HostPattern, Refused> {
     HostPattern::new(value.string()?).map_err(|error| match error {
-        InvalidHostPattern::Length(_) => value.refuse(error.to_string(), "write it like hosts = [\"web-*\", \"db-1\"]"),
+        InvalidHostPattern::Length(_) => {
+            value.refuse(error.to_string(), "Use a value such as `hosts = [\"web-*\", \"db-1\"]`.")
+        }
         InvalidHostPattern::Forbidden(_) => value.place.problem_with_remedy_inside(error.to_string()).into(),
     })
 }

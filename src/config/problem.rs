@@ -32,7 +32,7 @@ pub struct Position {
 
 /// One thing that is wrong with the schedule files, with all that is needed to put it right.
 ///
-/// `Display` is one line, `FILE:LINE:COLUMN: KEY = VALUE: what is wrong; the remedy`, which editors can
+/// `Display` is one line, `FILE:LINE:COLUMN: KEY = VALUE: What is wrong. The remedy.`, which editors can
 /// jump to. No part of it ever holds a password.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Problem {
@@ -98,7 +98,7 @@ impl fmt::Display for Problem {
         }
         write!(f, " {}", self.wrong)?;
         if let Some(remedy) = &self.remedy {
-            write!(f, "; {remedy}")?;
+            write!(f, " {remedy}")?;
         }
         Ok(())
     }

@@ -56,7 +56,9 @@ impl TypedProcess {
             nice: section.field("nice", |value| value.whole_number(NICE)),
             linger: section.field("linger", read_linger),
             limits: section.field("limits", |value| {
-                value.record(&LIMITS, "write limits = { memory = \"512M\" }", TypedLimits::read).map(Box::new)
+                value
+                    .record(&LIMITS, "Use a value such as `limits = { memory = \"512M\" }`.", TypedLimits::read)
+                    .map(Box::new)
             }),
         }
     }
@@ -130,7 +132,9 @@ impl TypedLimits {
 fn read_linger(value: &Value<'_>) -> Result<Duration, Refused> {
     let linger = value.duration(Duration::ZERO)?;
     if linger > Job::MAX_LINGER {
-        return Err(value.refuse("too long: at most 24h", "start long-running processes with systemd-run"));
+        return Err(
+            value.refuse("The duration must be at most 24h.", "Start long-running processes with `systemd-run`.")
+        );
     }
     Ok(linger)
 }
@@ -144,46 +148,49 @@ fn read_user(value: &Value<'_>) -> Result<User, Refused> {
 
 /// The name of a user or a group. Whether there is one is the host's affair, here is told what can't be one.
 fn read_name(value: &Value<'_>, key: &str, example: &str) -> Result<String, Refused> {
-    let remedy = || format!("write its name, as in {key} = \"{example}\"");
+    let remedy = || format!("Use a name, as in `{key} = \"{example}\"`.");
     // Home, login name and groups hang on the name; a number may be another one's on the next host.
-    let numeric = || value.refuse("a numeric id, which may be another's on the next host", remedy());
+    let numeric = || {
+        let wrong = format!("Numeric {key} IDs are not supported because they can differ between hosts.");
+        value.refuse(wrong, remedy())
+    };
     if value.is_number() {
         return Err(numeric());
     }
     let name = value.c_string()?;
     let is_odd = |c: char| c.is_whitespace() || c.is_control() || matches!(c, ':' | '/' | ',');
     match name.as_str() {
-        "" => Err(value.refuse("names nobody", remedy())),
+        "" => Err(value.refuse("The name is empty.", remedy())),
         name if name.bytes().all(|byte| byte.is_ascii_digit()) => Err(numeric()),
         name if name.starts_with(['-', '+', '~', '@']) || name.contains(is_odd) => {
-            Err(value.refuse(format!("can't be the name of a {key}"), remedy()))
+            Err(value.refuse(format!("This is not a valid {key} name."), remedy()))
         }
         _ => Ok(name),
     }
 }
 
 fn read_umask(value: &Value<'_>) -> Result<Umask, Refused> {
-    const REMEDY: &str = "write its octal digits in quotes, as in umask = \"027\"";
+    const REMEDY: &str = "Use three octal digits in quotes, as in `umask = \"027\"`.";
     if value.is_number() {
-        return Err(value.refuse("a number, which TOML takes for a decimal one", REMEDY));
+        return Err(value.refuse("TOML reads an unquoted number as decimal.", REMEDY));
     }
     let text = value.string()?;
     let digits = if text.len() == 4 { text.strip_prefix('0') } else { Some(text.as_str()) };
     let digits = digits.filter(|digits| digits.len() == 3 && digits.bytes().all(|byte| (b'0'..=b'7').contains(&byte)));
     let mask = digits.and_then(|digits| u16::from_str_radix(digits, 8).ok());
-    mask.map(Umask).ok_or_else(|| value.refuse("not three octal digits", REMEDY))
+    mask.map(Umask).ok_or_else(|| value.refuse("Invalid umask.", REMEDY))
 }
 
 /// A text may hold a password, so it is read as a secret.
 fn read_stdin(value: &Value<'_>) -> Result<Stdin, Refused> {
-    const REMEDY: &str = "write stdin = \"TEXT\", or stdin = { file = \"/...\" }";
+    const REMEDY: &str = "Use `stdin = \"TEXT\"` or `stdin = { file = \"/...\" }`.";
     if value.is_string() {
         let text = value.string()?;
         return Ok(if text.is_empty() { Stdin::Empty } else { Stdin::Text(text) });
     }
     if !value.is_table() {
-        return Err(value.refuse("neither a text nor a table", REMEDY));
+        return Err(value.refuse("Expected a string or a table.", REMEDY));
     }
     let file = value.record(&STDIN, REMEDY, |section| section.field("file", Value::absolute_path))?;
-    file.value().map(Stdin::File).ok_or_else(|| value.refuse("names no file", REMEDY))
+    file.value().map(Stdin::File).ok_or_else(|| value.refuse("The table has no `file` key.", REMEDY))
 }

@@ -4,19 +4,21 @@
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum InvalidSize {
     /// It is no whole number with a unit.
-    #[error("not a size: a whole number with K, M, G or T behind it")]
+    #[error("A size must be an integer followed by K, M, G or T.")]
     Unreadable,
     /// `"512MB"`: 512,000,000 to some, 536,870,912 to others.
-    #[error("the unit {0} means powers of 1000 to some; {1} and {1}iB are powers of 1024")]
+    #[error(
+        "The unit {0} is ambiguous because it can mean powers of 1000. The units {1} and {1}iB are powers of 1024."
+    )]
     Decimal(String, char),
     /// `"512m"`: minutes elsewhere in the same file.
-    #[error("units are capital letters: K, M, G or T")]
+    #[error("The unit must be uppercase: K, M, G or T.")]
     SmallLetter,
     /// Below what the key allows.
-    #[error("too small: at least {}", in_words(*.0))]
+    #[error("The size must be at least {}.", in_words(*.0))]
     TooSmall(u64),
     /// Beyond what the system can count.
-    #[error("too large")]
+    #[error("The size is too large.")]
     TooLarge,
 }
 

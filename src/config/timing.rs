@@ -65,16 +65,16 @@ impl TypedTiming {
         };
         let anywhere = || merged.each().into_iter().find_map(|(_, field)| field.typed());
         let culprit: &Typed<Duration> =
-            culprit.or_else(anywhere).expect("the built-in defaults meet the rule, so one of the three was typed");
+            culprit.or_else(anywhere).expect("the default timing is valid, so at least one key is set");
         let place = &culprit.place;
         match error {
             InvalidTiming::NoRoom { .. } => {
                 let origins = merged.origins(place);
-                place.problem_with_remedy_inside(format!("{error} ({origins})")).resting_on_others()
+                place.problem_with_remedy_inside(format!("{error} Current values: {origins}.")).resting_on_others()
             }
-            InvalidTiming::Ttl(_) => place.problem(error.to_string(), "write it like ttl = \"3m\""),
+            InvalidTiming::Ttl(_) => place.problem(error.to_string(), "Use a value such as `ttl = \"3m\"`."),
             InvalidTiming::HeartbeatTooShort(_) => {
-                place.problem(error.to_string(), "write it like heartbeat = \"30s\"")
+                place.problem(error.to_string(), "Use a value such as `heartbeat = \"30s\"`.")
             }
         }
     }
@@ -82,8 +82,8 @@ impl TypedTiming {
     /// Where each of the three comes from, as seen from one of them.
     fn origins(&self, seen_from: &Place) -> String {
         let origin = |(key, field): (&str, &Field<Duration>)| match field.typed() {
-            Some(typed) => format!("{key}: {}", typed.place.seen_from(seen_from)),
-            None => format!("{key}: default"),
+            Some(typed) => format!("`{key}` from {}", typed.place.seen_from(seen_from)),
+            None => format!("`{key}` by default"),
         };
         self.each().map(origin).join(", ")
     }

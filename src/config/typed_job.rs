@@ -81,7 +81,7 @@ impl NamedJob {
         match JobName::new(name) {
             Ok(name) => Some(Self { name, place, keys }),
             Err(error) => {
-                section.push(place.problem(error.to_string(), "rename it"));
+                section.push(place.problem(error.to_string(), "Rename the job."));
                 None
             }
         }

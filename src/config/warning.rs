@@ -40,7 +40,7 @@ pub fn unfit_token_file(file: &Field<PathBuf>) -> Option<Problem> {
 
 /// A program, a file or a folder that is not there.
 pub fn of_job(keys: &TypedJob) -> Vec<Problem> {
-    const REMEDY: &str = "make it before the job is due, or mend the path";
+    const REMEDY: &str = "Create it before the job is due, or correct the path.";
     let notices = [&keys.notices.on_failure, &keys.notices.on_recovery];
     let notices = notices.into_iter().filter_map(|notice| notice.typed());
     let notices = notices.filter_map(|notice| absent_program(notice.value.as_ref()?, &notice.place));
@@ -66,7 +66,7 @@ fn absent_program(command: &Command, place: &Place) -> Option<Problem> {
         Command::Argv(argv) => no_program(Path::new(argv.first()?))?,
         Command::Shell(_) => return None,
     };
-    Some(place.problem(wrong, "install it before the job is due, or mend the path"))
+    Some(place.problem(wrong, "Install it before the job is due, or correct the path."))
 }
 
 /// What can't be looked at may be there.
@@ -76,24 +76,24 @@ fn no_program(path: &Path) -> Option<String> {
     }
     match fs::metadata(path) {
         Ok(found) if found.is_file() && found.permissions().mode() & 0o111 != 0 => None,
-        Ok(_) => Some(format!("{} is not executable on this host", path.display())),
-        Err(error) => is_absent(&error).then(|| format!("{} doesn't exist on this host", path.display())),
+        Ok(_) => Some(format!("On this host, {} is not executable.", path.display())),
+        Err(error) => is_absent(&error).then(|| format!("On this host, {} does not exist.", path.display())),
     }
 }
 
 /// What is wrong with a folder on this host, if anything is.
 fn no_directory(path: &Path) -> Option<String> {
     match fs::metadata(path) {
-        Ok(found) => (!found.is_dir()).then(|| "is not a directory on this host".to_owned()),
-        Err(error) => is_absent(&error).then(|| "doesn't exist on this host".to_owned()),
+        Ok(found) => (!found.is_dir()).then(|| "This is not a directory on this host.".to_owned()),
+        Err(error) => is_absent(&error).then(|| "The directory does not exist on this host.".to_owned()),
     }
 }
 
 /// It may well be a pipe or a device.
 fn no_file(path: &Path) -> Option<String> {
     match fs::metadata(path) {
-        Ok(found) => found.is_dir().then(|| format!("{} is a directory on this host", path.display())),
-        Err(error) => is_absent(&error).then(|| format!("{} doesn't exist on this host", path.display())),
+        Ok(found) => found.is_dir().then(|| format!("On this host, {} is a directory.", path.display())),
+        Err(error) => is_absent(&error).then(|| format!("On this host, {} does not exist.", path.display())),
     }
 }
 
@@ -117,10 +117,10 @@ impl Locks {
         (*other != ttl).then(|| {
             let (own, other) = (human(ttl.get()), human(other.get()));
             let wrong = format!(
-                "job {first} ({}) has this lock with a ttl of {other}, this one has it with {own}",
+                "Job {first} ({}) uses the same lock with a `ttl` of {other}, but this job uses {own}.",
                 there.seen_from(place)
             );
-            place.problem(wrong, "give both the same ttl")
+            place.problem(wrong, "Give both jobs the same `ttl`.")
         })
     }
 }

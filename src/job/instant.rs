@@ -47,8 +47,8 @@ pub enum Side {
 pub fn typed(text: &str) -> Result<Typed, String> {
     let meaning = read(text).ok_or_else(|| {
         format!(
-            "{text:?} is no instant: write 2026-12-02T08:00:00Z, or by the clocks of the time zone 2026-12-02 08:00, \
-             2026-12-02, 08:00 or yesterday 08:00, or how far from now, as in 24h"
+            "{text:?} is not a valid time; use a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02 08:00, \
+             2026-12-02, 08:00 or yesterday 08:00) or a duration from now (24h)"
         )
     })?;
     Ok(Typed { text: text.to_owned(), meaning })
@@ -130,7 +130,7 @@ impl Typed {
     }
 
     fn beyond(&self, now: DateTime<Utc>, distance: TimeDelta) -> Result<Moment, String> {
-        let at = beyond(now, distance).ok_or_else(|| self.problem("that is too far away"))?;
+        let at = beyond(now, distance).ok_or_else(|| self.problem("the time is out of range"))?;
         Ok(Moment::Instant(at.trunc_subsecs(0)))
     }
 
@@ -176,7 +176,9 @@ mod tests {
         for wrong in ["noon", "2:15", "25:00", "", "today 2", "tomorrow 25:00", "2026-13-02", "2026-12-02T8", "+1:15"] {
             assert!(typed(wrong).is_err_and(|error| error.contains("yesterday 08:00")), "{wrong}");
         }
-        assert!(at("2027-03-28 02:30", Side::Today).is_err_and(|error| error.contains("skip this time")));
+        assert!(
+            at("2027-03-28 02:30", Side::Today).is_err_and(|error| error.contains("does not exist in Europe/Berlin"))
+        );
         for far in [format!("{}d", u32::MAX), "9000y".to_owned()] {
             assert!(at(&far, Side::Past).is_err() && at(&far, Side::Future).is_err(), "{far}");
         }

@@ -19,11 +19,12 @@ pub enum Moment {
 pub enum InvalidMoment {
     /// It can't be read, or there is no such day or time.
     #[error(
-        "can't be read as a time; write 2027-01-01T03:00:00+01:00, or 2027-01-01T03:00:00 or 2027-01-01 in the time zone"
+        "Invalid date or time. Use a timestamp (2027-01-01T03:00:00+01:00), a local time (2027-01-01T03:00:00) or a \
+         date (2027-01-01)."
     )]
     Unreadable,
     /// The clocks of the zone jump over it.
-    #[error("the clocks of {zone} skip this time; write it with its offset, as in {after}")]
+    #[error("This time does not exist in {zone} because of a clock change. Include a UTC offset, as in `{after}`.")]
     Skipped {
         /// The zone.
         zone: Tz,
@@ -31,7 +32,7 @@ pub enum InvalidMoment {
         after: String,
     },
     /// The clocks of the zone show it twice.
-    #[error("the clocks of {zone} show this time twice; write {first} or {second}")]
+    #[error("This time occurs twice in {zone} because of a clock change. Use `{first}` or `{second}`.")]
     Doubled {
         /// The zone.
         zone: Tz,
@@ -41,7 +42,7 @@ pub enum InvalidMoment {
         second: String,
     },
     /// Beyond the calendar.
-    #[error("too far away; write a year from 0001 to 9998")]
+    #[error("The year is out of range. Use a year from 0001 to 9998.")]
     TooFar,
 }
 
@@ -185,15 +186,14 @@ mod tests {
     fn a_time_that_the_clocks_skip_or_show_twice_is_refused_with_what_to_write() {
         assert_eq!(
             start("2027-03-28T02:30", Tz::Europe__Berlin).map_err(|error| error.to_string()),
-            Err(
-                "the clocks of Europe/Berlin skip this time; write it with its offset, as in 2027-03-28T03:00:00+02:00"
-                    .to_owned()
-            )
+            Err("This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in \
+                 `2027-03-28T03:00:00+02:00`."
+                .to_owned())
         );
         assert_eq!(
             end("2026-10-25 02:30:00", Tz::Europe__Berlin).map_err(|error| error.to_string()),
-            Err("the clocks of Europe/Berlin show this time twice; write 2026-10-25T02:30:00+02:00 \
-                 or 2026-10-25T02:30:00+01:00"
+            Err("This time occurs twice in Europe/Berlin because of a clock change. Use `2026-10-25T02:30:00+02:00` \
+                 or `2026-10-25T02:30:00+01:00`."
                 .to_owned())
         );
     }

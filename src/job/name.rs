@@ -17,13 +17,13 @@ pub struct JobName(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidJobName {
     /// Empty, or white space only.
-    #[error("a job's name can't be blank")]
+    #[error("A job name cannot be blank.")]
     Blank,
     /// More than [`JobName::MAX_CHARS`].
-    #[error("a job's name has at most 190 characters, this one has {0}")]
+    #[error("A job name can have at most 190 characters, but this one has {0}.")]
     TooLong(usize),
     /// NUL, a line feed, or another control character.
-    #[error("a job's name can't hold control characters (character {0} is one)")]
+    #[error("A job name cannot contain control characters (found one at position {0}).")]
     Control(usize),
 }
 
@@ -60,7 +60,7 @@ impl JobName {
 
     /// The lock of a job that names none.
     pub fn own_lock(&self) -> Resource {
-        Resource::new(format!("{}{self}", Self::LOCK_PREFIX)).expect("a job's name is short enough and not blank")
+        Resource::new(format!("{}{self}", Self::LOCK_PREFIX)).expect("a valid job name is a valid lock name")
     }
 }
 

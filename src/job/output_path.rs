@@ -92,7 +92,7 @@ fn safe(name: &str) -> String {
             safe.push(c);
         } else {
             for byte in c.encode_utf8(&mut [0; 4]).bytes() {
-                write!(safe, "%{byte:02X}").expect("a String takes everything");
+                write!(safe, "%{byte:02X}").expect("writing to a String cannot fail");
             }
         }
     }
@@ -100,7 +100,7 @@ fn safe(name: &str) -> String {
         let mut hasher = SipHasher13::new_with_keys(0x6f75_7470_7574_0000, 0x0000_7061_7468);
         hasher.write(name.as_bytes());
         safe.truncate(safe.floor_char_boundary(LONGEST_NAME - 17));
-        write!(safe, "~{:016x}", hasher.finish()).expect("a String takes everything");
+        write!(safe, "~{:016x}", hasher.finish()).expect("writing to a String cannot fail");
     }
     safe
 }

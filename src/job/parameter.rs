@@ -91,14 +91,16 @@ impl Parameter {
     /// A sentence that says what it may be.
     pub fn judge(&self, value: &str) -> Result<(), String> {
         if value.len() > LONGEST_VALUE || value.chars().any(char::is_control) {
-            return Err(format!("a value is one line of {LONGEST_VALUE} bytes at most"));
+            return Err(format!(
+                "the value must be a single line of at most {LONGEST_VALUE} bytes without control characters"
+            ));
         }
         match &self.accepts {
             Accepts::Anything => Ok(()),
             Accepts::Values(values) if values.iter().any(|known| known == value) => Ok(()),
             Accepts::Values(values) => Err(format!("{value:?} is not one of {}", values.join(", "))),
             Accepts::Pattern(pattern) if pattern.whole.is_match(value) => Ok(()),
-            Accepts::Pattern(pattern) => Err(format!("{value:?} doesn't match {}", pattern.typed)),
+            Accepts::Pattern(pattern) => Err(format!("{value:?} does not match the pattern `{}`", pattern.typed)),
         }
     }
 }
@@ -111,15 +113,18 @@ pub fn judge_parameters(declared: &[Parameter], given: &BTreeMap<String, String>
     for (name, value) in given {
         let Some(parameter) = declared.iter().find(|parameter| parameter.name == *name) else {
             let names: Vec<_> = declared.iter().map(|parameter| parameter.name.as_str()).collect();
-            let known =
-                if names.is_empty() { "it declares none".to_owned() } else { format!("it has {}", names.join(", ")) };
-            return Err(format!("parameter {name:?} is not declared by the job; {known}"));
+            let known = if names.is_empty() {
+                "the job has no parameters".to_owned()
+            } else {
+                format!("valid parameters: {}", names.join(", "))
+            };
+            return Err(format!("unknown parameter {name:?}; {known}"));
         };
-        parameter.judge(value).map_err(|wrong| format!("parameter {name}: {wrong}"))?;
+        parameter.judge(value).map_err(|wrong| format!("invalid value for parameter {name}: {wrong}"))?;
     }
     let is_missing = |parameter: &&Parameter| parameter.default.is_none() && !given.contains_key(&parameter.name);
     match declared.iter().find(is_missing) {
-        Some(missing) => Err(format!("parameter {} has no default: give it a value", missing.name)),
+        Some(missing) => Err(format!("parameter {} is required because it has no default", missing.name)),
         None => Ok(()),
     }
 }
@@ -152,10 +157,10 @@ mod tests {
         };
         assert_eq!(judge(&[("day", "$(reboot)")]), Ok(()));
         for (given, said) in [
-            (&[("dya", "1")][..], "\"dya\" is not declared by the job; it has mode, day"),
-            (&[], "day has no default"),
+            (&[("dya", "1")][..], "unknown parameter \"dya\"; valid parameters: mode, day"),
+            (&[], "day is required because it has no default"),
             (&[("day", "1"), ("mode", "slow")], "mode: \"slow\" is not one of full, quick"),
-            (&[("day", "1\0")], "day: a value is one line"),
+            (&[("day", "1\0")], "day: the value must be a single line"),
         ] {
             assert!(judge(given).is_err_and(|wrong| wrong.contains(said)), "{given:?}: {:?}", judge(given));
         }

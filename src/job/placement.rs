@@ -52,7 +52,7 @@ impl Placement {
         self.hosts.is_empty() && self.labels.is_empty()
     }
 
-    /// Where it runs, in words: `on one host of web-*, db-1 with gpu`; `None`: on any one host.
+    /// Where it runs, in words: `on one host matching web-*, db-1 with label gpu`; `None`: on any one host.
     pub fn words(&self) -> Option<String> {
         let mut words = match self.run_on {
             RunOn::One if self.admits_all() => return None,
@@ -61,13 +61,14 @@ impl Placement {
         };
         let hosts: Vec<&str> = self.hosts.iter().map(HostPattern::as_str).collect();
         let labels: Vec<&str> = self.labels.iter().map(Label::as_str).collect();
-        for (joint, names) in [("of", hosts), ("with", labels)] {
+        let with_labels = if labels.len() == 1 { "with label" } else { "with labels" };
+        for (joint, names) in [("matching", hosts), (with_labels, labels)] {
             if !names.is_empty() {
                 words.push_str(&format!(" {joint} {}", names.join(", ")));
             }
         }
         if self.when_unreachable == WhenUnreachable::Run {
-            words.push_str(", also without the database");
+            words.push_str(", even if the database is unreachable");
         }
         Some(words)
     }
@@ -118,8 +119,11 @@ mod tests {
         assert_eq!(Placement::default().words(), None);
         assert_eq!(words(RunOn::Every, &[], &BTreeSet::new()).as_deref(), Some("on every host"));
         let alone = Placement { run_on: RunOn::Every, when_unreachable: WhenUnreachable::Run, ..Placement::default() };
-        assert_eq!(alone.words().as_deref(), Some("on every host, also without the database"));
-        assert_eq!(words(RunOn::One, &hosts, &BTreeSet::new()).as_deref(), Some("on one host of web-*, db-1"));
-        assert_eq!(words(RunOn::Every, &hosts, &labels).as_deref(), Some("on every host of web-*, db-1 with gpu"));
+        assert_eq!(alone.words().as_deref(), Some("on every host, even if the database is unreachable"));
+        assert_eq!(words(RunOn::One, &hosts, &BTreeSet::new()).as_deref(), Some("on one host matching web-*, db-1"));
+        assert_eq!(
+            words(RunOn::Every, &hosts, &labels).as_deref(),
+            Some("on every host matching web-*, db-1 with label gpu")
+        );
     }
 }

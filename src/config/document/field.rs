@@ -40,9 +40,11 @@ impl<T> Field<T> {
     }
 
     /// A problem, if it is there though it means nothing without another key, which is not there.
+    /// `other` is inserted as it is, so the caller puts keys in backticks.
     pub fn needs(&self, key: &str, other: &str) -> Option<Problem> {
         let typed = self.typed()?;
-        let (wrong, remedy) = (format!("means nothing without {other}"), format!("write {other}, or remove {key}"));
+        let (wrong, remedy) =
+            (format!("This key has no effect without {other}."), format!("Set {other}, or remove `{key}`."));
         Some(typed.place.problem(wrong, remedy).resting_on_others())
     }
 

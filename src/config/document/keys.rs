@@ -1,7 +1,7 @@
 /// The keys of one kind of table.
 #[derive(Debug)]
 pub struct Keys {
-    /// Where they stand, in words that complete "it belongs ...".
+    /// Where they stand, in words that complete "It belongs ...".
     pub place: &'static str,
     /// Those of this version.
     pub known: &'static [&'static str],
@@ -9,12 +9,12 @@ pub struct Keys {
 
 /// The tables of the main file.
 pub static MAIN_FILE: Keys = Keys {
-    place: "at the top of the main file",
+    place: "at the top level of the main configuration file",
     known: &["database", "daemon", "lock", "history", "log", "http", "defaults", "jobs"],
 };
 
 /// The tables of a file in `jobs.d`.
-pub static JOB_FILE: Keys = Keys { place: "at the top of a file of jobs.d", known: &["jobs"] };
+pub static JOB_FILE: Keys = Keys { place: "at the top level of a file in jobs.d", known: &["jobs"] };
 
 /// `[database]`.
 pub static DATABASE: Keys = Keys {
@@ -105,21 +105,22 @@ pub static JOB: Keys = Keys {
 };
 
 /// A table in the list `blackouts`.
-pub static BLACKOUT: Keys = Keys { place: "in a blackout of a job", known: &["from", "until", "schedule", "lasts"] };
+pub static BLACKOUT: Keys =
+    Keys { place: "in an entry of a job's `blackouts`", known: &["from", "until", "schedule", "lasts"] };
 
 /// `limits` of a job.
 pub static LIMITS: Keys =
-    Keys { place: "in limits of a job", known: &["memory", "cpu_time", "open_files", "processes"] };
+    Keys { place: "in a job's `limits`", known: &["memory", "cpu_time", "open_files", "processes"] };
 
 /// `output_keep` of a job.
-pub static OUTPUT_KEEP: Keys = Keys { place: "in output_keep of a job", known: &["size", "files", "age"] };
+pub static OUTPUT_KEEP: Keys = Keys { place: "in a job's `output_keep`", known: &["size", "files", "age"] };
 
 /// One of the `parameters` of a job.
 pub static PARAMETER: Keys =
-    Keys { place: "in a parameter of a job", known: &["description", "default", "values", "pattern"] };
+    Keys { place: "in an entry of a job's `parameters`", known: &["description", "default", "values", "pattern"] };
 
 /// `stdin` of a job, where it is a table.
-pub static STDIN: Keys = Keys { place: "in stdin of a job", known: &["file"] };
+pub static STDIN: Keys = Keys { place: "in a job's `stdin`", known: &["file"] };
 
 /// Every kind of table, with the path that documentation gives it.
 pub static ALL: &[(&str, &Keys)] = &[
@@ -141,15 +142,15 @@ pub static ALL: &[(&str, &Keys)] = &[
 impl Keys {
     /// What is wrong with a key that is not known here, and the remedy.
     pub fn judge_unknown(&self, key: &str) -> (String, String) {
-        const UNKNOWN: &str = "unknown key";
+        const UNKNOWN: &str = "Unknown key.";
         if let Some(near) = self.nearest(key) {
-            return (UNKNOWN.to_owned(), format!("did you mean {near:?}?"));
+            return (UNKNOWN.to_owned(), format!("Did you mean `{near}`?"));
         }
         let elsewhere = ALL.iter().map(|(_, keys)| *keys).find(|keys| keys.known.contains(&key));
         if let Some(keys) = elsewhere {
-            return (format!("unknown key {}", self.place), format!("it belongs {}", keys.place));
+            return (format!("This key is not valid {}.", self.place), format!("It belongs {}.", keys.place));
         }
-        (UNKNOWN.to_owned(), format!("the keys here are {}", self.known.join(", ")))
+        (UNKNOWN.to_owned(), format!("Valid keys here: {}.", self.known.join(", ")))
     }
 
     /// The known key that somebody may have meant: at most a third of the letters differ, or one is
@@ -193,6 +194,6 @@ mod tests {
     #[test]
     fn a_key_of_another_table_is_sent_there() {
         let (_, remedy) = LOCK.judge_unknown("timeout");
-        assert_eq!(remedy, "it belongs in a job");
+        assert_eq!(remedy, "It belongs in a job.");
     }
 }

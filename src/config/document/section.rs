@@ -180,7 +180,7 @@ impl<'a> Section<'a> {
     fn expect_table(&mut self, found: &DeValue<'_>, place: Place) {
         // `database = "postgres://user:password@..."` is such a fault.
         let place = place.secret();
-        let remedy = format!("write [{}] and its keys below", place.path());
-        self.problems.push(place.problem(format!("expected a table, not {}", kind_of(found)), remedy));
+        let remedy = format!("Use a [{}] header with the keys below it.", place.path());
+        self.problems.push(place.problem(format!("Expected a table, found {}.", kind_of(found)), remedy));
     }
 }

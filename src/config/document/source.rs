@@ -33,13 +33,16 @@ impl Source {
         let (metadata, bytes) = match read_bytes(path) {
             Ok(read) => read,
             Err(error) => {
-                let refused = problem(format!("can't be read: {error}"), remedy_of(error.kind(), &scope));
+                let refused = problem(format!("Cannot read the file: {error}."), remedy_of(error.kind(), &scope));
                 return (None, vec![refused]);
             }
         };
         let mut problems = if root { unsafe_as_root(path, &scope, &metadata) } else { Vec::new() };
         if bytes.len() as u64 > Self::MAX_BYTES {
-            problems.push(problem("is larger than 16 MiB".to_owned(), "name a schedule file"));
+            problems.push(problem(
+                "The file is larger than 16 MiB.".to_owned(),
+                "Check that it is a cronlatch configuration file.",
+            ));
             return (None, problems);
         }
         match String::from_utf8(bytes) {
@@ -48,7 +51,7 @@ impl Source {
                 let at = error.utf8_error().valid_up_to();
                 let readable = String::from_utf8_lossy(&error.as_bytes()[..at]).into_owned();
                 let position = Some(Self::new(path, scope.clone(), readable).position(at));
-                let not_utf8 = problem("not UTF-8 from here on".to_owned(), "save the file as UTF-8");
+                let not_utf8 = problem("Invalid UTF-8 at this position.".to_owned(), "Save the file as UTF-8.");
                 problems.push(Problem { position, ..not_utf8 });
                 (None, problems)
             }
@@ -88,7 +91,7 @@ impl Source {
 /// What root must not run: whoever owns or writes the file decides what that is.
 pub fn unsafe_as_root(path: &Path, scope: &Scope, metadata: &Metadata) -> Vec<Problem> {
     let problem = |wrong: String, command: &str| {
-        let remedy = format!("{command} {}", path.display());
+        let remedy = format!("Run `{command} {}`.", path.display());
         Problem::of_file(scope.clone(), path.to_owned(), wrong, remedy)
     };
     let owned = foreign(metadata.uid()).map(|wrong| problem(wrong, "chown root"));
@@ -97,20 +100,23 @@ pub fn unsafe_as_root(path: &Path, scope: &Scope, metadata: &Metadata) -> Vec<Pr
 }
 
 fn foreign(uid: u32) -> Option<String> {
-    (uid != 0).then(|| format!("owned by user {uid}, and its jobs would run as root"))
+    (uid != 0).then(|| format!("This path is owned by user ID {uid}, who could use it to run jobs as root."))
 }
 
 fn too_open(mode: u32) -> Option<String> {
     const GROUP_OR_OTHERS: u32 = 0o022;
     (mode & GROUP_OR_OTHERS != 0).then(|| {
-        format!("writable by others than its owner (mode {:04o}), and its jobs would run as root", mode & 0o7777)
+        format!(
+            "This path is writable by its group or by other users (mode {:04o}), who could use it to run jobs as root.",
+            mode & 0o7777
+        )
     })
 }
 
 /// The metadata, taken from the descriptor that is read and not from a name that can change, and the bytes.
 fn read_bytes(path: &Path) -> io::Result<(Metadata, Vec<u8>)> {
     // Without it, opening a named pipe waits for a writer for ever. Regular files don't heed it.
-    let nonblock = i32::try_from(OFlags::NONBLOCK.bits()).expect("a flag of open(2) is an int");
+    let nonblock = i32::try_from(OFlags::NONBLOCK.bits()).expect("open(2) flags fit in an int");
     let file = fs::OpenOptions::new().read(true).custom_flags(nonblock).open(path)?;
     let metadata = file.metadata()?;
     if !metadata.is_file() {
@@ -125,10 +131,10 @@ fn read_bytes(path: &Path) -> io::Result<(Metadata, Vec<u8>)> {
 
 fn remedy_of(kind: io::ErrorKind, scope: &Scope) -> &'static str {
     match (kind, scope) {
-        (io::ErrorKind::NotFound, Scope::Settings) => "create it, or name another with --config FILE",
-        (io::ErrorKind::PermissionDenied, _) => "let the user that runs cronlatch read it",
-        (_, Scope::Settings) => "name a schedule file with --config FILE",
-        (_, Scope::JobFile(_)) => "replace it by a TOML file, or remove it",
+        (io::ErrorKind::NotFound, Scope::Settings) => "Create it, or specify another file with `--config FILE`.",
+        (io::ErrorKind::PermissionDenied, _) => "Make it readable by the user that runs cronlatch.",
+        (_, Scope::Settings) => "Specify a configuration file with `--config FILE`.",
+        (_, Scope::JobFile(_)) => "Replace it with a TOML file, or remove it.",
     }
 }
 

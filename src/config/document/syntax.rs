@@ -77,14 +77,17 @@ fn words_for(error: &toml::de::Error, text: &str) -> (String, String) {
     let message = error.message();
     if message == "duplicate key" {
         let name = error.span().and_then(|span| text.get(span)).unwrap_or_default();
-        return (format!("the key {name} is there twice"), "rename or remove one of the two".to_owned());
+        return (format!("Duplicate key `{name}`."), "Rename or remove one of them.".to_owned());
     }
     if message.starts_with("string values must be quoted") {
-        return ("not valid TOML: a value that is no number needs quotes".to_owned(), "write \"...\"".to_owned());
+        return (
+            "Invalid TOML: string values must be quoted.".to_owned(),
+            "Put the value in double quotes.".to_owned(),
+        );
     }
     if message.contains("leading zero") {
-        let remedy = "write octal digits in quotes, as in umask = \"022\", and a number without the zero";
-        return ("not valid TOML: a number can't begin with 0".to_owned(), remedy.to_owned());
+        let remedy = "Remove the zero, or quote an octal value, as in `umask = \"022\"`.";
+        return ("Invalid TOML: a number cannot have a leading zero.".to_owned(), remedy.to_owned());
     }
-    (format!("not valid TOML: {message}"), "mend this line or the one before".to_owned())
+    (format!("Invalid TOML: {message}."), "Check this line and the previous one.".to_owned())
 }

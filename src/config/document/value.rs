@@ -46,7 +46,7 @@ impl<'a> Value<'a> {
     }
 
     fn wrong_type(&self, expected: &str, remedy: impl Into<String>) -> Refused {
-        self.refuse(format!("expected {expected}, not {}", kind_of(self.inner)), remedy)
+        self.refuse(format!("Expected {expected}, found {}.", kind_of(self.inner)), remedy)
     }
 
     /// Whether it is a string.
@@ -68,8 +68,8 @@ impl<'a> Value<'a> {
     pub fn string(&self) -> Result<String, Refused> {
         match self.inner {
             DeValue::String(text) => Ok(text.to_string()),
-            DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "write one text in quotes")),
-            _ => Err(self.wrong_type("a string", "put it in quotes")),
+            DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "Use a single quoted string.")),
+            _ => Err(self.wrong_type("a string", "Put the value in quotes.")),
         }
     }
 
@@ -77,7 +77,10 @@ impl<'a> Value<'a> {
     pub fn c_string(&self) -> Result<String, Refused> {
         let text = self.string()?;
         if text.contains('\0') {
-            return Err(self.refuse("holds a NUL character", "remove it: the system cuts texts off there"));
+            return Err(self.refuse(
+                "The value contains a NUL character, where the operating system would truncate it.",
+                "Remove the character.",
+            ));
         }
         Ok(text)
     }
@@ -85,14 +88,14 @@ impl<'a> Value<'a> {
     /// A string that a newtype accepts.
     pub fn checked<T, E: std::fmt::Display>(&self, check: impl FnOnce(String) -> Result<T, E>) -> Result<T, Refused> {
         let text = self.string()?;
-        check(text).map_err(|error| self.refuse(error.to_string(), "choose another"))
+        check(text).map_err(|error| self.refuse(error.to_string(), "Use a different value."))
     }
 
     /// `true` or `false`.
     pub fn boolean(&self) -> Result<bool, Refused> {
         match self.inner {
             DeValue::Boolean(value) => Ok(*value),
-            _ => Err(self.wrong_type("true or false", format!("write {} = true or {0} = false", self.key))),
+            _ => Err(self.wrong_type("a boolean", format!("Use `{} = true` or `{0} = false`.", self.key))),
         }
     }
 
@@ -101,12 +104,14 @@ impl<'a> Value<'a> {
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
-        let remedy = || format!("write a whole number from {} to {}", bounds.start(), bounds.end());
+        let remedy = || format!("Use an integer from {} to {}.", bounds.start(), bounds.end());
         let DeValue::Integer(number) = self.inner else {
-            return Err(self.wrong_type("a whole number", remedy()));
+            return Err(self.wrong_type("an integer", remedy()));
         };
         let number = i64::from_str_radix(number.as_str(), number.radix()).ok().and_then(|n| N::try_from(n).ok());
-        number.filter(|number| bounds.contains(number)).ok_or_else(|| self.refuse("out of range", remedy()))
+        number
+            .filter(|number| bounds.contains(number))
+            .ok_or_else(|| self.refuse("The value is out of range.", remedy()))
     }
 
     /// A list of whole numbers within bounds.
@@ -114,17 +119,17 @@ impl<'a> Value<'a> {
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
-        let remedy = format!("write {} = [{}, ...]", self.key, bounds.start());
-        let elements = self.elements("a list of whole numbers", remedy)?;
+        let remedy = format!("Use `{} = [{}, ...]`.", self.key, bounds.start());
+        let elements = self.elements("a list of integers", remedy)?;
         all(elements.iter().map(|element| element.whole_number(bounds.clone())))
     }
 
     /// A number of bytes with its unit, at least `least`.
     pub fn size(&self, least: u64) -> Result<u64, Refused> {
-        let remedy = || format!("write it like {} = \"512M\"", self.key);
+        let remedy = || format!("Use a value such as `{} = \"512M\"`.", self.key);
         match self.inner {
             DeValue::String(text) => size::parse(text, least).map_err(|error| self.refuse(error.to_string(), remedy())),
-            DeValue::Integer(_) | DeValue::Float(_) => Err(self.refuse("a size without a unit", remedy())),
+            DeValue::Integer(_) | DeValue::Float(_) => Err(self.refuse("The size has no unit.", remedy())),
             _ => Err(self.wrong_type("a size", remedy())),
         }
     }
@@ -132,21 +137,25 @@ impl<'a> Value<'a> {
     /// A duration, at least `least`.
     pub fn duration(&self, least: Duration) -> Result<Duration, Refused> {
         match self.inner {
-            DeValue::String(text) => duration::parse(text, least)
-                .map_err(|error| self.refuse(error.to_string(), format!("write it like {} = \"30s\"", self.key))),
+            DeValue::String(text) => duration::parse(text, least).map_err(|error| {
+                self.refuse(error.to_string(), format!("Use a value such as `{} = \"30s\"`.", self.key))
+            }),
             DeValue::Integer(_) | DeValue::Float(_) => {
                 let number = self.place.typed().unwrap_or_default();
-                let remedy = format!("write \"{number}s\" if seconds are meant");
-                Err(self.refuse("a duration without a unit", remedy))
+                let remedy = format!("For seconds, use \"{number}s\".");
+                Err(self.refuse("The duration has no unit.", remedy))
             }
-            _ => Err(self.wrong_type("a duration", format!("write it like {} = \"30s\"", self.key))),
+            _ => Err(self.wrong_type("a duration", format!("Use a value such as `{} = \"30s\"`.", self.key))),
         }
     }
 
     /// One of a few words; `later` are those of a later version.
     pub fn word<T: Copy>(&self, words: &[(&str, T)], later: &[&str]) -> Result<T, Refused> {
-        let quoted = |joint: &str| words.iter().map(|(word, _)| format!("{word:?}")).collect::<Vec<_>>().join(joint);
-        let remedy = format!("write {} = {}", self.key, quoted(" or "));
+        let quoted: Vec<_> = words.iter().map(|(word, _)| format!("{word:?}")).collect();
+        let remedy = match quoted.as_slice() {
+            [others @ .., last] if !others.is_empty() => format!("Use {} or {last}.", others.join(", ")),
+            _ => format!("Use {}.", quoted.concat()),
+        };
         let DeValue::String(text) = self.inner else {
             return Err(self.wrong_type("a string", remedy));
         };
@@ -154,23 +163,23 @@ impl<'a> Value<'a> {
             return Ok(*meaning);
         }
         if later.contains(&text.as_ref()) {
-            return Err(self.refuse("not supported by this version yet", remedy));
+            return Err(self.refuse("This version of cronlatch does not support this value.", remedy));
         }
-        Err(self.refuse(format!("not one of {}", quoted(", ")), remedy))
+        Err(self.refuse("Unknown value.", remedy))
     }
 
     /// An absolute path.
     pub fn absolute_path(&self) -> Result<PathBuf, Refused> {
         let path = PathBuf::from(self.c_string()?);
         if !path.is_absolute() {
-            return Err(self.refuse("not an absolute path", format!("write {} = \"/...\"", self.key)));
+            return Err(self.refuse("The path must be absolute.", format!("Use `{} = \"/...\"`.", self.key)));
         }
         Ok(path)
     }
 
     /// The elements of a list, each with its own place.
     pub fn list(&self) -> Result<Vec<Value<'a>>, Refused> {
-        self.elements("a list of strings", format!("write {} = [\"...\", \"...\"]", self.key))
+        self.elements("a list of strings", format!("Use `{} = [\"...\", \"...\"]`.", self.key))
     }
 
     fn elements(&self, expected: &str, remedy: String) -> Result<Vec<Value<'a>>, Refused> {
@@ -192,7 +201,7 @@ impl<'a> Value<'a> {
         match self.inner {
             DeValue::String(_) => Ok(vec![Typed { value: read(self)?, place: self.place.clone() }]),
             DeValue::Array(_) => self.list_of(read),
-            _ => Err(self.wrong_type("a string or a list of strings", format!("write {} = \"...\"", self.key))),
+            _ => Err(self.wrong_type("a string or a list of strings", format!("Use `{} = \"...\"`.", self.key))),
         }
     }
 
@@ -229,9 +238,10 @@ impl<'a> Value<'a> {
             DeValue::String(text) => text.to_string(),
             DeValue::Datetime(date) => date.to_string(),
             _ => {
-                return Err(
-                    self.wrong_type("a date or time", format!("write {} = \"2027-01-01T03:00:00+01:00\"", self.key))
-                );
+                return Err(self.wrong_type(
+                    "a date or time",
+                    format!("Use a value such as `{} = \"2027-01-01T03:00:00+01:00\"`.", self.key),
+                ));
             }
         };
         Moment::parse(&text).map_err(|error| self.place.problem_with_remedy_inside(error.to_string()).into())
@@ -240,7 +250,7 @@ impl<'a> Value<'a> {
     /// The names and values of a table whose names are free.
     pub fn table(&self) -> Result<Vec<(String, Value<'a>)>, Refused> {
         let DeValue::Table(table) = self.inner else {
-            return Err(self.wrong_type("a table", format!("write {} = {{ NAME = \"...\" }}", self.key)));
+            return Err(self.wrong_type("a table", format!("Use `{} = {{ NAME = \"...\" }}`.", self.key)));
         };
         let entries = table.iter().map(|(name, value)| {
             let place = self.place.key(name.get_ref(), name.span().start, value.span());
@@ -254,9 +264,9 @@ impl<'a> Value<'a> {
 pub(super) fn kind_of(value: &DeValue<'_>) -> &'static str {
     match value {
         DeValue::String(_) => "a string",
-        DeValue::Integer(_) => "a whole number",
-        DeValue::Float(_) => "a fraction",
-        DeValue::Boolean(_) => "true or false",
+        DeValue::Integer(_) => "an integer",
+        DeValue::Float(_) => "a floating-point number",
+        DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date",
         DeValue::Array(_) => "a list",
         DeValue::Table(_) => "a table",

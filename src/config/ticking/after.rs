@@ -38,8 +38,8 @@ impl Roster {
     /// disables itself, not the file that has been in use.
     pub fn add(&mut self, job: &NamedJob, keys: &TypedJob) -> Option<Problem> {
         if let Some(first) = self.jobs.get(&job.name) {
-            let wrong = format!("a job of this name is also at {}", first.place.file_and_line());
-            return Some(job.place.problem(wrong, "rename or remove one of the two"));
+            let wrong = format!("A job with this name is already defined at `{}`.", first.place.file_and_line());
+            return Some(job.place.problem(wrong, "Rename or remove one of them."));
         }
         let ticks = keys.ticking.ticks.typed();
         let run_on = &keys.placement.run_on;
@@ -68,18 +68,18 @@ impl Roster {
         problems.extend(self.unguarded());
         for (job, entry, upstream) in self.edges() {
             if upstream.value == *job {
-                let wrong = format!("job {job} can't run after itself");
-                problems.push(upstream.place.problem(wrong, "remove it").resting_on_others());
+                let wrong = format!("Job {job} cannot run after itself.");
+                problems.push(upstream.place.problem(wrong, "Remove it from `after`.").resting_on_others());
             } else if let Some(other) = self.jobs.get(&upstream.value) {
                 problems.extend(mismatch(job, entry, upstream, other));
             } else if all_are_known {
                 let suggested = unknown.len() < SUGGESTIONS;
                 let nearest = || if suggested { self.nearest(&upstream.value, job) } else { None };
                 let remedy: &String = unknown.entry(&upstream.value).or_insert_with(|| match nearest() {
-                    Some(near) => format!("did you mean {:?}?", near.as_str()),
-                    None => "define it, or name another".to_owned(),
+                    Some(near) => format!("Did you mean {:?}?", near.as_str()),
+                    None => "Define the job, or correct the name.".to_owned(),
                 });
-                problems.push(upstream.place.problem("no job has this name", remedy).resting_on_others());
+                problems.push(upstream.place.problem("No job has this name.", remedy).resting_on_others());
             }
         }
         problems
@@ -95,11 +95,13 @@ impl Roster {
         let unguarded = locks().filter(|(_, entry, _)| !entry.runs_alone).filter_map(|(job, _, lock)| {
             let (other, there) = alone.get(&lock.value)?;
             let there = there.seen_from(&lock.place);
-            let wrong =
-                format!("job {other} ({there}) has this lock and runs without the database, but job {job} doesn't");
+            let wrong = format!(
+                "Job {other} ({there}) uses the same lock and runs while the database is unreachable, but job \
+                     {job} does not."
+            );
             Some(
                 lock.place
-                    .problem(wrong, "give both the same when_unreachable, or locks of their own")
+                    .problem(wrong, "Give both jobs the same `when_unreachable`, or use separate locks.")
                     .resting_on_others(),
             )
         });
@@ -111,8 +113,8 @@ impl Roster {
         let disabled = |upstream: &Typed<JobName>| self.jobs.get(&upstream.value).filter(|other| !other.enabled);
         let doubts = self.edges().filter(|(_, entry, _)| entry.enabled).filter_map(|(job, _, upstream)| {
             let there = disabled(upstream)?.place.seen_from(&upstream.place);
-            let wrong = format!("job {} ({there}) is disabled, so job {job} never runs by itself", upstream.value);
-            Some(upstream.place.problem(wrong, "enable it, or disable this one too"))
+            let wrong = format!("Job {} ({there}) is disabled, so job {job} never runs automatically.", upstream.value);
+            Some(upstream.place.problem(wrong, "Enable the upstream job, or disable this job too."))
         });
         doubts.collect()
     }
@@ -155,9 +157,13 @@ fn mismatch(job: &JobName, entry: &Entry, upstream: &Typed<JobName>, other: &Ent
     };
     (own != others).then(|| {
         let there = other.place.seen_from(&upstream.place);
-        let wrong =
-            format!("job {} ({there}) runs on {}, but job {job} on {}", upstream.value, words(others), words(own));
-        upstream.place.problem(wrong, "give both the same run_on").resting_on_others()
+        let wrong = format!(
+            "Job {} ({there}) runs on {}, but job {job} runs on {}.",
+            upstream.value,
+            words(others),
+            words(own)
+        );
+        upstream.place.problem(wrong, "Give both jobs the same `run_on`.").resting_on_others()
     })
 }
 
@@ -168,9 +174,9 @@ fn told(cycle: &[(&JobName, &Entry)]) -> Option<Problem> {
     let next = cycle[(last + 1) % cycle.len()].0;
     let place = &cycle[last].1.upstream.iter().find(|upstream| upstream.value == *next)?.place;
     let wrong = if names.len() > NAMED {
-        format!("these {} jobs wait for one another: {} after ...", cycle.len(), names[..NAMED].join(" after "))
+        format!("These {} jobs form a dependency cycle: {} after ...", cycle.len(), names[..NAMED].join(" after "))
     } else {
-        format!("these jobs wait for one another: {}", names.join(" after "))
+        format!("These jobs form a dependency cycle: {}.", names.join(" after "))
     };
-    Some(place.problem(wrong, "remove one of them from the other's after").resting_on_others())
+    Some(place.problem(wrong, "Remove one of these dependencies from `after`.").resting_on_others())
 }

@@ -7,7 +7,8 @@ use crate::config::problem::Problem;
 use crate::job::Moment;
 use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, Reading};
 
-const REMEDY: &str = "write { from = \"2027-12-24\", until = \"2027-12-26\" } or { schedule = \"0 22 * * FRI\", lasts = \"58h\" } in the list";
+const REMEDY: &str = "Use list entries such as `{ from = \"2027-12-24\", until = \"2027-12-26\" }` or \
+                      `{ schedule = \"0 22 * * FRI\", lasts = \"58h\" }`.";
 
 /// A time in which a job must not tick, as it was typed.
 #[derive(Clone, Debug)]
@@ -41,12 +42,12 @@ fn read(section: &mut Section<'_>) -> Option<TypedBlackout> {
     let is_there = [!from.is_absent(), !until.is_absent(), !schedule.is_absent(), !lasts.is_absent()];
     let wrong = match is_there {
         [true, true, false, false] | [false, false, true, true] => None,
-        [true, false, false, false] => Some("until is missing"),
-        [false, true, false, false] => Some("from is missing"),
-        [false, false, true, false] => Some("lasts is missing"),
-        [false, false, false, true] => Some("schedule is missing"),
-        [false, false, false, false] => Some("an empty table"),
-        _ => Some("either from and until or schedule and lasts, not both"),
+        [true, false, false, false] => Some("The blackout is missing `until`."),
+        [false, true, false, false] => Some("The blackout is missing `from`."),
+        [false, false, true, false] => Some("The blackout is missing `lasts`."),
+        [false, false, false, true] => Some("The blackout is missing `schedule`."),
+        [false, false, false, false] => Some("The blackout is empty."),
+        _ => Some("A blackout takes either `from` and `until`, or `schedule` and `lasts`, but not both."),
     };
     if let Some(wrong) = wrong {
         section.push(section.place().problem(wrong, REMEDY));
@@ -74,7 +75,9 @@ pub(super) fn blackout_of(typed: &TypedBlackout, reading: &Reading<'_>) -> Resul
             let until = told(typed_until, typed_until.value.end_in(reading.zone));
             match (from, until) {
                 (Ok(from), Ok(until)) if from < until => Ok(Blackout::between(from, until)),
-                (Ok(_), Ok(_)) => Err(vec![typed_until.place.problem("not later than from", "exchange the two")]),
+                (Ok(_), Ok(_)) => Err(vec![
+                    typed_until.place.problem("This must be later than `from`.", "Swap or correct the two values."),
+                ]),
                 (from, until) => Err([from.err(), until.err()].into_iter().flatten().flatten().collect()),
             }
         }

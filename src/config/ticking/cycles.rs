@@ -46,7 +46,7 @@ fn groups(next: &[Vec<usize>]) -> Vec<usize> {
             }
         }
     }
-    group.into_iter().map(|number| number.expect("the first walk comes to every node")).collect()
+    group.into_iter().map(|number| number.expect("the first traversal visits every node")).collect()
 }
 
 /// All nodes, each behind those that it led the walk to.

@@ -20,8 +20,8 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub fn doubts(job: &Job, place: &Place, keys: &TypedJob, now: DateTime<Utc>) -> Vec<Problem> {
     let ticking = &keys.ticking;
     let Some(ticks) = ticking.ticks.typed() else {
-        let wrong = "has none of schedule, every, at and after: it only runs by hand";
-        return vec![place.problem(wrong, "write schedule = [] if that is meant").resting_on_others()];
+        let wrong = "The job has no `schedule`, `every`, `at` or `after`, so it runs only when triggered manually.";
+        return vec![place.problem(wrong, "Set `schedule = []` if this is intended.").resting_on_others()];
     };
     if job.schedule.is_by_hand() {
         return Vec::new();
@@ -54,7 +54,7 @@ fn cautions(job: &Job, ticks: &Ticks, now: DateTime<Utc>) -> Vec<Problem> {
 fn gone_by(job: &Job, ticks: &Ticks, now: DateTime<Utc>) -> Vec<Problem> {
     let Ticks::Expressions(expressions) = ticks else { return Vec::new() };
     let spent = job.schedule.spent(now).into_iter().filter_map(|place| expressions.get(place));
-    spent.map(|expression| expression.place.problem("gone by, it names no more instants", "remove it")).collect()
+    spent.map(|expression| expression.place.problem("This expression matches no future time.", "Remove it.")).collect()
 }
 
 /// A job that won't tick any more, or never could.
@@ -66,13 +66,18 @@ fn spent(job: &Job, ticks: &Typed<Ticks>, keys: &TypedTicking, now: DateTime<Utc
     let ever = job.schedule.next_after(DateTime::<Utc>::MIN_UTC);
     Some(match (ever, window) {
         (None, Some(window)) => {
-            let wrong = "the job has no instant between active_from and active_until, so it never runs by itself";
-            window.place.problem(wrong, "widen the two, or remove them").resting_on_others()
+            let wrong = "The job has no scheduled time between `active_from` and `active_until`, so it never runs \
+                 automatically.";
+            window.place.problem(wrong, "Widen the range, or remove these keys.").resting_on_others()
         }
-        (_, Some(until)) if !matches!(ticks.value, Ticks::At(_)) => {
-            until.place.problem("gone by, the job runs no more by itself", "move it, or remove the job")
-        }
-        _ => ticks.place.problem("gone by, the job runs no more by itself", "move it, or remove the job"),
+        (_, Some(until)) if !matches!(ticks.value, Ticks::At(_)) => until.place.problem(
+            "The job has no future scheduled times, so it no longer runs automatically.",
+            "Use a later date, or remove the job.",
+        ),
+        _ => ticks.place.problem(
+            "The job has no future scheduled times, so it no longer runs automatically.",
+            "Use a later date, or remove the job.",
+        ),
     })
 }
 
@@ -82,22 +87,32 @@ fn drift(ticks: &Typed<Ticks>) -> Option<Problem> {
     let (seconds, day) = (period.as_secs(), DAY.as_secs());
     let is_even = day % seconds == 0 || seconds % day == 0;
     (period >= HOUR && !is_even).then(|| {
-        let wrong = format!("{} doesn't divide a day, so the job runs at other times each day", human(period));
-        ticks.place.problem(wrong, "write a divisor of 24h, or a schedule")
+        let wrong = format!(
+            "An interval of {} does not divide a day evenly, so the job runs at different times each day.",
+            human(period)
+        );
+        ticks.place.problem(wrong, "Use a divisor of 24h, or use `schedule`.")
     })
 }
 
 fn long_splay(keys: &TypedTicking, period: Duration) -> Option<Problem> {
     let splay = keys.splay.typed().filter(|splay| splay.value > period)?;
-    let wrong = format!("longer than the shortest time between two triggers, {}", human(period));
-    Some(splay.place.problem(wrong, "shorten it, or a run may start when the next one is due").resting_on_others())
+    let wrong = format!(
+        "This is longer than the shortest interval between triggers ({}), so a run may not start until the next one \
+         is due.",
+        human(period)
+    );
+    Some(splay.place.problem(wrong, "Decrease it.").resting_on_others())
 }
 
 fn idle_catch_up(job: &Job, keys: &TypedJob, period: Duration) -> Option<Problem> {
     let max_age = keys.catch_up.max_age.typed().filter(|max_age| max_age.value < period)?;
     matches!(job.catch_up, CatchUp::All { .. }).then(|| {
-        let wrong = format!("shorter than the time between two triggers, {}: one is run late at most", human(period));
-        max_age.place.problem(wrong, "lengthen it, or write catch_up = \"latest\"").resting_on_others()
+        let wrong = format!(
+            "This is shorter than the interval between triggers ({}), so at most one missed trigger is caught up.",
+            human(period)
+        );
+        max_age.place.problem(wrong, "Increase it, or set `catch_up = \"latest\"`.").resting_on_others()
     })
 }
 
@@ -105,8 +120,7 @@ fn idle_catch_up(job: &Job, keys: &TypedJob, period: Duration) -> Option<Problem
 fn hasty_alert(keys: &TypedJob, period: Duration) -> Option<Problem> {
     let alert = keys.notices.alert_if_no_success.typed()?;
     alert.value.is_some_and(|alert| alert <= period).then(|| {
-        let wrong =
-            format!("not longer than {}, a time between two triggers: it alerts though all is well", human(period));
-        alert.place.problem(wrong, "lengthen it by that time and the longest run").resting_on_others()
+        let wrong = format!("Triggers can be {} apart, so this alert fires even if every run succeeds.", human(period));
+        alert.place.problem(wrong, "Make it longer than that interval plus the longest run time.").resting_on_others()
     })
 }

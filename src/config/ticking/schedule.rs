@@ -15,7 +15,7 @@ use crate::job::{InvalidMoment, JobName, Moment};
 /// schedule (`0 9,10 * * *`) at different hours of the day come to the same answer.
 const PERIODS: usize = 8;
 /// What a job does that has instants of its own.
-const TICKING: &str = "schedule, every or at";
+const TICKING: &str = "`schedule`, `every` or `at`";
 
 /// The bounds of a window, the second not included.
 type Bounds = (Option<DateTime<Utc>>, Option<DateTime<Utc>>);
@@ -82,11 +82,11 @@ impl Ticking<'_> {
         let own = self.own;
         let mut problems = Vec::new();
         if !matches!(ticks, Some(Ticks::Every(_))) {
-            problems.extend(own.offset.needs("offset", "every"));
+            problems.extend(own.offset.needs("offset", "`every`"));
         }
         if !has_expressions {
-            problems.extend(own.dst_gap.needs("dst_gap", "schedule"));
-            problems.extend(own.dst_fold.needs("dst_fold", "schedule"));
+            problems.extend(own.dst_gap.needs("dst_gap", "`schedule`"));
+            problems.extend(own.dst_fold.needs("dst_fold", "`schedule`"));
         }
         if !has_instants {
             problems.extend(own.splay.needs("splay", TICKING));
@@ -153,8 +153,9 @@ impl Ticking<'_> {
         match (start, end) {
             (Ok(start), Ok(end)) => match (start, end, from, until) {
                 (Some(start), Some(end), Some(from), Some(until)) if start >= end => {
-                    let wrong = format!("not later than active_from ({})", from.place.seen_from(&until.place));
-                    Err(vec![until.place.problem(wrong, "exchange the two, or remove one").resting_on_others()])
+                    let wrong =
+                        format!("This must be later than `active_from` ({}).", from.place.seen_from(&until.place));
+                    Err(vec![until.place.problem(wrong, "Swap the two values, or remove one.").resting_on_others()])
                 }
                 _ => Ok((start, end)),
             },

@@ -124,8 +124,8 @@ fn read_ticks(section: &mut Section<'_>) -> Field<Ticks> {
     let others: Vec<_> = there.collect();
     for (_, other) in &others {
         if let (Some(first), Some(other)) = (first.typed(), other.typed()) {
-            let wrong = format!("{key} is there too ({})", first.place.seen_from(&other.place));
-            section.push(other.place.problem(wrong, "keep one of the two").resting_on_others());
+            let wrong = format!("This key cannot be combined with `{key}` ({}).", first.place.seen_from(&other.place));
+            section.push(other.place.problem(wrong, "Remove one of them.").resting_on_others());
         }
     }
     if others.is_empty() { first } else { Field::Refused }
@@ -134,15 +134,17 @@ fn read_ticks(section: &mut Section<'_>) -> Field<Ticks> {
 fn read_names(value: &Value<'_>) -> Result<Vec<Typed<JobName>>, Refused> {
     let names = value.one_or_more(|name| name.checked(JobName::new))?;
     if names.is_empty() {
-        let remedy = "write after = \"JOB\", or schedule = [] for a job that only runs by hand";
-        return Err(value.refuse("an empty list", remedy));
+        let remedy = "Use `after = \"JOB\"`, or `schedule = []` for a job that runs only manually.";
+        return Err(value.refuse("The list is empty.", remedy));
     }
     let mut seen = BTreeSet::new();
     let twice: Vec<_> = names.iter().filter(|name| !seen.insert(&name.value)).collect();
     if twice.is_empty() {
         return Ok(names);
     }
-    Err(Refused(twice.iter().map(|name| name.place.problem("named twice", "remove one of the two")).collect()))
+    Err(Refused(
+        twice.iter().map(|name| name.place.problem("This job is listed twice.", "Remove the duplicate.")).collect(),
+    ))
 }
 
 /// A moment that schedules can compute with.
@@ -154,11 +156,11 @@ pub(super) fn read_moment(value: &Value<'_>) -> Result<Moment, Refused> {
         Moment::Day(day) => (day.year(), 0),
     };
     if !YEARS.contains(&year) {
-        let remedy = format!("write a year from {} to {}, or remove the key", YEARS.start(), YEARS.end());
-        return Err(value.refuse("too far away", remedy));
+        let remedy = format!("Use a year from {} to {}, or remove the key.", YEARS.start(), YEARS.end());
+        return Err(value.refuse("The year is out of range.", remedy));
     }
     if nanosecond > 0 {
-        return Err(value.refuse("a part of a second", "write whole seconds"));
+        return Err(value.refuse("Fractional seconds are not supported.", "Use whole seconds."));
     }
     Ok(moment)
 }
@@ -167,7 +169,7 @@ pub(super) fn read_moment(value: &Value<'_>) -> Result<Moment, Refused> {
 pub fn whole_seconds(value: &Value<'_>, least: Duration) -> Result<Duration, Refused> {
     let duration = value.duration(least)?;
     if duration.subsec_nanos() > 0 {
-        return Err(value.refuse("a part of a second", "write whole seconds"));
+        return Err(value.refuse("Fractional seconds are not supported.", "Use whole seconds."));
     }
     Ok(duration)
 }

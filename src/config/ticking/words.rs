@@ -44,7 +44,7 @@ fn words(job: &Job, keys: &TypedTicking) -> String {
     let splay = keys.splay.value().filter(|splay| !splay.is_zero() && !job.schedule.is_by_hand());
     if let Some(splay) = splay {
         let start = match job.start_delay {
-            Duration::ZERO => "at once".to_owned(),
+            Duration::ZERO => "immediately".to_owned(),
             delay => format!("{} later", human(delay)),
         };
         words.push_str(&format!(" + up to {} splay: starts {start}", human(splay)));

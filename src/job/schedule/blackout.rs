@@ -37,7 +37,7 @@ pub enum InvalidBlackout {
     #[error(transparent)]
     Start(#[from] InvalidSchedule),
     /// It lasts no whole number of seconds, or too long.
-    #[error("a blackout lasts a whole number of seconds, from 1 s to 366 days; write e.g. \"2h\"")]
+    #[error("A blackout must last a whole number of seconds, from 1 second to 366 days. Use a value such as \"2h\".")]
     Lasts,
 }
 

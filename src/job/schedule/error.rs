@@ -6,16 +6,19 @@ use super::expression::Field;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSchedule {
     /// A schedule without any expression.
-    #[error("a schedule needs at least one expression; write e.g. \"0 3 * * *\"")]
+    #[error("A schedule needs at least one expression, such as \"0 3 * * *\".")]
     NoExpression,
     /// Empty, or spaces and tabs only.
-    #[error("the expression is blank; write five fields, e.g. \"0 3 * * *\"")]
+    #[error("The expression is blank. Use five fields, as in \"0 3 * * *\".")]
     Blank,
     /// More bytes than [`MAX_BYTES`](super::MAX_BYTES).
-    #[error("the expression has {0} bytes, at most 512 are allowed; write a list of shorter ones")]
+    #[error("The expression is {0} bytes long, but the limit is 512. Split it into a list of shorter expressions.")]
     TooLong(usize),
     /// Something that looks like a space, a digit or a star and is none.
-    #[error("character {at} is U+{:04X}, only printable ASCII, spaces and tabs are allowed; type it again", *.character as u32)]
+    #[error(
+        "Character {at} is U+{:04X}, but only printable ASCII, spaces and tabs are allowed. Retype the expression.",
+        *.character as u32
+    )]
     Character {
         /// Its place, from 1.
         at: usize,
@@ -24,13 +27,13 @@ pub enum InvalidSchedule {
     },
     /// Neither five, six nor seven fields.
     #[error(
-        "the expression has {}, with spaces between them there must be 5 (minute, hour, day of month, month, \
-         day of week), 6 (second first) or 7 (second first, year last)",
+        "The expression has {}. Use 5 space-separated fields (minute, hour, day of month, month, day of week), 6 \
+         (second first) or 7 (second first, year last).",
         fields(*.0)
     )]
     FieldCount(usize),
     /// An `@` word that is no shorthand, or that is not alone.
-    #[error("{token:?}: {remedy}")]
+    #[error("Cannot use {token:?}. {remedy}")]
     Shorthand {
         /// The word.
         token: String,
@@ -38,7 +41,7 @@ pub enum InvalidSchedule {
         remedy: &'static str,
     },
     /// Something from around the expression: a variable, a quote, a comment, a command.
-    #[error("{token:?} is no field: {remedy}")]
+    #[error("Unexpected {token:?} in the expression. {remedy}")]
     Foreign {
         /// The token.
         token: String,
@@ -46,7 +49,7 @@ pub enum InvalidSchedule {
         remedy: &'static str,
     },
     /// One field is wrong.
-    #[error("{field} {token:?}: {problem}")]
+    #[error("Invalid {field} {token:?}. {problem}")]
     Field {
         /// Which one.
         field: Field,
@@ -57,8 +60,8 @@ pub enum InvalidSchedule {
     },
     /// Fine to read, but there is no such day, or it falls into a gap that wildcards leave out.
     #[error(
-        "{expression:?} never fires: {zone} has no such time on any day from 1970 to 2100; \
-         correct the day of month, the month or the year"
+        "The expression {expression:?} never matches: no such time exists in {zone} from 1970 to 2100. Correct the \
+         day of month, the month or the year."
     )]
     NeverFires {
         /// The text.
@@ -67,12 +70,12 @@ pub enum InvalidSchedule {
         zone: Tz,
     },
     /// Fine to read, but its blackouts take every instant.
-    #[error("the blackouts leave no instant of the schedule; shorten one, or remove it")]
+    #[error("The blackouts cover every scheduled time. Shorten or remove a blackout.")]
     BlackedOut,
     /// Fine to read, but a blackout of it begins anew before it ends, hundreds of times.
     #[error(
-        "a recurring blackout begins more than 300 times without a pause; let it begin less often and last longer, \
-         e.g. {{ schedule = \"0 0 1 * *\", lasts = \"20d\" }}"
+        "A recurring blackout starts more than 300 times in a row without a gap. Make it start less often and last \
+         longer, as in `{{ schedule = \"0 0 1 * *\", lasts = \"20d\" }}`."
     )]
     DenseBlackout,
 }
@@ -85,10 +88,10 @@ fn fields(count: usize) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FieldProblem {
     /// `1,,2`.
-    #[error("a list item is empty; remove the stray comma")]
+    #[error("A list item is empty. Remove the extra comma.")]
     EmptyItem,
     /// `60` as a minute.
-    #[error("{value} is out of range; allowed are {allowed}")]
+    #[error("The value {value} is out of range. Use {allowed}.")]
     OutOfRange {
         /// The number as typed.
         value: String,
@@ -96,7 +99,7 @@ pub enum FieldProblem {
         allowed: &'static str,
     },
     /// Neither a number nor a name of this field.
-    #[error("{text:?} is no value; allowed are {allowed}")]
+    #[error("The value {text:?} is not recognized. Use {allowed}.")]
     NoValue {
         /// The part that can't be read.
         text: String,
@@ -104,10 +107,10 @@ pub enum FieldProblem {
         allowed: &'static str,
     },
     /// `*5`, `5*`, `**`.
-    #[error("* stands alone or before a step; write */5, or put a space between two fields")]
+    #[error("A `*` must appear alone or before a step. Use a step such as `*/5`, or separate the fields with a space.")]
     GluedStar,
     /// `5-`, `-5`, `1-2-3`.
-    #[error("a range is two values with one dash; allowed are {allowed}, write e.g. {example}")]
+    #[error("A range must be two values joined by one hyphen, as in `{example}`. Use values in {allowed}.")]
     Range {
         /// What the field takes.
         allowed: &'static str,
@@ -115,77 +118,82 @@ pub enum FieldProblem {
         example: &'static str,
     },
     /// `22-2`.
-    #[error("the range runs backwards; write {rewrite}")]
+    #[error("A range must be in ascending order. Use `{rewrite}`.")]
     Backwards {
         /// The same values in rising order.
         rewrite: String,
     },
     /// `/5`.
-    #[error("a step needs a range before it; write *{step}")]
+    #[error("A step needs a range before it. Use `*{step}`.")]
     BareStep {
         /// The item itself.
         step: String,
     },
     /// `*/0`, `*/x`, `*/`.
-    #[error("{step:?} is no step; a step is a number from 1 to 9999, as in */5")]
+    #[error("The step {step:?} is not valid. Use a number from 1 to 9999, as in `*/5`.")]
     Step {
         /// What stands after the slash.
         step: String,
     },
     /// `*/5/2`.
-    #[error("an item has one step at most; write e.g. */5")]
+    #[error("An item can have only one step, as in `*/5`.")]
     TwoSteps,
     /// `MON/2`, which every library reads differently.
-    #[error("a step after a single name is ambiguous; write {rewrite}")]
+    #[error("A step after a single name is ambiguous. Use `{rewrite}`.")]
     StepAfterName {
         /// The range that Debian's cron would take it for.
         rewrite: String,
     },
     /// `?` in a minute, or with something beside it.
-    #[error("? stands alone, and only in a day field; write *")]
+    #[error("A `?` is allowed only as the entire day of month or day of week field. Use `*`.")]
     Question,
     /// `1~10`.
-    #[error("~ draws a random value, another on each host; write one value or a list")]
+    #[error(
+        "Random values (`~`) are not supported because they would differ between hosts. Use a fixed value or a list."
+    )]
     Random,
     /// `L-31`.
-    #[error("a month has at most 30 days before its last; write L, or L-1 to L-30")]
+    #[error("The offset from the last day must be a number up to 30. Use `L`, or `L-1` to `L-30`.")]
     BeforeLast,
     /// `W`.
-    #[error("W needs a day before it; write e.g. 15W, or LW")]
+    #[error("A `W` needs a day before it, as in `15W` or `LW`.")]
     LoneW,
     /// `1-15W`.
-    #[error("W takes one day; write a list, e.g. 1W,15W")]
+    #[error("A `W` applies to a single day. Use a list such as `1W,15W`.")]
     WorkdayRange,
     /// `L-3W`.
-    #[error("W takes a day from 1 to 31 or L; write L-3, LW, or e.g. 28W")]
+    #[error("A `W` must follow `L` or a day from 1 to 31. Use a value such as `L-3`, `LW` or `28W`.")]
     WorkdayBeforeLast,
     /// `L` as a weekday: Saturday in Quartz, the month's last day elsewhere.
-    #[error("L alone is read in more than one way; write SAT for every Saturday, or FRIL for a month's last Friday")]
+    #[error("An `L` by itself is ambiguous. Use `SAT` for every Saturday, or `FRIL` for the last Friday of the month.")]
     LoneL,
     /// `FRI#6`.
-    #[error("a month has at most five of a weekday; write {weekday}#1 to {weekday}#5, or {weekday}L for the last")]
+    #[error(
+        "The number after `#` must be from 1 to 5. Use `{weekday}#1` to `{weekday}#5`, or `{weekday}L` for the last \
+         one in the month."
+    )]
     Nth {
         /// The weekday as typed.
         weekday: String,
     },
     /// `MON-FRI#2`, `1-5L`.
-    #[error("L and # take one weekday; write a list, e.g. MON#2,FRI#2")]
+    #[error("An `L` or `#` applies to a single day of the week. Use a list such as `MON#2,FRI#2`.")]
     RelativeRange,
     /// `L/2`.
-    #[error("L, W and # take no step; remove it")]
+    #[error("A step cannot be combined with `L`, `W` or `#`. Remove the step.")]
     RelativeStep,
     /// `H` in an expression of no job.
-    #[error("H is derived from a job's name, and there is none here; write a number")]
+    #[error("The value of `H` is derived from the job name, but no name was given. Use a number instead.")]
     HashedWithoutJob,
     /// `H` as a year.
-    #[error("H has no place in the year; write the year")]
+    #[error("The year field does not support `H`. Use a specific year.")]
     HashedYear,
     /// `H(22-2)`, `H(5`, `H-5`.
-    #[error("H draws from a rising range in brackets; write e.g. H(0-7)")]
+    #[error("The range of `H` must be ascending and in parentheses, as in `H(0-7)`.")]
     HashedRange,
     /// `H/40`.
     #[error(
-        "a step of {step} is longer than {first}-{last}, which H draws from; write H, or a step up to {}",
+        "A step of {step} is larger than the range of `H` ({first}-{last}). Use `H` alone, or a step of at most {}.",
         last - first + 1
     )]
     HashedStep {

@@ -9,16 +9,20 @@ const MAX_PERIOD: u64 = 36_525 * 24 * 60 * 60;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidEvery {
     /// Zero, or a part of a second beside whole ones.
-    #[error("a period is a whole number of seconds, at least 1; write e.g. \"90s\"")]
+    #[error("The interval must be a whole number of seconds, at least 1. Use a value such as \"90s\".")]
     Period,
     /// More than a hundred years.
-    #[error("a period has at most 36525 days; write at, or an expression with a year")]
+    #[error("The interval must be at most 36525 days. Use `at`, or an expression with a year.")]
     TooLong,
     /// A part of a second beside whole ones.
-    #[error("an offset is a whole number of seconds; write e.g. \"30s\"")]
+    #[error("The offset must be a whole number of seconds. Use a value such as \"30s\".")]
     Offset,
     /// As long as the period, or longer.
-    #[error("an offset is shorter than its period, {}s; write {}s, which means the same", period.as_secs(), same.as_secs())]
+    #[error(
+        "The offset must be shorter than the interval ({}s). Use \"{}s\", which is equivalent.",
+        period.as_secs(),
+        same.as_secs()
+    )]
     OffsetTooLong {
         /// The period.
         period: Duration,
@@ -52,7 +56,7 @@ impl Every {
             let same = Duration::from_secs(offset.as_secs() % period.as_secs());
             return Err(InvalidEvery::OffsetTooLong { period, same });
         }
-        let seconds = |length: Duration| i64::try_from(length.as_secs()).expect("a hundred years are few seconds");
+        let seconds = |length: Duration| i64::try_from(length.as_secs()).expect("100 years in seconds fit in an i64");
         Ok(Self { period: seconds(period), offset: seconds(offset) })
     }
 

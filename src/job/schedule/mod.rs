@@ -301,7 +301,7 @@ const fn last_instant() -> DateTime<Utc> {
 }
 
 const fn utc_midnight(year: i32, month: u32, day: u32) -> DateTime<Utc> {
-    NaiveDate::from_ymd_opt(year, month, day).expect("a day of the calendar").and_time(NaiveTime::MIN).and_utc()
+    NaiveDate::from_ymd_opt(year, month, day).expect("the date is valid").and_time(NaiveTime::MIN).and_utc()
 }
 
 impl fmt::Display for Schedule {
@@ -311,7 +311,7 @@ impl fmt::Display for Schedule {
             Source::Every(every) if every.offset() == 0 => write!(f, "every {}s", every.period()),
             Source::Every(every) => write!(f, "every {}s, offset {}s", every.period(), every.offset()),
             Source::At(instant) => write!(f, "at {}", rfc3339(*instant)),
-            Source::ByHand => f.write_str("by hand"),
+            Source::ByHand => f.write_str("manual"),
         }
     }
 }

@@ -24,7 +24,7 @@ impl Schedule {
         let mut pairs = self.canon();
         let local_times = self.local_times.as_deref().map(|times| serde_json::json!([self.zone.name.name(), times]));
         pairs.extend(local_times.map(|json| (LOCAL_TIMES, json.to_string())));
-        serde_json::to_string(&pairs).expect("texts can be written as JSON")
+        serde_json::to_string(&pairs).expect("strings can be serialized as JSON")
     }
 
     /// Identifies the schedule in the history of a zone. The value is stored, so it must never change.

@@ -41,5 +41,5 @@ pub(super) fn ceiling(instant: DateTime<Utc>) -> i64 {
 
 /// A whole second as an instant.
 pub(super) fn instant(second: i64) -> DateTime<Utc> {
-    DateTime::from_timestamp(second, 0).expect("an instant of these centuries")
+    DateTime::from_timestamp(second, 0).expect("the timestamp is in the supported range")
 }

@@ -6,10 +6,10 @@ use chrono_tz::{TZ_VARIANTS, Tz};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidZone {
     /// Nothing, or white space only.
-    #[error("the time zone is blank; write an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\"")]
+    #[error("The time zone is blank. Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\".")]
     Blank,
     /// `CET`, `EST5EDT`: several places share it, and it keeps half of the year only.
-    #[error("time zone {name:?} is an abbreviation, which is ambiguous or ignores clock changes; write {hint}")]
+    #[error("Time zone {name:?} is an abbreviation, which is ambiguous or ignores daylight saving time. Use {hint}.")]
     Abbreviation {
         /// The text.
         name: String,
@@ -17,10 +17,12 @@ pub enum InvalidZone {
         hint: &'static str,
     },
     /// `UTC+1`, `+01:00`: an offset is no zone.
-    #[error("time zone {0:?} is an offset, which knows no clock changes; write a place such as \"Europe/Berlin\"")]
+    #[error(
+        "Time zone {0:?} is an offset, which ignores daylight saving time. Use a location such as \"Europe/Berlin\"."
+    )]
     Offset(String),
     /// Right but for its case.
-    #[error("time zone {name:?} is unknown; write {right:?}, upper and lower case matter")]
+    #[error("Unknown time zone {name:?}. Names are case-sensitive. Use {right:?}.")]
     Case {
         /// The text.
         name: String,
@@ -28,7 +30,7 @@ pub enum InvalidZone {
         right: &'static str,
     },
     /// In no list, but near to a name.
-    #[error("time zone {name:?} is unknown; did you mean {nearest:?}?")]
+    #[error("Unknown time zone {name:?}. Did you mean {nearest:?}?")]
     Misspelt {
         /// The text.
         name: String,
@@ -36,10 +38,10 @@ pub enum InvalidZone {
         nearest: &'static str,
     },
     /// In no list.
-    #[error("time zone {0:?} is unknown; write an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\"")]
+    #[error("Unknown time zone {0:?}. Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\".")]
     Unknown(String),
     /// This host doesn't say which zone it is in.
-    #[error("time zone \"local\" can't be told on this host ({0}); write its IANA name")]
+    #[error("Cannot determine the local time zone of this host ({0}). Use its IANA name instead of \"local\".")]
     NoLocal(String),
 }
 
@@ -48,30 +50,30 @@ pub enum InvalidZone {
 /// Only a few are names in the tz database (`EST`, `CET`, `EST5EDT`), and those are the traps: a
 /// job in `EST` is an hour off from March to November.
 const ABBREVIATIONS: [(&[&str], &str); 24] = [
-    (&["CET", "CEST", "MET", "MEST", "MEZ", "MESZ"], "a place such as \"Europe/Berlin\""),
-    (&["EET", "EEST"], "a place such as \"Europe/Helsinki\""),
-    (&["WET", "WEST"], "a place such as \"Europe/Lisbon\""),
+    (&["CET", "CEST", "MET", "MEST", "MEZ", "MESZ"], "a location such as \"Europe/Berlin\""),
+    (&["EET", "EEST"], "a location such as \"Europe/Helsinki\""),
+    (&["WET", "WEST"], "a location such as \"Europe/Lisbon\""),
     (&["GMT", "GMT0"], "\"UTC\", or \"Europe/London\" for British time"),
     (&["Z"], "\"UTC\""),
-    (&["BST"], "a place such as \"Europe/London\""),
-    (&["MSK", "MSD"], "a place such as \"Europe/Moscow\""),
-    (&["EST", "EDT", "ET", "EST5EDT"], "a place such as \"America/New_York\""),
-    (&["CST", "CDT", "CT", "CST6CDT"], "a place such as \"America/Chicago\" or \"Asia/Shanghai\""),
-    (&["MST", "MDT", "MT", "MST7MDT"], "a place such as \"America/Denver\" or \"America/Phoenix\""),
-    (&["PST", "PDT", "PT", "PST8PDT"], "a place such as \"America/Los_Angeles\""),
-    (&["AKST", "AKDT"], "a place such as \"America/Anchorage\""),
-    (&["HST", "HDT"], "a place such as \"Pacific/Honolulu\""),
-    (&["AST", "ADT"], "a place such as \"America/Halifax\""),
-    (&["NST", "NDT"], "a place such as \"America/St_Johns\""),
-    (&["BRT", "BRST"], "a place such as \"America/Sao_Paulo\""),
-    (&["IST", "IDT"], "a place such as \"Asia/Kolkata\", \"Asia/Jerusalem\" or \"Europe/Dublin\""),
-    (&["JST"], "a place such as \"Asia/Tokyo\""),
-    (&["KST"], "a place such as \"Asia/Seoul\""),
-    (&["HKT"], "a place such as \"Asia/Hong_Kong\""),
-    (&["SGT"], "a place such as \"Asia/Singapore\""),
-    (&["AEST", "AEDT"], "a place such as \"Australia/Sydney\""),
-    (&["NZST", "NZDT"], "a place such as \"Pacific/Auckland\""),
-    (&["SAST", "CAT", "EAT", "WAT"], "a place such as \"Africa/Johannesburg\""),
+    (&["BST"], "a location such as \"Europe/London\""),
+    (&["MSK", "MSD"], "a location such as \"Europe/Moscow\""),
+    (&["EST", "EDT", "ET", "EST5EDT"], "a location such as \"America/New_York\""),
+    (&["CST", "CDT", "CT", "CST6CDT"], "a location such as \"America/Chicago\" or \"Asia/Shanghai\""),
+    (&["MST", "MDT", "MT", "MST7MDT"], "a location such as \"America/Denver\" or \"America/Phoenix\""),
+    (&["PST", "PDT", "PT", "PST8PDT"], "a location such as \"America/Los_Angeles\""),
+    (&["AKST", "AKDT"], "a location such as \"America/Anchorage\""),
+    (&["HST", "HDT"], "a location such as \"Pacific/Honolulu\""),
+    (&["AST", "ADT"], "a location such as \"America/Halifax\""),
+    (&["NST", "NDT"], "a location such as \"America/St_Johns\""),
+    (&["BRT", "BRST"], "a location such as \"America/Sao_Paulo\""),
+    (&["IST", "IDT"], "a location such as \"Asia/Kolkata\", \"Asia/Jerusalem\" or \"Europe/Dublin\""),
+    (&["JST"], "a location such as \"Asia/Tokyo\""),
+    (&["KST"], "a location such as \"Asia/Seoul\""),
+    (&["HKT"], "a location such as \"Asia/Hong_Kong\""),
+    (&["SGT"], "a location such as \"Asia/Singapore\""),
+    (&["AEST", "AEDT"], "a location such as \"Australia/Sydney\""),
+    (&["NZST", "NZDT"], "a location such as \"Pacific/Auckland\""),
+    (&["SAST", "CAT", "EAT", "WAT"], "a location such as \"Africa/Johannesburg\""),
 ];
 
 /// Reads a time zone: an IANA name, `UTC`, or `local` for the zone that this host is in.
@@ -97,7 +99,7 @@ pub fn parse_zone(name: &str) -> Result<Tz, InvalidZone> {
 
 fn local_zone() -> Result<Tz, InvalidZone> {
     let name = iana_time_zone::get_timezone().map_err(|error| InvalidZone::NoLocal(error.to_string()))?;
-    Tz::from_str(&name).map_err(|_| InvalidZone::NoLocal(format!("it says {name:?}, which is unknown")))
+    Tz::from_str(&name).map_err(|_| InvalidZone::NoLocal(format!("the system reports the unknown zone {name:?}")))
 }
 
 /// `+01:00`, `UTC+1`, `GMT-5`, `EST5`, `CET-1CEST`; but `Etc/GMT+5` is a name.
@@ -149,7 +151,7 @@ mod tests {
     fn local_is_the_zone_of_this_host_or_says_why_not() {
         match parse_zone("local") {
             Ok(zone) => assert_eq!(iana_time_zone::get_timezone().unwrap(), zone.name()),
-            Err(error) => assert!(error.to_string().contains("write its IANA name")),
+            Err(error) => assert!(error.to_string().contains("Use its IANA name")),
         }
     }
 
@@ -177,15 +179,16 @@ mod tests {
 
     #[test]
     fn wrong_case_and_misspelt_names_are_refused_with_the_right_one() {
-        assert!(refusal("europe/berlin").contains("write \"Europe/Berlin\""));
-        assert!(refusal("utc").contains("write \"UTC\""));
-        assert!(refusal("Local").contains("write \"local\""));
-        assert!(refusal("Europe/Berlni").contains("did you mean \"Europe/Berlin\"?"));
-        assert!(refusal("America/New York").contains("did you mean \"America/New_York\"?"));
-        assert!(refusal("berlin").contains("did you mean \"Europe/Berlin\"?"));
+        assert!(refusal("europe/berlin").contains("Use \"Europe/Berlin\""));
+        assert!(refusal("utc").contains("Use \"UTC\""));
+        assert!(refusal("Local").contains("Use \"local\""));
+        assert!(refusal("Europe/Berlni").contains("Did you mean \"Europe/Berlin\"?"));
+        assert!(refusal("America/New York").contains("Did you mean \"America/New_York\"?"));
+        assert!(refusal("berlin").contains("Did you mean \"Europe/Berlin\"?"));
         assert_eq!(
             refusal("Middle-earth/Shire"),
-            "time zone \"Middle-earth/Shire\" is unknown; write an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\""
+            "Unknown time zone \"Middle-earth/Shire\". Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \
+             \"local\"."
         );
         assert!(refusal(" ").contains("is blank"));
     }

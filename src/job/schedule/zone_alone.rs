@@ -14,6 +14,6 @@ pub(in crate::job) fn serialize<S: Serializer>(schedule: &Schedule, to: S) -> Re
 /// Makes a schedule in that zone, by hand only.
 pub(in crate::job) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Schedule, D::Error> {
     let name = String::deserialize(from)?;
-    let zone: Tz = name.parse().map_err(|_| D::Error::custom(format!("{name:?} is no time zone")))?;
+    let zone: Tz = name.parse().map_err(|_| D::Error::custom(format!("unknown time zone {name:?}")))?;
     Ok(Schedule::by_hand(zone))
 }

@@ -37,25 +37,35 @@ pub(super) fn met(expression: &Expression, zone: Tz, changes: &[Change]) -> Vec<
 
 fn gap_text(rule: GapRule, change: Change, times: Counted, zone: Tz) -> String {
     let end = clock(local(change.at + change.since));
-    let what = format!("{} has no {} in {zone}", local(times.first).date(), range(times));
+    let what = format!("On {}, the clocks in {zone} skip {}.", local(times.first).date(), range(times));
     match (rule, times.count) {
-        (GapRule::Run, 1) => format!("{what}: it fires at {end} instead; dst_gap = \"skip\" leaves it out"),
-        (GapRule::Run, count) => {
-            format!("{what}: these {count} fire once, at {end}; dst_gap = \"skip\" leaves them out")
+        (GapRule::Run, 1) => {
+            format!("{what} The job runs at {end} instead. Set `dst_gap = \"skip\"` to skip that run.")
         }
-        (GapRule::Skip, 1) => format!("{what}: it is left out; dst_gap = \"run\" fires it at {end}"),
+        (GapRule::Run, count) => {
+            format!("{what} These {count} triggers become one run at {end}. Set `dst_gap = \"skip\"` to skip them.")
+        }
+        (GapRule::Skip, 1) => format!("{what} That run is skipped. Set `dst_gap = \"run\"` to run it at {end}."),
         (GapRule::Skip, count) => {
-            format!("{what}: these {count} are left out; dst_gap = \"run\" fires once for them, at {end}")
+            format!("{what} These {count} triggers are skipped. Set `dst_gap = \"run\"` to run the job once at {end}.")
         }
     }
 }
 
 fn fold_text(rule: FoldRule, times: Counted, zone: Tz) -> String {
-    let what = format!("{} has {} twice in {zone}", local(times.first).date(), range(times));
+    let what = format!("On {}, the clocks in {zone} repeat {}.", local(times.first).date(), range(times));
     match rule {
-        FoldRule::First => format!("{what}: only the first counts; dst_fold = \"second\" or \"both\" changes that"),
-        FoldRule::Second => format!("{what}: only the second counts; dst_fold = \"first\" or \"both\" changes that"),
-        FoldRule::Both => format!("{what}: both count; dst_fold = \"first\" or \"second\" takes one of them"),
+        FoldRule::First => format!(
+            "{what} The job runs only at the first occurrence. To change this, set `dst_fold` to \"second\" or \
+             \"both\"."
+        ),
+        FoldRule::Second => format!(
+            "{what} The job runs only at the second occurrence. To change this, set `dst_fold` to \"first\" or \
+             \"both\"."
+        ),
+        FoldRule::Both => format!(
+            "{what} The job runs at both occurrences. To use only one, set `dst_fold` to \"first\" or \"second\"."
+        ),
     }
 }
 

@@ -19,7 +19,8 @@ pub(super) fn trap(fields: &Fields, tokens: &Tokens<'_>) -> Vec<String> {
     let names = fields.weekday.numbers().iter().map(|weekday| Field::DayOfWeek.write(weekday, true) + &which);
     let [_, _, day, _, weekday] = tokens.crontab;
     vec![format!(
-        "day of month {day} or day of week {weekday}: either is enough; where both are meant, write * and {}",
+        "The job runs when either day of month `{day}` or day of week `{weekday}` matches. To require both, use `*` \
+         as the day of month and `{}` as the day of week.",
         names.collect::<Vec<_>>().join(",")
     )]
 }
@@ -46,10 +47,12 @@ fn text(day: u16, months: Numbers) -> Option<String> {
     let without: Vec<_> = months.iter().filter(|month| day > longest(*month)).map(month).collect();
     let of_february = day == 29 && months.contains(2);
     match (&without[..], of_february) {
-        ([], true) => Some("February has a day 29 in leap years only; write L for its last day".to_owned()),
+        ([], true) => {
+            Some("February has a day 29 only in leap years. Use `L` for the last day of the month.".to_owned())
+        }
         ([], false) => None,
-        ([one], _) => Some(format!("{one} has no day {day}; write L for the last day of each month")),
-        (all, _) => Some(format!("{} have no day {day}; write L for the last day of each month", list(all))),
+        ([one], _) => Some(format!("{one} has no day {day}. Use `L` for the last day of each month.")),
+        (all, _) => Some(format!("{} have no day {day}. Use `L` for the last day of each month.", list(all))),
     }
 }
 

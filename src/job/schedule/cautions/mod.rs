@@ -41,7 +41,7 @@ pub(super) struct Setting<'a> {
 pub(super) fn cautions(expressions: &[Expression], setting: Setting<'_>) -> Vec<Caution> {
     let changes = clock::changes(setting);
     let of_one = |expression: &Expression| {
-        let tokens = tokenise(expression.text()).expect("it was read before");
+        let tokens = tokenise(expression.text()).expect("the expression was already parsed");
         let mut texts = days::trap(expression.fields(), &tokens);
         texts.extend(days::lacking(expression.fields(), &tokens));
         texts.extend(steps::uneven(expression.fields(), &tokens));

@@ -14,7 +14,7 @@ pub(super) fn uneven(fields: &Fields, tokens: &Tokens<'_>) -> Vec<String> {
     let uneven = steps.into_iter().flatten().filter_map(|(field, token, values, is_followed)| {
         let step = whole_range_step(field, token)?;
         let text = text(field, step, values, is_followed)?;
-        Some(format!("{field} {token}: {text}"))
+        Some(format!("The {field} step `{token}` {text}"))
     });
     uneven.collect()
 }
@@ -47,7 +47,8 @@ fn text(field: Field, step: u16, values: &Values, is_followed: bool) -> Option<S
     let numbers: Vec<_> = values.numbers().iter().collect();
     if let [one] = numbers[..] {
         let one = name(field, one);
-        return (step > length).then(|| format!("a step past the range leaves {one} alone; {}", remedy(field, step)));
+        return (step > length)
+            .then(|| format!("is larger than the field's range, so it matches only {one}. {}", remedy(field, step)));
     }
     let after_last = numbers.first()? + length - numbers.last()?;
     let pairs = numbers.windows(2).map(|pair| (pair[0], pair[1], pair[1] - pair[0]));
@@ -56,10 +57,10 @@ fn text(field: Field, step: u16, values: &Values, is_followed: bool) -> Option<S
     let (last, first, distance) = around.find(|(.., distance)| *distance != step)?;
     let unit = unit(field);
     let plural = if distance == 1 { "" } else { "s" };
-    let in_long_months = if field == Field::DayOfMonth { ", in a month of 31 days" } else { "" };
+    let in_long_months = if field == Field::DayOfMonth { " in a 31-day month" } else { "" };
     is_followed.then(|| {
         format!(
-            "{} is {distance} {unit}{plural} before the next {}{in_long_months}; {}",
+            "is uneven: {} is {distance} {unit}{plural} before the next {}{in_long_months}. {}",
             name(field, last),
             name(field, first),
             remedy(field, step)
@@ -102,10 +103,12 @@ fn name(field: Field, number: u16) -> String {
 
 fn remedy(field: Field, step: u16) -> String {
     match field {
-        Field::Second => format!("every = \"{step}s\" goes on evenly"),
-        Field::Minute => format!("every = \"{step}m\" goes on evenly"),
-        Field::Hour => format!("every = \"{step}h\" goes on evenly, by UTC"),
-        Field::DayOfMonth => format!("every = \"{}h\" goes on evenly, by UTC", 24 * u32::from(step)),
-        Field::Month | Field::DayOfWeek | Field::Year => "a list says which are meant".to_owned(),
+        Field::Second => format!("For a constant interval, use `every = \"{step}s\"`."),
+        Field::Minute => format!("For a constant interval, use `every = \"{step}m\"`."),
+        Field::Hour => format!("For a constant interval, use `every = \"{step}h\"`, which counts in UTC."),
+        Field::DayOfMonth => {
+            format!("For a constant interval, use `every = \"{}h\"`, which counts in UTC.", 24 * u32::from(step))
+        }
+        Field::Month | Field::DayOfWeek | Field::Year => "List the intended values instead.".to_owned(),
     }
 }

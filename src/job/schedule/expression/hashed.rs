@@ -28,7 +28,7 @@ pub fn parse_hashed(field: Field, item: &str, job: Option<&JobName>) -> Result<O
     let (first, last) = parse_drawn(field, range)?;
     let Some(job) = job else { return Err(FieldProblem::HashedWithoutJob) };
     let hash = hash_of(job, field);
-    let below = |size: u16| u16::try_from(hash % u64::from(size)).expect("less than a small number");
+    let below = |size: u16| u16::try_from(hash % u64::from(size)).expect("the remainder is less than a u16 divisor");
     let size = last - first + 1;
     match step {
         None => {

@@ -133,7 +133,7 @@ mod tests {
             (Field::Month, "NOV-FEB", "NOV-DEC,JAN-FEB"),
             (Field::Year, "2030-2027", "2027-2030"),
         ] {
-            let expected = format!("{field} {token:?}: the range runs backwards; write {rewrite}");
+            let expected = format!("Invalid {field} {token:?}. the range runs backwards; write {rewrite}");
             assert_eq!(refusal(field, token), expected);
             assert!(Values::parse(field, rewrite, None).is_ok(), "{rewrite} is refused itself");
         }
@@ -182,12 +182,14 @@ mod tests {
             (
                 Field::DayOfWeek,
                 "L",
-                "day of week \"L\": L alone is read in more than one way; write SAT for every Saturday, or FRIL for a month's last Friday",
+                "day of week \"L\": L alone is read in more than one way; write SAT for every Saturday, or FRIL for \
+                 a month's last Friday",
             ),
             (
                 Field::DayOfWeek,
                 "fri#6",
-                "day of week \"fri#6\": a month has at most five of a weekday; write FRI#1 to FRI#5, or FRIL for the last",
+                "day of week \"fri#6\": a month has at most five of a weekday; write FRI#1 to FRI#5, or FRIL for \
+                 the last",
             ),
             (
                 Field::DayOfWeek,
@@ -238,7 +240,7 @@ mod tests {
             (Field::Hour, "H/2/2", Some(&job), "an item has one step at most; write e.g. */5"),
         ] {
             let refused = Values::parse(field, token, job).unwrap_err().to_string();
-            assert_eq!(refused, format!("{field} {token:?}: {text}"));
+            assert_eq!(refused, format!("Invalid {field} {token:?}. {text}"));
         }
     }
 }

@@ -16,7 +16,7 @@ impl Numbers {
 
     /// Adds a number of the field's range.
     pub fn insert(&mut self, number: u16) {
-        let (word, bit) = self.place(number).expect("the field took the number");
+        let (word, bit) = self.place(number).expect("the number is in the field's range");
         self.bits[word] |= bit;
     }
 

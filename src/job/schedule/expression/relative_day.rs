@@ -154,7 +154,7 @@ fn relative_weekday(weekday: &str, nth: Option<&str>) -> Result<RelativeDay, Fie
 }
 
 fn small(number: u16) -> u8 {
-    u8::try_from(number).expect("a day is a small number")
+    u8::try_from(number).expect("a day number fits in a u8")
 }
 
 #[cfg(test)]

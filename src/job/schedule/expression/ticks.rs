@@ -9,7 +9,7 @@ use super::numbers::Numbers;
 use super::relative_day::RelativeDay;
 use super::values::Values;
 
-const LAST_OF_DAY: NaiveTime = NaiveTime::from_hms_opt(23, 59, 59).expect("a time of day");
+const LAST_OF_DAY: NaiveTime = NaiveTime::from_hms_opt(23, 59, 59).expect("23:59:59 is a valid time");
 
 /// Local times, found by the `cron` crate: it is told the days among which relative days are found,
 /// and those of them that are none are left out here.
@@ -51,7 +51,7 @@ impl Ticks {
         ];
         let candidates = cron::Schedule::from_str(&texts.join(" "));
         Self {
-            candidates: candidates.expect("the crate reads stars, lists of numbers in range and weekday names"),
+            candidates: candidates.expect("the cron crate accepts normalized expressions"),
             has_relative_days: !(day.relative().is_empty() && weekday.relative().is_empty()),
             days,
         }

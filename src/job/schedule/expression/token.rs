@@ -36,7 +36,8 @@ pub fn tokenise(expression: &str) -> Result<Tokens<'_>, InvalidSchedule> {
     }
     let tokens: Vec<&str> = expression.split([' ', '\t']).filter(|token| !token.is_empty()).collect();
     if let Some(shorthand) = tokens.iter().find(|token| token.starts_with('@')) {
-        let remedy = "a shorthand stands alone; remove the other fields, or write them all as numbers";
+        let remedy = "A shorthand must be the entire expression. Remove the other fields, or replace the \
+                      shorthand with numeric fields.";
         return match tokens.len() {
             1 => expand(shorthand),
             // `@every 5m` is two words in the libraries that know it.
@@ -61,11 +62,11 @@ fn expand(shorthand: &str) -> Result<Tokens<'static>, InvalidSchedule> {
         return Ok(Tokens { second: None, crontab: *crontab, year: None });
     }
     let remedy = if shorthand.eq_ignore_ascii_case("@every") {
-        "this is no crontab expression; write e.g. \"*/5 * * * *\""
+        "It is not crontab syntax. Use an expression such as \"*/5 * * * *\", or the `every` key."
     } else if shorthand.eq_ignore_ascii_case("@reboot") {
-        "a boot is no instant that several hosts share; let the host's init system start it"
+        "Hosts do not share a boot time. Start the command from the host's init system instead."
     } else {
-        "no such shorthand; allowed are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually"
+        "The supported shorthands are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually."
     };
     Err(InvalidSchedule::Shorthand { token: shorthand.to_owned(), remedy })
 }
@@ -73,13 +74,13 @@ fn expand(shorthand: &str) -> Result<Tokens<'static>, InvalidSchedule> {
 /// What a line of a crontab has around its expression, with the remedy.
 fn foreign(token: &str) -> Option<&'static str> {
     if token.contains('=') {
-        Some("an expression holds no variables; a time zone has its own key, \"timezone\"")
+        Some("Variables are not allowed here. Set the time zone with the `timezone` key.")
     } else if token.contains(['"', '\'']) {
-        Some("remove the inner quotes")
+        Some("Remove the inner quotes.")
     } else if token.starts_with('#') {
-        Some("an expression holds no comment; move it to the description")
+        Some("Move the comment to the `description` key.")
     } else if token.strip_prefix('/').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_alphabetic())) {
-        Some("an expression holds no command; a command has its own key")
+        Some("Move the command to the `command` or `shell` key.")
     } else {
         None
     }
@@ -103,26 +104,24 @@ mod tests {
 
     #[test]
     fn another_number_of_fields_is_refused_with_the_layouts() {
-        assert!(
-            refusal("* * * *").starts_with("the expression has 4 fields, with spaces between them there must be 5")
-        );
-        assert!(refusal("*****").starts_with("the expression has 1 field, "));
-        assert!(refusal(" \t").starts_with("the expression is blank"));
+        assert!(refusal("* * * *").starts_with("The expression has 4 fields. Use 5 space-separated fields"));
+        assert!(refusal("*****").starts_with("The expression has 1 field. "));
+        assert!(refusal(" \t").starts_with("The expression is blank"));
     }
 
     #[test]
     fn shorthands_are_known_in_any_case_and_stand_alone() {
         assert_eq!(tokenise("@Daily").unwrap().crontab, ["0", "0", "*", "*", "*"]);
-        assert!(refusal("@daily * * * *").contains("stands alone"));
-        assert!(refusal("@every 5m").contains("write e.g. \"*/5 * * * *\""));
+        assert!(refusal("@daily * * * *").contains("must be the entire expression"));
+        assert!(refusal("@every 5m").contains("such as \"*/5 * * * *\""));
         assert!(refusal("@reboot").contains("init system"));
         assert!(refusal("@fortnightly").contains("@annually"));
     }
 
     #[test]
     fn what_only_looks_like_ascii_is_named_by_its_code() {
-        assert!(refusal("0\u{a0}0 * * *").starts_with("character 2 is U+00A0"));
-        assert!(refusal("* * * * *\n").starts_with("character 10 is U+000A"));
+        assert!(refusal("0\u{a0}0 * * *").starts_with("Character 2 is U+00A0"));
+        assert!(refusal("* * * * *\n").starts_with("Character 10 is U+000A"));
     }
 
     #[test]
@@ -133,7 +132,7 @@ mod tests {
 
     #[test]
     fn what_surrounds_an_expression_in_a_crontab_has_its_own_remedy() {
-        assert!(refusal("TZ=UTC 0 0 * * *").contains("\"timezone\""));
+        assert!(refusal("TZ=UTC 0 0 * * *").contains("`timezone`"));
         assert!(refusal("\"* * * * *\"").contains("quotes"));
         assert!(refusal("0 0 * * * # midnight").contains("comment"));
         assert!(refusal("0 0 * * * /usr/bin/true").contains("command"));

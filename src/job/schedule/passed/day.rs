@@ -61,7 +61,7 @@ impl Day {
     }
 
     fn minute(&mut self, minute: i64) -> &mut u64 {
-        let index = usize::try_from(minute - self.first_minute).expect("a minute of the part");
+        let index = usize::try_from(minute - self.first_minute).expect("the minute is within the range");
         &mut self.minutes[index]
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn words(fields: &Fields, needs_days: bool) -> String {
     let mut in_months = months.as_ref().map(|months| format!("in {months}"));
     let days = match (day, weekday) {
         (Some(day), Some(weekday)) if fields.takes_either_day() => {
-            Some(format!("on {day} or on {weekday}, whichever comes"))
+            Some(format!("on {day} or on {weekday}, whichever matches"))
         }
         (Some(day), Some(weekday)) => Some(format!("on {day} if it is {weekday}")),
         // Where either may match and one always does, that is every day.

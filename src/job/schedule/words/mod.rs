@@ -33,7 +33,7 @@ pub(super) fn words<'a>(
         Source::Crontab(crontab) => format!("{}, {zone}", crontab_words(crontab)),
         Source::Every(every) => every_words(*every),
         Source::At(instant) => format!("once, at {}", instant_words(*instant, zone)),
-        Source::ByHand => return "only by hand".to_owned(),
+        Source::ByHand => return "only when triggered manually".to_owned(),
     };
     match (window.from, window.until) {
         (None, None) => {}
@@ -91,14 +91,14 @@ fn instant_words(instant: DateTime<Utc>, zone: Tz) -> String {
 fn blackout_words(blackout: &Blackout, zone: Tz) -> String {
     match blackout.recurrence() {
         Recurrence::Once { from, until } => {
-            format!("not from {} to {}", instant_words(*from, zone), instant_words(*until, zone))
+            format!("except from {} to {}", instant_words(*from, zone), instant_words(*until, zone))
         }
         Recurrence::Recurring { starts, zone: own, lasts } => {
             let starts = crontab_words(starts);
             let starts = starts.strip_prefix("at ").map_or(starts.clone(), |times| format!("from {times}"));
             let lasts = length_words(lasts.to_std().unwrap_or_default());
             let own = if own.name == zone { String::new() } else { format!(" ({})", own.name) };
-            format!("not for {lasts} {starts}{own}")
+            format!("except for {lasts} {starts}{own}")
         }
     }
 }
