@@ -244,12 +244,12 @@ fn why_tells_what_became_of_a_trigger() {
 
     let told = why(&config, "tick", &at(&ran));
     assert_eq!((told.len(), told[0].0.as_str()), (1, "ran"), "{told:?}");
-    assert!(told[0].1.starts_with("ran on a (the only daemon") && told[0].1.contains(&ran.id), "{told:?}");
+    assert!(told[0].1.starts_with("Ran on a (the only eligible daemon") && told[0].1.contains(&ran.id), "{told:?}");
     let told = why(&config, "slow", &at(&skipped));
     let holder = skipped.blocked_by.as_deref().unwrap();
-    let expected = format!("skipped: run {holder} of slow on a held the lock job:slow since ");
+    let expected = format!("Skipped: lock job:slow was held by run {holder} of slow on a since ");
     assert_eq!(told[0].0, "skipped");
-    assert!(told[0].1.starts_with(&expected) && told[0].1.contains(" left unless renewed"), "{told:?}");
+    assert!(told[0].1.starts_with(&expected) && told[0].1.contains(" left on the lease"), "{told:?}");
     let running = database.runs_of("slow").into_iter().find(|run| run.id == holder).unwrap();
     assert_eq!(why(&config, "slow", &at(&running))[0].0, "running");
 
@@ -260,7 +260,7 @@ fn why_tells_what_became_of_a_trigger() {
     assert_eq!(why(&config, "nightly", "2099-12-02 02:15")[0].0, "not_due");
     let told = why(&config, "nightly", "2020-12-02 02:15");
     assert_eq!(told.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(), ["unknown", "no_daemon"], "{told:?}");
-    assert!(why(&config, "after-tick", "02:15")[0].1.contains("it runs after nightly"));
+    assert!(why(&config, "after-tick", "02:15")[0].1.contains("runs only after nightly succeeds"));
 
     for (arguments, said) in
         [(["why", "typo", "02:15"], "no job \"typo\""), (["why", "tick", "noon"], "yesterday 08:00")]
@@ -270,7 +270,7 @@ fn why_tells_what_became_of_a_trigger() {
         assert!(refused.stderr.contains(said), "{refused:?}");
     }
     let text = ask(&config, &["why", "slow", &at(&skipped)]).stdout;
-    assert!(text.starts_with("slow at ") && text.contains("\nskipped: run "), "{text}");
+    assert!(text.starts_with("slow at ") && text.contains("\nSkipped: lock job:slow was held by run "), "{text}");
 }
 
 #[test]
@@ -305,6 +305,6 @@ fn why_tells_of_an_outage_which_hosts_did_not_reach_the_database() {
     );
     assert!(told[0].1.contains("catch_up = \"none\""), "{told:?}");
     for ((_, sentence), host) in told[1..].iter().zip(["a", "b"]) {
-        assert!(sentence.starts_with(&format!("the database was unreachable from {host}: ")), "{sentence}");
+        assert!(sentence.starts_with(&format!("Host {host} could not reach the database between ")), "{sentence}");
     }
 }

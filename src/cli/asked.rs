@@ -22,11 +22,11 @@ pub(super) fn cells(open: &OpenStart, now: DateTime<Utc>) -> Vec<String> {
     vec![
         open.job.clone(),
         when::people(open.at),
-        if open.at > now { "planned" } else { "asked for" }.to_owned(),
+        if open.at > now { "planned" } else { "requested" }.to_owned(),
         open.host.as_ref().map(ToString::to_string).unwrap_or_default(),
         if open.at > now { when::relative(open.at, now) } else { when::ago(open.made_at.min(now), now) },
         short(open),
-        format!("by {}{}", asked.in_words(), if open.at > now { "" } else { "; no host has taken it yet" }),
+        format!("by {}{}", asked.in_words(), if open.at > now { "" } else { "; not claimed by a host yet" }),
     ]
 }
 
@@ -56,10 +56,10 @@ pub(super) fn find(opened: &Opened, typed: &str) -> Result<Option<OpenStart>, Fa
         [] | [_] => Ok(open.pop()),
         several => {
             let line = |open: &OpenStart| {
-                format!("\n  {}  {}, asked for at {}", open.request, open.job, when::people(open.made_at))
+                format!("\n  {}  {}, requested at {}", open.request, open.job, when::people(open.made_at))
             };
             let lines: String = several.iter().map(line).collect();
-            Err(Failure::usage(format!("{typed:?} may mean several triggers; write the id of one:{lines}")))
+            Err(Failure::usage(format!("{typed:?} matches several pending requests; specify one by its ID:{lines}")))
         }
     }
 }

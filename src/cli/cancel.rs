@@ -20,15 +20,18 @@ use crate::trigger::RunState;
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch cancel backup                            # Cancel a job's current run
+  cronlatch cancel a390bfce --reason \"hangs\" --wait  # Cancel one run and wait for it to end")]
 pub(super) struct Cancel {
-    /// A job, for its run under way, or else the one that waits, or else what was asked for and no host has taken; or
-    /// the id of one, as `status`, `runs` and the log have it: six digits of its beginning or its end are enough
+    /// A job name or an ID. A job name cancels its active run, otherwise its waiting run, otherwise its pending
+    /// request. An ID can be shortened to at least six hex digits from its start or end
     #[arg(value_name = "RUN")]
     run: String,
-    /// Why, for whoever reads the history
+    /// Reason for the cancellation, recorded in the history
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     reason: Option<String>,
-    /// Wait until the run is over
+    /// Wait until the run has ended
     #[arg(long)]
     wait: bool,
 }
@@ -43,7 +46,10 @@ impl Cancel {
                 Some(run) => opened.ask(async |store| run_of(store, run).await)?.ok_or_else(|| gone(&open))?,
                 None => {
                     let at = super::when::people(open.made_at);
-                    return print(&format!("{}, asked for at {at}, is taken back: no host had taken it\n", open.job));
+                    return print(&format!(
+                        "Cancelled the request for job {} made at {at}. No host had claimed it.\n",
+                        open.job
+                    ));
                 }
             },
         };
@@ -51,7 +57,8 @@ impl Cancel {
         if self.wait && asked == CancelAsked::Asked {
             let name = format!("{} ({} at {})", run.run, run.job, super::when::people(run.scheduled_at));
             let over = opened.ask(async |store| over(store, &run).await)?;
-            return print(&format!("{name} is over: {}\n", over.as_ref().map_or_else(|| "gone".to_owned(), in_words)));
+            let outcome = over.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), in_words);
+            return print(&format!("Run {name} has ended: {outcome}.\n"));
         }
         print(&format!("{}\n", cancel_in_words(&run, asked)?))
     }
@@ -69,7 +76,7 @@ impl Cancel {
             return Ok(Wanted::Start(Box::new(open)));
         }
         if is_over {
-            return Err(Failure::nothing(format!("no run of {typed} is under way, and none waits")));
+            return Err(Failure::nothing(format!("nothing to cancel: job {typed} has no active or waiting run")));
         }
         let run = found.one(typed, || no_run_or_job(opened, typed))?;
         Ok(Wanted::Run(Box::new(run)))
@@ -84,7 +91,7 @@ enum Wanted {
 }
 
 fn gone(open: &OpenStart) -> Failure {
-    Failure::nothing(format!("the trigger of {} is not in the history any more", open.job))
+    Failure::nothing(format!("cannot cancel the requested run of job {}: it is no longer in the history", open.job))
 }
 
 /// What a word means as the name of a job, which comes first where it may be a part of an id, too.

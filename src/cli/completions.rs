@@ -3,10 +3,10 @@ use clap_complete::Shell;
 
 use super::{Arguments, Failure, print};
 
-/// Prints what a shell needs to complete the commands.
+/// Prints a shell completion script.
 #[derive(Args, Debug)]
 pub(super) struct Completions {
-    /// The shell
+    /// The shell to generate completions for
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }

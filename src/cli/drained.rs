@@ -8,7 +8,7 @@ use super::when;
 use crate::store::HostDrain;
 
 pub(super) const DRAINED: [Column<'static>; 4] =
-    [("DRAINED", Fit::Wraps), ("SINCE", Fit::Whole), ("BY", Fit::Wraps), ("WHY", Fit::Wraps)];
+    [("DRAINED", Fit::Wraps), ("SINCE", Fit::Whole), ("BY", Fit::Wraps), ("REASON", Fit::Wraps)];
 
 pub(super) fn cells(drain: &HostDrain, now: DateTime<Utc>) -> Vec<String> {
     vec![

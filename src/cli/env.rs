@@ -22,13 +22,13 @@ const TELLING: [&str; 7] = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUT
 
 #[derive(Args, Debug)]
 pub(super) struct Env {
-    /// The job
+    /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
-    /// Show what is masked: values of `env_file`, and those of `env` whose names or contents tell of a secret
+    /// Show masked values: everything from `env_file`, and `env` values that look like secrets
     #[arg(long)]
     reveal: bool,
-    /// One JSON array instead of lines
+    /// Print a JSON array instead of NAME=VALUE lines
     #[arg(long)]
     json: bool,
 }
@@ -71,7 +71,7 @@ impl Env {
         print(&variables.iter().map(line).collect::<String>())?;
         let masked = variables.iter().filter(|variable| is_masked(variable)).count();
         if masked > 0 {
-            say(&format!("{} masked; --reveal shows what", counted(masked, "value")));
+            say(&format!("{} masked; use `--reveal` to show masked values", counted(masked, "value")));
         }
         Ok(())
     }

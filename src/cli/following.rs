@@ -59,7 +59,7 @@ impl Following<'_> {
                     }
                     Err(failure) if failure.is_unavailable() => {
                         if !away {
-                            self.say(&format!("the database is away, and is waited for: {failure}"));
+                            self.say(&format!("The database is unreachable. Waiting for it: {failure}"));
                         }
                         away = true;
                     }
@@ -149,25 +149,28 @@ impl Followed {
 /// Where a run is in its life.
 fn in_words(row: &RunRow) -> String {
     let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+    let by = row.host.as_deref().map(|host| format!(" by {host}")).unwrap_or_default();
     let attempt = if row.attempt > 1 { format!(" (attempt {})", row.attempt) } else { String::new() };
     let run = row.run;
-    let why = why(row, Utc::now()).map(|why| format!(": {why}")).unwrap_or_default();
-    let blocked_by = row.blocked_by.map(|other| format!(", by run {other}")).unwrap_or_default();
+    let why = why(row, Utc::now()).map(|why| format!(" ({why})")).unwrap_or_default();
+    let blocked_by = row.blocked_by.map(|other| format!(", blocked by run {other}")).unwrap_or_default();
     match row.state {
-        RunState::Claimed => format!("run {run} is taken{host}{attempt}"),
-        RunState::Running => format!("run {run} is running{host}{attempt}"),
-        RunState::Waiting | RunState::Skipped => format!("run {run} {}{attempt}{why}{blocked_by}", is_state(row.state)),
+        RunState::Claimed => format!("Run {run}{attempt} was claimed{by}."),
+        RunState::Running => format!("Run {run}{attempt} is running{host}."),
+        RunState::Waiting | RunState::Skipped => {
+            format!("Run {run}{attempt} {}{why}{blocked_by}.", is_state(row.state))
+        }
         state => {
             let took = took(row).map(|took| format!(" after {took}")).unwrap_or_default();
-            format!("run {run} {}{host}{attempt}{took}{why}", is_state(state))
+            format!("Run {run}{attempt} {}{host}{took}{why}.", is_state(state))
         }
     }
 }
 
 fn is_state(state: RunState) -> &'static str {
     match state {
-        RunState::Waiting => "waits",
-        RunState::Claimed => "is taken",
+        RunState::Waiting => "is waiting",
+        RunState::Claimed => "was claimed",
         RunState::Running => "is running",
         RunState::Succeeded => "succeeded",
         RunState::Failed => "failed",

@@ -26,5 +26,5 @@ fn ambiguous(typed: &str, runs: &[RunRow]) -> String {
         format!("\n  {}  {} at {}, {}{host}", row.run, row.job, when::people(row.scheduled_at), row.state)
     };
     let lines: String = runs.iter().take(most).map(line).collect();
-    format!("{typed:?} may mean several runs; write the id of one, or its last digits:{lines}")
+    format!("{typed:?} matches several runs; specify one by its ID or its last digits:{lines}")
 }

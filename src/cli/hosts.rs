@@ -31,21 +31,25 @@ const COLUMNS: [Column<'static>; 5] = [
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
+#[command(after_help = "Examples:
+  cronlatch hosts                                          # List the hosts
+  cronlatch hosts drain web-1 --reason \"new disks\" --wait  # Prepare a host for maintenance
+  cronlatch hosts undrain web-1                            # Return it to service")]
 pub(super) struct Hosts {
     #[command(subcommand)]
     action: Option<Action>,
-    /// One JSON array instead of a table
+    /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Subcommand, Debug)]
 enum Action {
-    /// Let a host take no more runs, until it is undrained; what runs goes on, other hosts take its triggers
+    /// Stop a host from claiming new runs. Runs in progress continue, and other hosts take over its triggers
     Drain(Drain),
-    /// Let a host take runs again
+    /// Let a drained host claim runs again
     Undrain {
-        /// The host
+        /// The host name, as shown by `hosts`
         #[arg(value_parser = |name: &str| HostName::new(name))]
         host: HostName,
     },
@@ -53,13 +57,13 @@ enum Action {
 
 #[derive(Args, Debug)]
 struct Drain {
-    /// The host
+    /// The host name, as shown by `hosts`
     #[arg(value_parser = |name: &str| HostName::new(name))]
     host: HostName,
-    /// Why, for whoever meets it
+    /// Reason for the drain, shown in `hosts`, `status` and the web UI
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     reason: Option<String>,
-    /// Return when nothing runs there any more
+    /// Wait until the host has no active runs
     #[arg(long)]
     wait: bool,
 }
@@ -90,7 +94,7 @@ impl Hosts {
             return print_json(&known.iter().map(Known::object).collect::<Vec<_>>());
         }
         if known.is_empty() {
-            return print("no daemon is known\n");
+            return print("No hosts are registered.\n");
         }
         let now = Utc::now();
         print(&table(&COLUMNS, &known.iter().map(|host| host.cells(now)).collect::<Vec<_>>(), width()))
@@ -108,7 +112,8 @@ impl Drain {
         print(&in_words(&self.host, drained))?;
         let alone = only_here(opened, host, &known);
         if !alone.is_empty() {
-            print(&format!("no other live host may run {}: their triggers are missed meanwhile\n", alone.join(", ")))?;
+            let jobs = alone.join(", ");
+            print(&format!("No other live host can take over these jobs, so their triggers may be missed: {jobs}.\n"))?;
         }
         let running = self.running(opened)?;
         if running > 0 {
@@ -126,7 +131,7 @@ impl Drain {
                 answer => answer?,
             };
         }
-        print(&format!("nothing runs on {}\n", self.host))
+        print(&format!("Host {} has no active runs.\n", self.host))
     }
 
     fn running(&self, opened: &Opened) -> Result<u64, Failure> {
@@ -138,12 +143,13 @@ impl Drain {
 fn undrain(opened: &Opened, host: &HostName) -> Result<(), Failure> {
     match opened.ask_known(async |store| store.undrain(host).await)? {
         Some(drain) => {
-            print(&format!("{host} takes runs again; it was {} since {}\n", drain.in_words(), when::people(drain.from)))
+            let (since, drained) = (when::people(drain.from), drain.in_words());
+            print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
         }
         None => {
             let known = opened.ask(async |store| read(store).await)?;
             if known.iter().any(|known| known.name == *host) {
-                return print(&format!("{host} is not drained\n"));
+                return print(&format!("Host {host} is not drained.\n"));
             }
             Err(unknown(host, &known))
         }
@@ -180,10 +186,10 @@ impl Known {
     fn state(&self) -> &'static str {
         match (&self.newest, &self.drain) {
             (_, Some(_)) if self.is_alive => "drained",
-            (_, Some(_)) => "drained, away",
+            (_, Some(_)) => "drained, down",
             (Some(host), None) if self.is_alive && host.draining => "stopping",
             _ if self.is_alive => "alive",
-            _ => "away",
+            _ => "down",
         }
     }
 
@@ -234,20 +240,20 @@ fn only_here(opened: &Opened, host: &Known, known: &[Known]) -> Vec<String> {
 fn unknown(host: &HostName, known: &[Known]) -> Failure {
     let names: Vec<_> = known.iter().map(|known| known.name.as_str()).collect();
     let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-    Failure::usage(format!("no daemon calls itself {:?}; known are: {known}", host.as_str()))
+    Failure::usage(format!("no host {:?}; known hosts: {known}", host.as_str()))
 }
 
 fn in_words(host: &HostName, drained: Drained) -> String {
     let from = when::people(drained.from);
     match drained.before {
-        true => format!("{host} was drained already, since {from}\n"),
-        false => format!("{host} is drained since {from}, until `cronlatch hosts undrain {host}`\n"),
+        true => format!("Host {host} has already been drained since {from}.\n"),
+        false => format!("Host {host} is drained as of {from}. To undo this, run `cronlatch hosts undrain {host}`.\n"),
     }
 }
 
 fn goes_on(running: u64) -> String {
     match running {
-        1 => "a run is under way there, and goes on\n".to_owned(),
-        many => format!("{many} runs are under way there, and go on\n"),
+        1 => "1 run is in progress on that host and will continue.\n".to_owned(),
+        many => format!("{many} runs are in progress on that host and will continue.\n"),
     }
 }

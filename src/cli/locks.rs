@@ -26,19 +26,23 @@ const COLUMNS: [Column<'static>; 7] = [
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  cronlatch locks                                                   # All held locks
+  cronlatch locks job:backup                                        # One lock
+  cronlatch locks release job:backup --force --reason \"disk hangs\"  # Force-release a lock")]
 pub(super) struct Locks {
     #[command(subcommand)]
     command: Option<LocksCommand>,
-    /// Only this lock
+    /// Show only this lock, even if it has expired
     resource: Option<String>,
-    /// One JSON array instead of a table
+    /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum LocksCommand {
-    /// Take a lock away from its holder, and stop its run
+    /// Force-release a lock and stop the run that holds it
     Release(Release),
 }
 
@@ -65,7 +69,8 @@ impl Locks {
             return print_json(&rows.iter().map(object).collect::<Vec<_>>());
         }
         if rows.is_empty() {
-            let none = resource.map_or_else(|| "no lock is held".to_owned(), |name| format!("nobody holds {name}"));
+            let none =
+                resource.map_or_else(|| "No locks are held.".to_owned(), |name| format!("Lock {name} is not held."));
             return print(&format!("{none}\n"));
         }
         print(&table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()))

@@ -21,12 +21,16 @@ use crate::store::RunRow;
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch logs backup           # The output of a job's active or latest run
+  cronlatch logs backup --follow  # Follow the output until the run ends
+  cronlatch logs a390bfce         # The output of one run")]
 pub(super) struct Logs {
-    /// A run's id, as `status`, `runs` and the log have it, of which six digits of its beginning or its end are enough;
-    /// or a job, for its run under way, or else its newest
+    /// A run ID (or at least six hex digits from its start or end), or a job name for its active run, otherwise its
+    /// latest run
     #[arg(value_name = "RUN")]
     run: String,
-    /// Go on until the run ends
+    /// Keep printing new output until the run ends
     #[arg(short, long)]
     follow: bool,
 }
@@ -65,7 +69,7 @@ impl Logs {
             opened.rest(LOOK_AGAIN);
             match opened.ask(async |store| run_of(store, row.run).await) {
                 Ok(Some(now)) => row = now,
-                Ok(None) => return Err(Failure::usage(format!("run {} is not in the history any more", row.run))),
+                Ok(None) => return Err(Failure::usage(format!("run {} is no longer in the history", row.run))),
                 // It is waited for: the run goes on without this command.
                 Err(failure) if failure.is_unavailable() => {}
                 Err(failure) => return Err(failure),
@@ -80,15 +84,17 @@ impl Logs {
         match row.output_tail.as_deref().filter(|tail| !tail.is_empty()) {
             Some(tail) => print(&format!("{}{}", printable(tail), if tail.ends_with('\n') { "" } else { "\n" })),
             None if !row.state.is_final() => {
-                let host = row.host.as_deref().map(|host| format!("the log of {host}")).unwrap_or_default();
+                let until_then = row.host.as_deref().map(|host| format!("; until then, see the log on {host}"));
                 say(&format!(
-                    "run {} is {}: its output is in {host}, and its end is kept when it is over",
-                    row.run, row.state
+                    "run {} is {}; the end of its output is stored when it finishes{}",
+                    row.run,
+                    row.state,
+                    until_then.unwrap_or_default()
                 ));
                 Ok(())
             }
             None => {
-                say(&format!("run {} ({}) left no output", row.run, row.state));
+                say(&format!("run {} ({}) has no recorded output", row.run, row.state));
                 Ok(())
             }
         }
@@ -102,23 +108,25 @@ fn place(opened: &Opened, row: &RunRow) -> Result<Place, Failure> {
     let job = opened.loaded().jobs.iter().find(|job| job.name.as_str() == row.job);
     let file = job.and_then(|job| file_of(job, row, host));
     if host != own.as_str() {
-        let whole = file.map_or_else(|| "in its log".to_owned(), |file| format!("in {}", file.display()));
-        say(&format!(
-            "run {} is of host {host}, which has all of its output {whole}; its end, as the table keeps it:",
-            row.run
-        ));
+        let whole =
+            file.map_or_else(|| "that host's log".to_owned(), |file| format!("{} on that host", file.display()));
+        let (run, is_over) = (row.run, row.state.is_final());
+        say(&match is_over {
+            true => format!("run {run} ran on {host}; showing at most the last 8 KiB, see {whole} for more"),
+            false => format!("run {run} is on {host}; see {whole} for its output"),
+        });
         return Ok(Place::Row);
     }
     match file.map(|file| (File::open(&file), file)) {
         Some((Ok(open), file)) => Ok(Place::File(file, open)),
         Some((Err(error), file)) if error.kind() == ErrorKind::NotFound => {
             say(&format!(
-                "{} is not there (any more, or yet); the end of the output, as the table keeps it:",
+                "{} does not exist; showing at most the last 8 KiB, as stored in the database",
                 file.display()
             ));
             Ok(Place::Row)
         }
-        Some((Err(error), file)) => Err(Failure::io(format!("{} can't be read: {error}", file.display()))),
+        Some((Err(error), file)) => Err(Failure::io(format!("cannot read {}: {error}", file.display()))),
         None if journal(row, None).is_some_and(|lines| !lines.is_empty() || !row.state.is_final()) => {
             Ok(Place::Journal(None))
         }
@@ -159,7 +167,7 @@ fn show_more(place: &mut Place, row: &RunRow) -> Result<bool, Failure> {
 /// beginning.
 fn show_file(path: &Path, file: &mut File) -> Result<bool, Failure> {
     use std::os::unix::fs::MetadataExt;
-    let cannot = |error: std::io::Error| Failure::io(format!("{} can't be read: {error}", path.display()));
+    let cannot = |error: std::io::Error| Failure::io(format!("cannot read {}: {error}", path.display()));
     let mut has_come = copy(file).map_err(cannot)?;
     let is_same = |one: &File, other: &File| {
         let (one, other) = (one.metadata()?, other.metadata()?);

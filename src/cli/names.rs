@@ -41,5 +41,5 @@ pub(super) fn require_lock(opened: &Opened, resource: &Resource, path: &Path) ->
     }
     let (name, path) = (resource.as_str(), path.display());
     let meant = did_you_mean(name, known);
-    Err(Failure::usage(format!("no lock {name:?}: nobody has ever held it, and no job in {path} has it{meant}")))
+    Err(Failure::usage(format!("no lock {name:?}: it has never been held, and no job in {path} uses it{meant}")))
 }

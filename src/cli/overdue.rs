@@ -10,7 +10,7 @@ use crate::operator::overdue::subject;
 use crate::store::Silence;
 
 pub(super) const OVERDUE: [Column<'static>; 4] =
-    [("OVERDUE", Fit::Wraps), ("LAST SUCCESS", Fit::Wraps), ("SILENT FOR", Fit::Whole), ("ALLOWED", Fit::Whole)];
+    [("OVERDUE", Fit::Wraps), ("LAST SUCCESS", Fit::Wraps), ("NO SUCCESS FOR", Fit::Whole), ("LIMIT", Fit::Whole)];
 
 pub(super) fn cells(silence: &Silence, now: DateTime<Utc>) -> Vec<String> {
     let last = silence.last_success.map(|at| format!("{} ({})", when::people(at), when::relative(at.min(now), now)));

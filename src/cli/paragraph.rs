@@ -16,7 +16,7 @@ pub(super) fn paragraph((name, text): &Named, width: Option<usize>) -> String {
     let mut lines = vec![first];
     for word in text.split_inclusive(' ') {
         for piece in pieces(word, width - indent) {
-            let line = lines.last_mut().expect("there is a first one");
+            let line = lines.last_mut().expect("the list starts with one line");
             let length = line.chars().count();
             if length > indent && length + piece.trim_end().chars().count() > width {
                 lines.push(" ".repeat(indent) + &piece);

@@ -10,20 +10,26 @@ use super::names::job_meant;
 use super::store::Opened;
 use super::{Failure, print, when};
 use crate::job::JobName;
-use crate::operator::{pausing, reason};
+use crate::operator::starting::BEHIND;
+use crate::operator::{pausing, reason, restored};
 use crate::store::{Paused, Pausing, Resumed};
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
+  cronlatch pause backup report --for 2h          # Two jobs, for two hours
+  cronlatch pause --all --until \"tomorrow 08:00\"  # All jobs, until a given time")]
 pub(super) struct Pause {
     #[command(flatten)]
     jobs: Jobs,
-    /// Why, for whoever meets the pause
+    /// Reason for the pause, shown in `status` and the web UI
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     reason: Option<String>,
-    /// Until this instant: 2026-12-02T08:00:00Z, 08:00 or tomorrow 08:00, without an offset in the time zone of `[daemon]` [default: until it is resumed]
-    #[arg(long, value_name = "INSTANT", value_parser = typed, conflicts_with = "for_")]
+    /// Resume automatically at this time, such as 2026-12-02T08:00:00Z, 08:00 or "tomorrow 08:00". Without an offset,
+    /// the `[daemon]` time zone applies [default: stay paused until resumed]
+    #[arg(long, value_name = "TIME", value_parser = typed, conflicts_with = "for_")]
     until: Option<Typed>,
-    /// For so long, like 2h
+    /// Resume automatically after this duration, such as 2h
     #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = how_long)]
     duration: Option<Duration>,
 }
@@ -38,10 +44,10 @@ pub(super) struct Resume {
 #[derive(Args, Debug)]
 #[group(required = true, multiple = false)]
 struct Jobs {
-    /// The job; several are done one after the other
+    /// One or more job names
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     names: Vec<JobName>,
-    /// All jobs that any host has in its schedule by now
+    /// Apply to every job that any host has loaded
     #[arg(long)]
     all: bool,
 }
@@ -54,7 +60,7 @@ impl Pause {
             false => self.jobs.known(&opened, path)?,
         };
         if jobs.is_empty() {
-            return print("no host has a job\n");
+            return print("No host has loaded any jobs.\n");
         }
         jobs.iter().try_for_each(|job| self.pause(&opened, job))
     }
@@ -65,7 +71,7 @@ impl Pause {
         let wish = Pausing { by: asker(), reason: self.reason.clone(), until };
         match opened.ask(async |store| store.pause(job, &wish).await)? {
             Paused::Paused { from, closed } => {
-                let endless = format!("`cronlatch resume {job}`");
+                let endless = format!("you run `cronlatch resume {job}`");
                 let said = [
                     pausing::paused(job, from, until, row.now, &endless),
                     pausing::goes_on(row.under_way),
@@ -75,7 +81,9 @@ impl Pause {
             }
             Paused::Over => {
                 let now = when::people(row.now);
-                Err(Failure::usage(format!("the pause would be over already: it is {now} in the database")))
+                Err(Failure::usage(format!(
+                    "cannot pause job {job}: the end of the pause is in the past (the database time is {now})"
+                )))
             }
             Paused::Unknown => Err(never_had(job)),
         }
@@ -84,7 +92,7 @@ impl Pause {
     fn end(&self, opened: &Opened, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
         if let Some(duration) = self.duration {
             let end = TimeDelta::from_std(duration).ok().and_then(|duration| beyond(now, duration));
-            return end.map(Some).ok_or_else(|| Failure::usage("--for: that is too long"));
+            return end.map(Some).ok_or_else(|| Failure::usage("--for: the duration is too long"));
         }
         let zone = opened.timezone();
         let end = self.until.as_ref().map(|until| until.at(zone, now, Side::Future)).transpose();
@@ -100,7 +108,7 @@ impl Resume {
             false => self.jobs.known(&opened, path)?,
         };
         if jobs.is_empty() {
-            return print("no job is paused\n");
+            return print("No jobs are paused.\n");
         }
         jobs.iter().try_for_each(|job| resume(&opened, job))
     }
@@ -112,7 +120,7 @@ fn resume(opened: &Opened, job: &JobName) -> Result<(), Failure> {
             print(&pausing::resumed(job, from))?;
             print(&pausing::closed(closed))
         }
-        Resumed::NotPaused => print(&format!("{job} is not paused\n")),
+        Resumed::NotPaused => print(&format!("Job {job} is not paused.\n")),
         Resumed::Unknown => Err(never_had(job)),
     }
 }
@@ -136,18 +144,21 @@ impl Jobs {
 }
 
 fn never_had(job: &JobName) -> Failure {
-    Failure::usage(format!("no daemon has ever had a job {:?}", job.as_str()))
+    Failure::usage(format!("no job {:?}: no daemon has ever loaded it", job.as_str()))
 }
 
 /// No host has ever had such a job; this file may.
 pub(super) fn unknown(opened: &Opened, job: &JobName, path: &Path) -> Failure {
     let here = opened.loaded().job(job).is_some();
+    // A daemon that starts while the database is behind does not register its jobs.
+    let is_behind = || opened.ask(async |store| store.counter().await).is_ok_and(|it| restored::highest(&it).is_some());
     let (job, path) = (job.as_str(), path.display());
     Failure::usage(match here {
-        true => format!("no daemon has read the job {job:?} yet; it is in {path}: start a daemon or reload it"),
+        true if is_behind() => format!("job {job:?} is in {path} but not in the database; {BEHIND}"),
+        true => format!("job {job:?} is in {path}, but no daemon has loaded it yet; start or reload a daemon"),
         false => {
             let meant = job_meant(opened, job);
-            format!("no job {job:?}: no daemon has ever had it in its schedule, nor is it in {path}{meant}")
+            format!("no job {job:?}: it is not in {path}, and no daemon has ever loaded it{meant}")
         }
     })
 }
@@ -155,6 +166,6 @@ pub(super) fn unknown(opened: &Opened, job: &JobName, path: &Path) -> Failure {
 fn how_long(text: &str) -> Result<Duration, String> {
     match humantime::parse_duration(text) {
         Ok(duration) if !duration.is_zero() => Ok(duration),
-        _ => Err("write a duration like 30m, 2h or 1d".to_owned()),
+        _ => Err("expected a duration such as 30m, 2h or 1d".to_owned()),
     }
 }

@@ -17,19 +17,20 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
 #[derive(Args, Debug)]
 pub(super) struct Release {
-    /// The lock, as `locks` has it
+    /// The lock name, as shown by `locks`
     #[arg(value_parser = |name: &str| Resource::new(name))]
     resource: Resource,
-    /// Take it away from whoever holds it: only its holder could release it otherwise
+    /// Confirm the release of a lock that another process holds (required)
     #[arg(long, required = true)]
     force: bool,
-    /// Why, for whoever reads the history
+    /// Reason for the release, recorded in the history
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     reason: String,
-    /// Free it at once instead of leaving its holder the time to stop. UNSAFE: what it runs may go on beside the next holder
+    /// Free the lock immediately, without giving its holder time to stop. UNSAFE: the current and the next holder may
+    /// run at the same time
     #[arg(long)]
     now: bool,
-    /// Wait until it is free
+    /// Wait until the lock is free
     #[arg(long)]
     wait: bool,
 }
@@ -43,12 +44,12 @@ impl Release {
         match opened.ask_known(async |store| take_away(store, &release).await)? {
             Forced::Free => {
                 require_lock(&opened, name, path)?;
-                return Err(Failure::nothing(format!("nobody holds {name}: there is nothing to release")));
+                return Err(Failure::nothing(format!("cannot release lock {name}: it is not held")));
             }
             Forced::Before { owner, free_at } => {
                 let by = owner.forced_by().unwrap_or(owner.as_str());
                 let at = when::people(free_at);
-                print(&format!("{name} was released by force before, by {by}; it is free at {at} at the latest\n"))?;
+                print(&format!("Lock {name} was already force-released by {by}. It will be free by {at}.\n"))?;
             }
             Forced::Forced(from) => print(&evicted(&release, &from))?,
         }
@@ -56,7 +57,7 @@ impl Release {
             return Ok(());
         }
         opened.ask(async |store| free(store, &release).await)?;
-        print(&format!("{name} is free\n"))
+        print(&format!("Lock {name} is free.\n"))
     }
 }
 

@@ -14,9 +14,12 @@ use crate::store::RunRow;
 use crate::trigger::{Particulars, RerunOf};
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch rerun backup                           # Rerun the latest run of a job
+  cronlatch rerun a390bfce --wait                  # Rerun one run and wait for it
+  cronlatch rerun backup --reason \"disk was full\"  # Record why")]
 pub(super) struct Rerun {
-    /// A run that is over: its id, as `runs` and the log have it, of which six digits of its beginning or its end are
-    /// enough; or a job, for its newest run
+    /// The ID of a finished run (or at least six hex digits from its start or end), or a job name for its latest run
     #[arg(value_name = "RUN")]
     run: String,
     #[command(flatten)]
@@ -60,11 +63,11 @@ impl Rerun {
 }
 
 fn going_on(row: &RunRow, open: &RunRow) -> String {
-    let which = format!("{} of {} at {}", row.run, row.job, when::people(row.scheduled_at));
+    let which = format!("run {} ({} at {})", row.run, row.job, when::people(row.scheduled_at));
     let how = if open.run == row.run {
-        format!("is still going on ({})", open.state)
+        format!("it has not finished ({})", open.state)
     } else {
-        format!("is being tried again: attempt {}, run {}, is {}", open.attempt, open.run, open.state)
+        format!("it is being retried (attempt {}, run {}, is {})", open.attempt, open.run, open.state)
     };
-    format!("{which} {how}; wait for its end, or `cronlatch cancel {}` first", open.run)
+    format!("cannot rerun {which}: {how}; wait for it to finish, or stop it with `cronlatch cancel {}`", open.run)
 }

@@ -23,35 +23,46 @@ use crate::store::Holding;
 use crate::trigger::{Particulars, RunId};
 
 #[derive(Args, Debug)]
-#[command(after_help = "Exit codes: the job's own; 128 + n if signal n ended it; 75 its lock is held; \
-                        69 the database is away; 76 the lock was lost, and the job ended; \
-                        124 it took longer than its `timeout`; \
-                        126 it can't be executed; 127 it is not there")]
+#[command(after_help = "Examples:
+  cronlatch run backup                             # Run under the job's lock
+  cronlatch run backup --no-lock                   # Run without the lock or the database
+  cronlatch run backup --as-now \"yesterday 02:15\"  # Pass an earlier scheduled time
+
+Exit codes:
+  The job's own exit code, or:
+  69     The database is unreachable
+  75     The job's lock is already held
+  76     The lock was lost, and the job has ended
+  124    The job exceeded its `timeout`
+  126    The command cannot be executed
+  127    The command was not found
+  128+N  The job was killed by signal N")]
 pub(super) struct Run {
-    /// The job
+    /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
-    /// Without its lock, and without the database: other runs of it may be under way
+    /// Run without taking the lock or connecting to the database. The job may overlap with its other runs
     #[arg(long)]
     no_lock: bool,
-    /// The instant that the job is told (2026-12-02T08:00:00Z; without an offset in the time zone of `[daemon]`) [default: now]
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// The time to pass as `CRONLATCH_SCHEDULED_AT`, such as 2026-12-02T08:00:00Z. Without an offset, the `[daemon]`
+    /// time zone applies [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     as_now: Option<Typed>,
-    /// A value for one of the job's parameters
+    /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter)]
     parameters: Vec<(String, String)>,
 }
 
 impl Run {
     pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
-        let caller = Caller::take().map_err(|error| Failure::bug(format!("can't block signals: {error}")))?;
-        let executable =
-            Executable::own().map_err(|error| Failure::bug(format!("can't open the own executable: {error}")))?;
+        let caller = Caller::take().map_err(|error| Failure::bug(format!("cannot block signals: {error}")))?;
+        let executable = Executable::own()
+            .map_err(|error| Failure::bug(format!("cannot open the cronlatch executable: {error}")))?;
         let loaded = config::load_to_run(path);
         let (settings, job) = of_job::find(&loaded, &self.job, path)?;
         let parameters = self.parameters.iter().cloned().collect();
         judge_parameters(&job.parameters, &parameters)
-            .map_err(|wrong| Failure::usage(format!("{}: {wrong}", job.name)))?;
+            .map_err(|wrong| Failure::usage(format!("cannot run job {}: {wrong}", job.name)))?;
         let particulars = Particulars { parameters, ..Particulars::default() };
         let marks = Marks {
             job,
@@ -64,7 +75,7 @@ impl Run {
         };
         let request = request(&marks);
         if self.no_lock {
-            say(&format!("{} runs without its lock, {}: nothing keeps it from running twice", job.name, job.resource));
+            say(&format!("running job {} without lock {}; it may overlap with other runs", job.name, job.resource));
             return in_runtime(unlocked(job, &request, &caller, executable));
         }
         in_runtime(locked(settings, job, request, caller)?.go(executable))
@@ -102,7 +113,7 @@ fn locked(
 
 async fn unlocked(job: &Job, request: &SpawnRequest, caller: &Caller, executable: Executable) -> Result<Done, Failure> {
     let mut signals = caller.signals(None)?;
-    let cannot = |error: std::io::Error| Failure::bug(format!("can't start a process: {error}"));
+    let cannot = |error: std::io::Error| Failure::bug(format!("cannot start a process: {error}"));
     let spawner = Spawner::start_as_reaper(executable).map_err(cannot)?;
     let streams = streams_of(request).map_err(cannot)?;
     let (to, mut handed_on) = mpsc::channel(64);
@@ -110,7 +121,7 @@ async fn unlocked(job: &Job, request: &SpawnRequest, caller: &Caller, executable
     let tell = |said| say(&news(&job.resource, job.name.as_str(), &said));
     let end = tokio::select! {
         end = run_unlocked(&spawner, request, streams, job.timeout, &mut handed_on, tell) => end,
-        () = hand_on(&mut signals, &to, false, &mut ended_by) => unreachable!("it waits for ever"),
+        () = hand_on(&mut signals, &to, false, &mut ended_by) => unreachable!("signal forwarding never returns"),
     };
     Ok(Done::of(end, ended_by))
 }

@@ -18,31 +18,36 @@ use crate::store::{RunFilter, RunRow};
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  cronlatch runs backup -n 5                      # The last five runs of a job
+  cronlatch runs --state failed,lost --since 24h  # Failures in the last day
+  cronlatch runs show a390bfce                    # The details of one run")]
 pub(super) struct Runs {
     #[command(subcommand)]
     command: Option<RunsCommand>,
-    /// Only this job
+    /// Show only the runs of this job
     job: Option<String>,
-    /// Only runs in this state, or what pauses or blackouts took; several with commas
+    /// Filter by state (comma-separated): waiting, claimed, running, succeeded, failed, cancelled, lost, skipped,
+    /// missed, paused or blackout
     #[arg(long, value_delimiter = ',', value_parser = shown_state)]
     state: Vec<ShownState>,
-    /// Only triggers from this instant or day on, or from so long ago on (24h)
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// Show runs since a time, a date or a duration ago, such as 24h
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     since: Option<Typed>,
-    /// Only those before this run: its id, or six digits of its beginning or its end
+    /// Show runs older than the run with this ID (or at least six hex digits from its start or end)
     #[arg(long, value_name = "ID")]
     before: Option<String>,
-    /// At most this many
+    /// Maximum number of rows to show
     #[arg(short = 'n', long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
-    /// One JSON array instead of a table
+    /// Print a JSON array instead of a table
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum RunsCommand {
-    /// Show one run whole, with the end of its output
+    /// Show the details of one run and the end of its output
     Show(Show),
 }
 
@@ -53,7 +58,7 @@ const COLUMNS: [Column<'static>; 8] = [
     ("STATE", Fit::Whole),
     ("HOST", Fit::Wraps),
     ("TOOK", Fit::Whole),
-    ("WHY", Fit::Wraps),
+    ("REASON", Fit::Wraps),
     ("ID", Fit::IfRoom),
 ];
 
@@ -69,7 +74,8 @@ impl Runs {
         let since = since.map_err(|error| Failure::usage(format!("--since {error}")))?;
         let before = match &self.before {
             Some(typed) => {
-                let none = || Failure::usage(format!("no run {typed:?} in the history: begin again without --before"));
+                let none =
+                    || Failure::usage(format!("no run {typed:?} in the history; check the ID, or omit `--before`"));
                 Some(opened.ask_known(async |store| find(store, typed).await)?.one(typed, none)?.run)
             }
             None => None,
@@ -83,7 +89,7 @@ impl Runs {
             return print_json(&entries.iter().map(Entry::object).collect::<Vec<_>>());
         }
         if entries.is_empty() {
-            return print("no runs\n");
+            return print("No runs found.\n");
         }
         let now = Utc::now();
         let cells: Vec<_> = entries.iter().map(|entry| entry.cells(now)).collect();
@@ -91,7 +97,7 @@ impl Runs {
         match entries.iter().rev().find_map(Entry::id) {
             // On a terminal ids may have no room in the table.
             Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
-                print(&format!("older ones: the same with --before {id}\n"))
+                print(&format!("For older runs, repeat the command with `--before {id}`.\n"))
             }
             _ => Ok(()),
         }

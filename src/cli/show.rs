@@ -16,11 +16,11 @@ use crate::store::{RunRow, StartedBy};
 
 #[derive(Args, Debug)]
 pub(super) struct Show {
-    /// A run's id, as `status`, `runs` and the log have it: six digits of its beginning or its end are enough; or
-    /// a job, for its run under way, or else its newest
+    /// A run ID (or at least six hex digits from its start or end), or a job name for its active run, otherwise its
+    /// latest run
     #[arg(value_name = "ID")]
     run: String,
-    /// One JSON array with one object instead of text
+    /// Print a JSON array with one object instead of text
     #[arg(long)]
     json: bool,
 }
@@ -64,30 +64,30 @@ fn text(
         ("job", Some(row.job.clone())),
         ("scheduled", Some(at(row.scheduled_at))),
         ("trigger", Some(row.kind.to_string())),
-        ("asked by", started_by.map(StartedBy::in_words)),
+        ("requested by", started_by.map(StartedBy::in_words)),
         ("parameters", started_by.map(parameters).filter(|text| !text.is_empty())),
-        ("rerun of", rerun_of.map(|of| format!("{}, of {}", of.run, at(of.scheduled_at)))),
+        ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", of.run, at(of.scheduled_at)))),
         ("attempt", Some(row.attempt.to_string())),
         ("state", Some(row.state.to_string())),
-        ("why", why(row, now)),
+        ("reason", why(row, now)),
         ("host", row.host.clone()),
         ("lock", Some(row.resource.clone())),
         ("token", row.token.map(|token| token.to_string())),
         ("blocked by", blocked_by),
-        ("waits until", row.wait_until.map(at)),
+        ("deadline", row.wait_until.map(at)),
         ("claimed", row.claimed_at.map(at)),
         ("started", row.started_at.map(at)),
         ("finished", row.finished_at.map(at)),
         ("took", took(row)),
         ("cpu time", row.cpu.map(human)),
-        ("memory", row.memory_peak_kib.map(|kib| format!("{} (its largest process)", memory(kib)))),
+        ("memory", row.memory_peak_kib.map(|kib| format!("{} (peak of the largest process)", memory(kib)))),
         ("exit code", row.exit_code.map(|code| code.to_string())),
         ("signal", row.signal.map(|signal| signal.to_string())),
     ];
     let line = |(name, value): (&str, Option<String>)| value.map(|value| format!("{name:<12} {value}\n"));
     let mut text: String = fields.into_iter().filter_map(line).collect();
     if let Some(output) = row.output_tail.as_deref().filter(|output| !output.is_empty()) {
-        text.push_str("\nthe end of its output:\n");
+        text.push_str("\nEnd of the output:\n");
         text.push_str(&printable(output));
         text.push_str(if output.ends_with('\n') { "" } else { "\n" });
     }

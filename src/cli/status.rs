@@ -36,26 +36,31 @@ const RUNS: [Column<'static>; 7] = [
     ("HOST", Fit::Wraps),
     ("FOR", Fit::Whole),
     ("ID", Fit::Whole),
-    ("WHY", Fit::Wraps),
+    ("REASON", Fit::Wraps),
 ];
 
 const PAUSED: [Column<'static>; 5] =
-    [("PAUSED", Fit::Wraps), ("SINCE", Fit::Whole), ("UNTIL", Fit::Whole), ("BY", Fit::Wraps), ("WHY", Fit::Wraps)];
+    [("PAUSED", Fit::Wraps), ("SINCE", Fit::Whole), ("UNTIL", Fit::Whole), ("BY", Fit::Wraps), ("REASON", Fit::Wraps)];
 
 const DISAGREEMENTS: [Column<'static>; 3] = [("JOB", Fit::Wraps), ("VERSION", Fit::Whole), ("HOSTS", Fit::Wraps)];
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch status                       # Hosts, active runs and problems
+  cronlatch status --watch               # The same, refreshed continuously
+  cronlatch status --check --job backup  # Check one job from a monitoring system")]
 pub(super) struct Status {
-    /// One JSON array instead of tables
+    /// Print a JSON array instead of tables
     #[arg(long)]
     json: bool,
-    /// Show it again every two seconds, on a terminal, until Ctrl-C
+    /// Refresh every two seconds until Ctrl-C (requires a terminal)
     #[arg(long, conflicts_with = "json")]
     watch: bool,
-    /// One line, its figures and what is wrong; exit 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN, as monitoring plugins do
+    /// Act as a monitoring plugin: print a summary line with performance data, list any problems, and exit with 0 (OK),
+    /// 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)
     #[arg(long, conflicts_with_all = ["json", "watch"])]
     check: bool,
-    /// With --check: these jobs alone, and the hosts
+    /// With `--check`, check only this job and the hosts (repeatable)
     #[arg(long = "job", value_name = "JOB", requires = "check")]
     jobs: Vec<String>,
 }
@@ -99,9 +104,9 @@ impl Situation {
             rows => table(columns, rows, width()),
         };
         let parts = [
-            if self.roll.live.is_empty() { "no daemon is alive\n".to_owned() } else { String::new() }
+            if self.roll.live.is_empty() { "No daemon is running.\n".to_owned() } else { String::new() }
                 + &part(&HOSTS, &hosts, ""),
-            part(&RUNS, &open, "nothing runs, and nothing waits\n"),
+            part(&RUNS, &open, "No runs are active or waiting.\n"),
             part(&PAUSED, &paused, ""),
             part(&DISAGREEMENTS, &disagreements, ""),
         ];
@@ -111,7 +116,8 @@ impl Situation {
         let drained: Vec<_> = self.drains.iter().map(|drain| drained::cells(drain, now)).collect();
         let drained = part(&drained::DRAINED, &drained, "");
         let drained = if drained.is_empty() { drained } else { format!("\n{drained}") };
-        let warning = "\nhosts disagree about these jobs; copy the schedule files and reload:\n";
+        let warning = "\nThe definitions of these jobs differ between hosts. \
+                       Copy the same configuration to every host and reload.\n";
         let [hosts, open, paused, disagreements] = parts;
         let paused = if paused.is_empty() { paused } else { format!("\n{paused}") };
         let warning = if disagreements.is_empty() { "" } else { warning };
@@ -181,7 +187,7 @@ fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {
     vec![
         paused.job.clone(),
         when::relative(paused.from.min(now), now),
-        paused.until.map_or_else(|| "no end".to_owned(), when::people),
+        paused.until.map_or_else(|| "indefinite".to_owned(), when::people),
         paused.by.clone().unwrap_or_default(),
         paused.reason.clone().unwrap_or_default(),
     ]

@@ -40,7 +40,7 @@ impl Opened {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .map_err(|error| Failure::bug(format!("can't start the runtime: {error}")))?;
+            .map_err(|error| Failure::bug(format!("cannot start the async runtime: {error}")))?;
         Ok(Self { loaded, store, runtime })
     }
 
@@ -132,7 +132,7 @@ pub(super) enum Missing {
 fn require_there(file: &Path) -> Result<(), Failure> {
     match std::fs::metadata(file) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(Failure::unavailable(format!(
-            "the database {} doesn't exist; start the daemon or run `cronlatch migrate`, or mend database.url",
+            "the database {} does not exist; start the daemon, run `cronlatch migrate`, or correct `database.url`",
             file.display()
         ))),
         // Any other fault is the store's to tell.
@@ -178,6 +178,9 @@ pub(super) fn open_options(
 fn password(path: &Path) -> Result<String, Failure> {
     config::read_password(path).map_err(|unfit| {
         let remedy = unfit.remedy(path);
-        Failure::config(format!("database.password_file = {:?}: {unfit}; {remedy}", path.display().to_string()))
+        Failure::config(format!(
+            "cannot use `database.password_file` {:?}: {unfit}; {remedy}",
+            path.display().to_string()
+        ))
     })
 }

@@ -14,8 +14,9 @@ use super::{Failure, print, print_json, when};
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::operator::reason;
-use crate::operator::starting::{InFile, Start};
+use crate::operator::starting::{BEHIND, InFile, Start};
+use crate::operator::{reason, restored};
+use crate::store::Counter;
 use crate::trigger::{Particulars, RunState};
 
 /// How long the command waits for a host to take what it asks for, if it is not to wait for the end: hosts look
@@ -23,19 +24,25 @@ use crate::trigger::{Particulars, RunState};
 const TAKEN_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch trigger backup                         # Run now on any eligible host
+  cronlatch trigger backup --host db-1 --wait      # Run on one host and wait
+  cronlatch trigger backup --at \"tomorrow 02:30\"   # Run once, later
+  cronlatch trigger report --param day=2026-12-01  # Set a parameter that the job declares")]
 pub(super) struct Trigger {
-    /// The job
+    /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
-    /// On this host [default: on any that may run the job; of a job that runs on every host, on all of them]
+    /// Run on this host [default: any eligible host, or all of them for a job with `run_on = "every"`]
     #[arg(long, value_parser = |name: &str| HostName::new(name))]
     host: Option<HostName>,
     #[command(flatten)]
     manner: Manner,
-    /// Once at this instant (2026-12-02T08:00:00Z; without an offset in the time zone of `[daemon]`) [default: now]
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// Run once at this time, such as 2026-12-02T08:00:00Z or "tomorrow 08:00". Without an offset, the `[daemon]` time
+    /// zone applies [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     at: Option<Typed>,
-    /// A value for one of the job's parameters, which it sees as CRONLATCH_PARAM_NAME
+    /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter)]
     parameters: Vec<(String, String)>,
     /// What `rerun` says besides.
@@ -46,16 +53,17 @@ pub(super) struct Trigger {
 /// How it is asked for, and told of.
 #[derive(Args, Clone, Debug)]
 pub(super) struct Manner {
-    /// Wait until the run is over, and show the end of its output; exit 0 if it succeeded, 75 if another run has its lock, else 1
+    /// Wait for the run to finish and print the end of its output. Exit with 0 if it succeeded, 75 if its lock was
+    /// held, and 1 otherwise
     #[arg(long)]
     wait: bool,
-    /// Also if the job is paused
+    /// Run the job even if it is paused
     #[arg(long)]
     even_if_paused: bool,
-    /// Why, for whoever reads the history
+    /// Reason for the run, recorded in the history
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     reason: Option<String>,
-    /// One JSON array of what came of it instead of text
+    /// Print the result as a JSON array instead of text
     #[arg(long)]
     json: bool,
 }
@@ -95,10 +103,10 @@ impl Trigger {
         if let (Some(at), false) = (at, self.manner.wait) {
             return self.show_planned(&followed, at, row.now);
         }
-        following.say(&format!("{} is asked for", self.job));
+        following.say(&format!("Requested a run of {}.", self.job));
         let within = (!self.manner.wait).then_some(TAKEN_WITHIN);
         following.follow(&mut followed, within)?;
-        self.show(&followed, here.map(|job| job.start_deadline))
+        self.show(opened, &followed, here.map(|job| job.start_deadline))
     }
 
     fn start(&self, at: Option<DateTime<Utc>>) -> Start {
@@ -118,7 +126,7 @@ impl Trigger {
         let at = self.at.as_ref().map(|at| at.at(opened.timezone(), now, Side::Future)).transpose();
         let at = at.map_err(|error| Failure::usage(format!("--at {error}")))?;
         match at {
-            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is over already", when::people(at)))),
+            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", when::people(at)))),
             at => Ok(at),
         }
     }
@@ -132,32 +140,41 @@ impl Trigger {
 
     fn show_planned(&self, planned: &[Followed], at: DateTime<Utc>, now: DateTime<Utc>) -> Result<(), Failure> {
         if self.manner.json {
-            let object = |one: &Followed| json!({ "request": one.request().to_string(), "job": self.job.as_str(), "start_at": when::json(at) });
+            let (job, start_at) = (self.job.as_str(), when::json(at));
+            let object =
+                |one: &Followed| json!({ "request": one.request().to_string(), "job": job, "start_at": start_at });
             return print_json(&planned.iter().map(object).collect::<Vec<_>>());
         }
         let line = |one: &Followed| {
             let (job, at, until) = (&self.job, when::people(at), when::relative(at, now));
-            format!("{job} is to run at {at} ({until}); request {}\n", one.request())
+            format!("Scheduled a run of {job} for {at} ({until}) as request {}.\n", one.request())
         };
         print(&planned.iter().map(line).collect::<String>())
     }
 
     /// What becomes of it if it stays so. Hosts may have another deadline in their files; who is the first to see it
     /// go by records it.
-    fn untaken(&self, deadline: Option<Duration>) -> String {
+    fn untaken(&self, counter: Option<&Counter>, deadline: Option<Duration>) -> String {
         let job = &self.job;
+        if counter.and_then(restored::highest).is_some() {
+            return format!("No host has claimed the run: {BEHIND}, then request the run again.\n");
+        }
+        let cause = match counter.and_then(|counter| counter.held_until) {
+            Some(until) => format!("Claims are suspended until {} after a database restore.", when::people(until)),
+            None => "The eligible hosts may be unreachable or have no free run slot.".to_owned(),
+        };
         let late = deadline.map_or_else(
             || "within the job's `start_deadline`".to_owned(),
-            |deadline| format!("within {} of now (`start_deadline`)", human(deadline)),
+            |deadline| format!("within {} (`start_deadline`)", human(deadline)),
         );
         format!(
-            "no host has taken it yet: they may be full, or out of reach\n\
-             it may start late, {late}, and is missed then\n\
-             `cronlatch cancel {job}` takes it back\n"
+            "No host has claimed the run yet. {cause}\n\
+             It will be recorded as missed unless it starts {late}.\n\
+             To withdraw the request, run `cronlatch cancel {job}`.\n"
         )
     }
 
-    fn show(&self, followed: &[Followed], deadline: Option<Duration>) -> Result<(), Failure> {
+    fn show(&self, opened: &Opened, followed: &[Followed], deadline: Option<Duration>) -> Result<(), Failure> {
         if self.manner.json {
             print_json(&followed.iter().filter_map(Followed::object).collect::<Vec<_>>())?;
         }
@@ -168,7 +185,9 @@ impl Trigger {
             return followed.iter().try_for_each(Followed::judge);
         }
         if !self.manner.json && followed.iter().any(|one| one.row().is_none()) {
-            print(&self.untaken(deadline))?;
+            // The request is already recorded, so a failure to find the cause must not fail the command.
+            let counter = opened.ask(async |store| store.counter().await).ok();
+            print(&self.untaken(counter.as_ref(), deadline))?;
         }
         let never_runs = |one: &&Followed| one.row().is_some_and(|row| is_not_run(row.state));
         followed.iter().filter(never_runs).try_for_each(Followed::judge)
@@ -177,7 +196,7 @@ impl Trigger {
 
 /// `NAME=VALUE`; whether the job takes it is judged with its definition.
 pub(super) fn parameter(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 

@@ -40,7 +40,7 @@ pub(super) fn watch(
     read: impl AsyncFn(&SharedStore) -> Result<String, StoreError>,
 ) -> Result<(), Failure> {
     if !std::io::stdout().is_terminal() {
-        return Err(Failure::usage("--watch needs a terminal; without one, run `status` again and again"));
+        return Err(Failure::usage("`--watch` requires a terminal; run `cronlatch status` repeatedly instead"));
     }
     print(HIDE_CURSOR)?;
     let done = opened.work(async |store| show_on(store, read).await);
@@ -52,8 +52,8 @@ async fn show_on(
     store: &SharedStore,
     read: impl AsyncFn(&SharedStore) -> Result<String, StoreError>,
 ) -> Result<(), Failure> {
-    let mut signals =
-        Signals::new([SIGINT, SIGTERM]).map_err(|error| Failure::bug(format!("can't listen for signals: {error}")))?;
+    let mut signals = Signals::new([SIGINT, SIGTERM])
+        .map_err(|error| Failure::bug(format!("cannot install signal handlers: {error}")))?;
     let mut screen = Screen::default();
     loop {
         let text = async {
@@ -89,16 +89,24 @@ impl Screen {
     /// All of the screen, cut off at its lower edge.
     fn drawn(&self, now: DateTime<Utc>, rows: usize) -> String {
         let head = match &self.away {
-            None => format!("{}, again every {}s; Ctrl-C ends\n\n", when::people(now), INTERVAL.as_secs()),
+            None => format!(
+                "Status at {}, refreshed every {}s. Press Ctrl-C to exit.\n\n",
+                when::people(now),
+                INTERVAL.as_secs()
+            ),
             Some((since, error)) => {
                 let away = format!(
-                    "the database is away since {} ({}): {error}\n",
+                    "The database has been unreachable since {} ({}): {error}\n",
                     when::people(*since),
                     when::relative(*since, now)
                 );
                 match &self.seen {
                     Some((_, at)) => {
-                        format!("{away}what follows is of {} ({})\n\n", when::people(*at), when::relative(*at, now))
+                        format!(
+                            "{away}Showing the status as of {} ({}).\n\n",
+                            when::people(*at),
+                            when::relative(*at, now)
+                        )
                     }
                     None => away,
                 }
@@ -112,7 +120,7 @@ impl Screen {
             return format!("{CLEAR}{}\n", lines.join("\n"));
         }
         let left = lines.len() - (fit - 1);
-        format!("{CLEAR}{}\n.. and {left} more lines\n", lines[..fit - 1].join("\n"))
+        format!("{CLEAR}{}\n... and {left} more lines\n", lines[..fit - 1].join("\n"))
     }
 }
 
@@ -136,13 +144,16 @@ mod tests {
         let mut screen = Screen::default();
         screen.learn(Err(timed_out())).unwrap();
         let away = screen.drawn(Utc::now(), 24);
-        assert!(away.contains("the database is away since ") && !away.contains("what follows"), "{away}");
+        assert!(
+            away.contains("The database has been unreachable since ") && !away.contains("Showing the status"),
+            "{away}"
+        );
         screen.learn(Ok("HOST a\n".to_owned())).unwrap();
         let well = screen.drawn(Utc::now(), 24);
-        assert!(well.contains("HOST a") && !well.contains("away"), "{well}");
+        assert!(well.contains("HOST a") && !well.contains("unreachable"), "{well}");
         screen.learn(Err(timed_out())).unwrap();
         let away = screen.drawn(Utc::now(), 24);
-        assert!(away.contains("what follows is of ") && away.contains("HOST a"), "{away}");
+        assert!(away.contains("Showing the status as of ") && away.contains("HOST a"), "{away}");
         assert!(screen.learn(Err(StoreError::Unusable("odd".to_owned()))).is_err());
     }
 

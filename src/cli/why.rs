@@ -18,20 +18,25 @@ use super::{Failure, print, print_json, when};
 use crate::job::{Job, JobName};
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
-use crate::operator::why::{Evidence, Finding, Standing, local};
+use crate::operator::why::{Evidence, Finding, Standing, local, upstream_attempts};
 use crate::store::{Attempt, Silence};
 
 /// So many triggers of a day are explained.
 const MOST: usize = 50;
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch why backup 02:15                        # Today's 02:15 trigger
+  cronlatch why backup yesterday                    # Every trigger of a day
+  cronlatch why backup 2026-12-02T01:15:00Z --json  # One trigger, as JSON")]
 pub(super) struct Why {
-    /// The job
+    /// The job name
     job: String,
-    /// Its instant, as `runs` shows it: 2026-12-02T01:15:00Z; or by the clocks of the job's time zone: 2026-12-02 02:15, 02:15, today 02:15, yesterday 02:15; or a day, for all of it
-    #[arg(required = true, num_args = 1..=3)]
+    /// The scheduled time, as shown by `runs` (2026-12-02T01:15:00Z) or in the job's time zone (2026-12-02 02:15,
+    /// 02:15, today 02:15, yesterday 02:15). A date alone selects every trigger of that day
+    #[arg(value_name = "TIME", required = true, num_args = 1..=3)]
     instant: Vec<String>,
-    /// One JSON array instead of text
+    /// Print a JSON array instead of text
     #[arg(long)]
     json: bool,
 }
@@ -60,7 +65,8 @@ impl Why {
         let standing = opened.ask(async |store| Standing::gather(store, &name).await)?;
         let attempts = opened.ask(async |store| store.attempts(&name, &within).await)?;
         let mut attempts = by_instant(attempts);
-        let mut instants = instants(job, &within, &attempts);
+        let mut upstream = by_instant(opened.ask(async |store| upstream_attempts(store, job, &within).await)?);
+        let mut instants = instants(job, &within, attempts.keys().chain(upstream.keys()).copied());
         let are_more = instants.len() > MOST;
         instants.truncate(MOST);
         let mut all = Vec::with_capacity(instants.len());
@@ -71,7 +77,8 @@ impl Why {
             if job.is_none() && evidence.is_empty() {
                 return Err(no_job(&opened, &self.job, path));
             }
-            let findings = evidence.findings(job).into_iter().chain(earlier_rules_finding(job, at));
+            let findings = evidence.findings_with_upstream(job, &upstream.remove(&at).unwrap_or_default());
+            let findings = findings.into_iter().chain(earlier_rules_finding(job, at));
             all.push(Explained { at, findings: findings.collect() });
         }
         if let Some(newest) = all.last_mut().filter(|one| one.at <= standing.now) {
@@ -83,7 +90,11 @@ impl Why {
         let text: Vec<_> =
             all.chunk_by(Explained::says_as).map(|alike| text_of(alike, &name, zone, standing.now)).collect();
         print(&text.join("\n"))?;
-        if are_more { print("\nand more in that time: write the time of one\n") } else { Ok(()) }
+        if are_more {
+            print(&format!("\nOnly the first {MOST} triggers are shown. Specify a time to see a later one.\n"))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -127,7 +138,8 @@ fn under_earlier_rules(job: Option<&Job>, asked: Range<DateTime<Utc>>) -> Range<
 
 fn earlier_rules_finding(job: Option<&Job>, at: DateTime<Utc>) -> Option<Finding> {
     let version = job?.schedule.earlier_rules_at(at)?.to_string();
-    let sentence = format!("its time was set by the time zone rules of tzdata {version}, which have since changed");
+    let sentence =
+        format!("The scheduled time was set by the time zone rules of tzdata {version}, which have since changed.");
     Some(Finding::new("earlier_rules", sentence).with("tzdata", version))
 }
 
@@ -139,17 +151,17 @@ fn by_instant(attempts: Vec<Attempt>) -> BTreeMap<DateTime<Utc>, Vec<Attempt>> {
     by_instant
 }
 
-/// The triggers of a time: those of the schedule, and what else was run, as by hand. If there are none, what was
-/// asked about. Perhaps more than are told, but not all of them then.
+/// The times to explain: those of the schedule and those at which the job or an upstream job has an attempt. If there
+/// are none, the requested time. May return more than `MOST`, but is then incomplete.
 fn instants(
     job: Option<&Job>,
     within: &Range<DateTime<Utc>>,
-    attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>,
+    with_attempts: impl Iterator<Item = DateTime<Utc>>,
 ) -> Vec<DateTime<Utc>> {
     let first = within.start - TimeDelta::milliseconds(1);
     let next = |after: DateTime<Utc>| job?.schedule.next_after(after).filter(|at| *at < within.end);
     let scheduled = std::iter::successors(next(first), |at| next(*at)).take(MOST + 1);
-    let all: BTreeSet<_> = scheduled.chain(attempts.keys().copied()).collect();
+    let all: BTreeSet<_> = scheduled.chain(with_attempts).collect();
     if all.is_empty() { vec![within.start] } else { all.into_iter().collect() }
 }
 

@@ -91,7 +91,7 @@ pub fn missed_why(missed: &MissedRow) -> String {
     if missed.count == 1 {
         return missed.reason.clone();
     }
-    format!("{} (the last of {} from {} on)", missed.reason, missed.count, when::people(missed.from))
+    format!("{} (last of {} triggers since {})", missed.reason, missed.count, when::people(missed.from))
 }
 
 /// Reads a state.
@@ -106,7 +106,7 @@ pub fn shown_state(word: &str) -> Result<ShownState, String> {
         Some(kind @ (RangeKind::Paused | RangeKind::Blackout)) => Ok(ShownState::Range(kind)),
         _ => {
             let words: Vec<_> = RunState::ALL.iter().map(|state| state.as_str()).collect();
-            Err(format!("not one of {}, paused, blackout", words.join(", ")))
+            Err(format!("expected one of {}, paused, blackout", words.join(", ")))
         }
     }
 }

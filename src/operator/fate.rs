@@ -32,15 +32,17 @@ pub fn explained(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
     let reason = row.reason.as_deref();
     let skipped = reason.and_then(SkipReason::from_column).map(|reason| match reason {
         SkipReason::LockHeld => "its lock was held",
-        SkipReason::WaitTimedOut => "it waited for its lock in vain",
-        SkipReason::AlreadyWaiting => "an earlier trigger of the job waited already",
-        SkipReason::Superseded => "a later trigger of the job took its place",
+        SkipReason::WaitTimedOut => "it timed out waiting for its lock",
+        SkipReason::AlreadyWaiting => "an earlier trigger of the job was already waiting",
+        SkipReason::Superseded => "it was superseded by a later trigger of the job",
     });
     let missed = || reason.and_then(MissedReason::from_column).map(reason_in_words);
     match row.state {
         RunState::Skipped => skipped.map(str::to_owned),
         RunState::Missed => missed().map(str::to_owned),
-        RunState::Waiting => Some(skipped.map_or_else(|| "for a host".to_owned(), |_| "for its lock".to_owned())),
+        RunState::Waiting => {
+            Some(skipped.map_or_else(|| "no host has claimed it yet".to_owned(), |_| "its lock is held".to_owned()))
+        }
         _ => why(row, now).map(|why| in_words(&why)),
     }
 }
@@ -49,7 +51,7 @@ pub fn explained(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
 fn pausing(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
     let not_before = row.not_before.filter(|_| row.state == RunState::Claimed)?;
     let left = (not_before - now).to_std().ok().filter(|left| !left.is_zero())?;
-    Some(format!("pauses for another {} before it starts", human(left)))
+    Some(format!("retry starts in {}", human(left)))
 }
 
 /// The same with the attempt, of those after the first: each is a line of its own.
@@ -109,7 +111,7 @@ mod tests {
     fn a_claimed_attempt_that_is_not_due_pauses() {
         let now = DateTime::UNIX_EPOCH;
         let said = |state, seconds| why_of_attempt(&row(state, None, Some(now + TimeDelta::seconds(seconds))), now);
-        assert_eq!(said(RunState::Claimed, 8), "pauses for another 8s before it starts (attempt 2)");
+        assert_eq!(said(RunState::Claimed, 8), "retry starts in 8s (attempt 2)");
         assert_eq!(said(RunState::Claimed, 0), "attempt 2");
         assert_eq!(said(RunState::Running, 8), "attempt 2");
     }

@@ -48,7 +48,7 @@ impl Held {
     /// What it guards, and who took it away from that.
     pub fn what(&self) -> String {
         let what = self.job.clone().or_else(|| self.holding.as_ref().map(whose));
-        let forced = self.row.holder.owner.forced_by().map(|by| format!("taken away by {by}"));
+        let forced = self.row.holder.owner.forced_by().map(|by| format!("force-released by {by}"));
         [what, forced].into_iter().flatten().collect::<Vec<_>>().join(", ")
     }
 }

@@ -155,7 +155,7 @@ impl IdPart {
         let digits = &self.0;
         let bound = |fill: &str| {
             let whole = format!("{digits}{}", fill.repeat(DIGITS - digits.len()));
-            u128::from_str_radix(&whole, 16).expect("32 hexadecimal digits are a u128")
+            u128::from_str_radix(&whole, 16).expect("32 hexadecimal digits fit in a u128")
         };
         (bound("0"), bound("f"))
     }

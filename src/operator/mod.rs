@@ -54,10 +54,10 @@ const LONGEST_REASON: usize = 500;
 /// A sentence that says what may be written.
 pub fn reason(text: &str) -> Result<String, String> {
     if text.chars().any(char::is_control) || text.trim().is_empty() {
-        return Err("write one line of text".to_owned());
+        return Err("expected one non-empty line of text".to_owned());
     }
     if text.chars().count() > LONGEST_REASON {
-        return Err(format!("write {LONGEST_REASON} characters at most"));
+        return Err(format!("expected at most {LONGEST_REASON} characters"));
     }
     Ok(text.trim().to_owned())
 }

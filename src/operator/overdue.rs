@@ -15,11 +15,11 @@ pub fn subject(silence: &Silence) -> String {
 /// That it is overdue, and since when.
 pub fn sentence(silence: &Silence) -> String {
     let last = match silence.last_success {
-        Some(at) => format!("its last success was at {}", when::people(at)),
-        None => format!("it has never succeeded since {}, when it was first seen", when::people(silence.since)),
+        Some(at) => format!("Its last success was at {}.", when::people(at)),
+        None => format!("It has had no successful run since it was first seen at {}.", when::people(silence.since)),
     };
     format!(
-        "{} has not succeeded for {}, and alert_if_no_success is {}: {last}",
+        "Job {} has not succeeded for {} (`alert_if_no_success` is {}). {last}",
         subject(silence),
         human(silence.quiet),
         human(silence.alert_after)

@@ -17,20 +17,23 @@ pub fn paused(
         Some(until) => format!("until {} ({})", when::people(until), when::relative(until, now)),
         None => format!("until {endless}"),
     };
-    format!("{job} is paused since {}, {end}\n", when::people(from))
+    format!("Job {job} is paused from {} {end}.\n", when::people(from))
 }
 
 /// That a job goes on.
 pub fn resumed(job: &JobName, from: DateTime<Utc>) -> String {
-    format!("{job} is resumed; it was paused since {}, and nothing of that time runs\n", when::people(from))
+    format!(
+        "Resumed job {job}, which had been paused since {}. Runs due during the pause are not made up.\n",
+        when::people(from)
+    )
 }
 
 /// What runs on in a pause.
 pub fn goes_on(under_way: u64) -> String {
     match under_way {
         0 => String::new(),
-        1 => "a run of it is under way, and goes on\n".to_owned(),
-        many => format!("{many} runs of it are under way, and go on\n"),
+        1 => "1 run is in progress and will continue.\n".to_owned(),
+        many => format!("{many} runs are in progress and will continue.\n"),
     }
 }
 
@@ -38,7 +41,7 @@ pub fn goes_on(under_way: u64) -> String {
 pub fn closed(runs: u64) -> String {
     match runs {
         0 => String::new(),
-        1 => "a run that waited is over: missed\n".to_owned(),
-        many => format!("{many} runs that waited are over: missed\n"),
+        1 => "1 waiting run was recorded as missed.\n".to_owned(),
+        many => format!("{many} waiting runs were recorded as missed.\n"),
     }
 }

@@ -40,16 +40,18 @@ pub fn evicted(release: &ForcedRelease, evicted: &Evicted) -> String {
     let (name, holder) = (&release.resource, owner.in_words());
     let since = format!("{} ({})", when::people(*acquired_at), when::relative(*acquired_at, *now));
     let told = match run {
-        Some((run, job)) => format!("run {run} of {job} is to stop; {holder} sees it within two seconds\n"),
-        None => format!("{holder} learns it when it would renew\n"),
+        Some((run, job)) => format!(
+            "Run {run} of job {job} will be stopped. The daemon on {holder} will see the request within two seconds.\n"
+        ),
+        None => "The holder will find out when it next tries to renew its lease.\n".to_owned(),
     };
     let (at, until) = (when::people(*free_at), when::relative(*free_at, *now));
     let free = match (release.when, run) {
-        (Freed::Now, _) => format!("{name} is free now, whether its holder has stopped or not\n"),
+        (Freed::Now, _) => "The lock is free now, even though its previous holder may still be running.\n".to_owned(),
         (Freed::AfterItsHolder, Some(_)) => {
-            format!("{name} is free when it has ended, at the latest at {at} ({until})\n")
+            format!("The lock will be free when the run has ended, at {at} ({until}) at the latest.\n")
         }
-        (Freed::AfterItsHolder, None) => format!("{name} is free at {at} ({until})\n"),
+        (Freed::AfterItsHolder, None) => format!("The lock will be free at {at} ({until}).\n"),
     };
-    format!("{name} is taken away from {holder}, which held it since {since}\n{told}{free}")
+    format!("Force-released lock {name}, held by {holder} since {since}.\n{told}{free}")
 }

@@ -36,7 +36,7 @@ impl Roll {
 pub fn clock(offset_ms: Option<i64>) -> String {
     match offset_ms {
         None => "unknown".to_owned(),
-        Some(ms) if ms.abs() < 1_000 => "right".to_owned(),
+        Some(ms) if ms.abs() < 1_000 => "ok".to_owned(),
         Some(ms) => {
             let off = human(TimeDelta::milliseconds(ms).abs().to_std().unwrap_or_default());
             format!("{off} {}", if ms > 0 { "ahead" } else { "behind" })
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn a_clock_is_right_off_or_unknown() {
         assert_eq!(clock(None), "unknown");
-        assert_eq!(clock(Some(-999)), "right");
+        assert_eq!(clock(Some(-999)), "ok");
         assert_eq!(clock(Some(3_000)), "3s ahead");
         assert_eq!(clock(Some(-90_000)), "1m 30s behind");
     }

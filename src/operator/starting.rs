@@ -3,11 +3,15 @@
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::{Refusal, did_you_mean, when};
+use super::{Because, Refusal, did_you_mean, restored, when};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, judge_parameters};
 use crate::store::{HostDrain, JobHost, JobRow, PausedJob, SharedStore, StartWish, StoreError};
 use crate::trigger::Particulars;
+
+/// The cause and the fix of whatever fails because the database is behind.
+pub(crate) const BEHIND: &str =
+    "the database is behind after a restore or failover; run `cronlatch migrate --after-restore`";
 
 /// What somebody wants to be run.
 #[derive(Clone, Debug)]
@@ -66,7 +70,16 @@ impl Start {
         let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
         let meant = match self.judge(row, in_file, Fleet { live: &live, known: &known, drains: &drains }) {
             Ok(meant) => meant,
-            Err(refusal) => return Ok(Err(refusal)),
+            // A daemon that starts while the database is behind does not register, so it looks dead.
+            Err(refusal)
+                if refusal.because == Because::Unavailable && restored::highest(&store.counter().await?).is_some() =>
+            {
+                return Ok(Err(Refusal::unavailable(format!("cannot start job {}: {BEHIND}", self.job))));
+            }
+            Err(refusal) => {
+                let text = format!("cannot start job {}: {refusal}", self.job);
+                return Ok(Err(Refusal { text, ..refusal }));
+            }
         };
         let mut asked = Vec::with_capacity(meant.len());
         for host in meant {
@@ -106,9 +119,7 @@ impl Start {
         in_file.map_or(Ok(()), |in_file| self.check_file(in_file, fleet.live))?;
         let meant = undrained(row, meant, in_file, fleet)?;
         match &row.pause {
-            Some(pause) if !self.even_if_paused && self.at.is_none() => {
-                Err(Refusal::needless(paused_in_words(&self.job, pause)))
-            }
+            Some(pause) if !self.even_if_paused && self.at.is_none() => Err(Refusal::needless(paused_in_words(pause))),
             _ => Ok(meant),
         }
     }
@@ -116,15 +127,12 @@ impl Start {
     fn meant(&self, row: &JobRow, fleet: Fleet<'_>) -> Result<Vec<Option<HostName>>, Refusal> {
         let names = |hosts: &[&JobHost]| names(hosts.iter().map(|known| &known.host));
         if fleet.live.is_empty() {
-            return Err(Refusal::unavailable("no daemon is alive to take it; nothing was asked for"));
+            return Err(Refusal::unavailable("no daemon is running"));
         }
-        let job = self.job.as_str();
         let having: Vec<&JobHost> = row.hosts.iter().collect();
         if having.is_empty() {
             let alive = self::names(fleet.live.iter().map(|host| &host.name));
-            return Err(Refusal::senseless(format!(
-                "no live host has the job {job:?} in its schedule; alive: {alive}"
-            )));
+            return Err(Refusal::senseless(format!("no live host has loaded it; live hosts: {alive}")));
         }
         let runs_on_every = having.iter().any(|known| known.own_triggers);
         let able = having.iter().copied().filter(|known| known.own_triggers == runs_on_every);
@@ -135,7 +143,10 @@ impl Start {
         }
         let taking: Vec<&JobHost> = able.iter().copied().filter(|known| !known.draining).collect();
         if taking.is_empty() {
-            return Err(Refusal::unavailable(format!("all hosts that could take it are draining: {}", names(&able))));
+            return Err(Refusal::unavailable(format!(
+                "every host that could run it is shutting down: {}",
+                names(&able)
+            )));
         }
         if !runs_on_every {
             return Ok(vec![self.host.clone()]);
@@ -147,21 +158,19 @@ impl Start {
 
     /// Why the host that was named can't take it.
     fn not_there(&self, fleet: Fleet<'_>, having: &str) -> Refusal {
-        let (host, job) = (self.host.as_ref().map_or("", HostName::as_str), self.job.as_str());
-        let having = format!("hosts that live and have the job {job:?}: {having}");
+        let host = self.host.as_ref().map_or("", HostName::as_str);
+        let having = format!("live hosts with this job: {having}");
         if fleet.live.iter().any(|row| row.name.as_str() == host) {
-            return Refusal::senseless(format!(
-                "host {host:?} does not have the job {job:?} in its schedule; {having}"
-            ));
+            return Refusal::senseless(format!("host {host:?} has not loaded it; {having}"));
         }
         match fleet.known.iter().filter(|row| row.name.as_str() == host).map(|row| row.seen_at).max() {
             Some(seen) => {
                 let seen = when::relative(seen.min(Utc::now()), Utc::now());
-                Refusal::unavailable(format!("host {host:?} is dead or cut off: last seen {seen}; {having}"))
+                Refusal::unavailable(format!("host {host:?} is down or unreachable (last seen {seen}); {having}"))
             }
             None => {
                 let meant = did_you_mean(host, fleet.live.iter().map(|row| row.name.as_str()));
-                Refusal::senseless(format!("no host {host:?}{meant}; {having}"))
+                Refusal::senseless(format!("no host {host:?} ({having}){meant}"))
             }
         }
     }
@@ -169,11 +178,11 @@ impl Start {
     /// What the schedule that is at hand says against it.
     fn check_file(&self, InFile { job, file }: InFile<'_>, live: &[HostRow]) -> Result<(), Refusal> {
         if !job.enabled {
-            return Err(Refusal::senseless(format!("{} is switched off in {file}: enabled = false", self.job)));
+            return Err(Refusal::senseless(format!("it is disabled in {file} (`enabled = false`)")));
         }
         let is_meant = |host: &&HostRow| self.host.as_ref().is_none_or(|meant| host.name == *meant);
         judge_parameters(&job.parameters, &self.particulars.parameters)
-            .map_err(|wrong| Refusal::senseless(format!("{}: {wrong}", self.job)))?;
+            .map_err(|wrong| Refusal::senseless(wrong.to_string()))?;
         let may_run = |host: &HostRow| job.placement.admits(&host.name, &host.labels);
         if live.iter().filter(is_meant).any(may_run) {
             return Ok(());
@@ -183,7 +192,7 @@ impl Start {
                 let able = names(live.iter().filter(|host| may_run(host)).map(|host| &host.name));
                 let able = if able.is_empty() { "none".to_owned() } else { able };
                 let asks = &job.placement;
-                format!("host {host} may not run {}: it asks for {asks}; live hosts that may: {able}", job.name)
+                format!("host {host} is not eligible, because the job requires {asks}; eligible live hosts: {able}")
             }
             None => stranded(job, live),
         }))
@@ -221,7 +230,7 @@ fn undrained(
     let in_the_way = fleet.drains.iter().filter(|drain| able.iter().any(|known| known.host == drain.host));
     let lines: String = in_the_way.map(|drain| format!("\n  {} is {}", drain.host, drain.in_words())).collect();
     Err(Refusal::unavailable(format!(
-        "the hosts that could take it are drained; nothing was asked for; `cronlatch hosts undrain HOST` ends that:{lines}"
+        "every host that could run it is drained; undrain one with `cronlatch hosts undrain HOST`{lines}"
     )))
 }
 
@@ -234,15 +243,12 @@ fn names<'a>(hosts: impl Iterator<Item = &'a HostName>) -> String {
 
 fn stranded(job: &Job, live: &[HostRow]) -> String {
     let alive = names(live.iter().map(|host| &host.name));
-    format!("no live host may run {}: it asks for {}; alive: {alive}", job.name, job.placement)
+    format!("no live host is eligible, because the job requires {}; live hosts: {alive}", job.placement)
 }
 
-fn paused_in_words(job: &JobName, pause: &PausedJob) -> String {
+fn paused_in_words(pause: &PausedJob) -> String {
     let by = pause.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
     let why = pause.reason.as_deref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-    let until = pause.until.map(|until| format!(", until {}", when::people(until))).unwrap_or_default();
-    format!(
-        "{job} is paused{by} since {}{until}{why}; resume it, or trigger it with --even-if-paused",
-        when::people(pause.from)
-    )
+    let until = pause.until.map(|until| format!(" until {}", when::people(until))).unwrap_or_default();
+    format!("it was paused{by} at {}{until}{why}; resume it, or use `--even-if-paused`", when::people(pause.from))
 }

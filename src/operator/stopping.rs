@@ -12,13 +12,19 @@ use crate::trigger::{RunId, Target};
 pub fn cancel_in_words(run: &RunRow, asked: CancelAsked) -> Result<String, Refusal> {
     let name = format!("{} ({} at {})", run.run, run.job, when::people(run.scheduled_at));
     match asked {
-        CancelAsked::Cancelled => Ok(format!("{name} waited, and is cancelled")),
+        CancelAsked::Cancelled => Ok(format!("Cancelled waiting run {name}.")),
         CancelAsked::Asked => {
             let host = run.host.as_deref().unwrap_or("its host");
-            Ok(format!("{name} is to stop; {host} sees it within two seconds"))
+            Ok(format!(
+                "Requested cancellation of run {name}. The daemon on {host} will see the request within two seconds."
+            ))
         }
-        CancelAsked::Over(state) => Err(Refusal::needless(format!("{name} is over: {state}"))),
-        CancelAsked::Unknown => Err(Refusal::needless(format!("{name} is not in the history any more"))),
+        CancelAsked::Over(state) => {
+            Err(Refusal::needless(format!("cannot cancel run {name}: it has already ended ({state})")))
+        }
+        CancelAsked::Unknown => {
+            Err(Refusal::needless(format!("cannot cancel run {name}: it is no longer in the history")))
+        }
     }
 }
 

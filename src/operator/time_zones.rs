@@ -107,13 +107,13 @@ pub(crate) fn mismatches<'a>(
 impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (hosts, old, zone) = (self.hosts.join(", "), released::version(), self.zone);
-        let effect = if self.may_run_twice { "may run twice" } else { "run by those rules on all hosts" };
+        let effect = if self.may_run_twice { "may run twice" } else { "follow the outdated rules on all hosts" };
         let named = self.jobs[..self.jobs.len().min(MAX_NAMED)].join(", ");
-        write!(f, "cronlatch on {hosts} knows only the outdated rules of tzdata {old} for {zone}; ")?;
-        write!(f, "until it is upgraded or stopped there, these jobs {effect}: {named}")?;
+        write!(f, "The cronlatch version on {hosts} has only the outdated tzdata {old} rules for {zone}. ")?;
+        write!(f, "Until it is upgraded or stopped, these jobs {effect}: {named}")?;
         match self.jobs.len().saturating_sub(MAX_NAMED) {
-            0 => Ok(()),
-            more => write!(f, " and {more} more"),
+            0 => f.write_str("."),
+            more => write!(f, " and {more} more."),
         }
     }
 }

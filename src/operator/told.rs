@@ -4,7 +4,6 @@ use chrono::TimeDelta;
 
 use super::history::run_of;
 use crate::job::JobName;
-use crate::lock::PublicOwner;
 use crate::store::{HeldBy, Holding, RunRow, SharedStore, StartedBy, StoreError};
 use crate::trigger::RunId;
 
@@ -45,7 +44,7 @@ impl Told {
 /// Who held a lock: a run, a command, or somebody else.
 pub fn who(held: &HeldBy) -> String {
     if let Some(by) = &held.forced_by {
-        return PublicOwner::nobody(by);
+        return format!("a force release by {by}");
     }
     let run = held.run.map(|run| format!("run {run}"));
     let job = held.job.as_deref().map(|job| format!("of {job}"));

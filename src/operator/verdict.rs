@@ -54,13 +54,16 @@ pub fn findings(situation: &Situation, outcomes: &[RunRow], now: DateTime<Utc>) 
     let mut findings = of_hosts(situation, now);
     findings.extend(restored::behind(&situation.counter).map(|behind| {
         let text = format!("{behind}; {}", restored::REMEDY);
-        Finding::new(Severity::Critical, "the database is older than it was", text)
+        Finding::new(Severity::Critical, "database is behind", text)
     }));
     findings.extend(situation.overdue().map(of_silence));
     findings.extend(failed(situation, outcomes).map(|run| of_failure(run, now)));
     for found in &situation.disagreements {
-        let text = format!("hosts disagree about {}; copy the schedule files and reload", found.job);
-        let finding = Finding::new(Severity::Warning, format!("hosts disagree about {}", found.job), text);
+        let text = format!(
+            "The definition of job {} differs between hosts. Copy the same configuration to every host and reload.",
+            found.job
+        );
+        let finding = Finding::new(Severity::Warning, format!("{} differs between hosts", found.job), text);
         findings.push(finding.of_job(&found.job));
     }
     // Each in its order.
@@ -79,20 +82,21 @@ fn of_hosts(situation: &Situation, now: DateTime<Utc>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let takes_runs = |host: &HostRow| !host.draining && !situation.drains.iter().any(|drain| drain.host == host.name);
     if live.is_empty() {
-        let text = "no daemon is alive, so nothing runs; start one: systemctl start cronlatch";
-        findings.push(Finding::new(Severity::Critical, "no daemon is alive", text));
+        let text = "No daemon is running, so no jobs will run. Start one with `systemctl start cronlatch`.";
+        findings.push(Finding::new(Severity::Critical, "no daemon is running", text));
     } else if !live.iter().any(takes_runs) {
-        let text = "every live host is drained, so nothing new runs; `cronlatch hosts undrain HOST`";
+        let text = "Every live host is drained or stopping, so no new runs will start. \
+                    To undrain one, run `cronlatch hosts undrain HOST`.";
         findings.push(Finding::new(Severity::Critical, "every host is drained", text));
     }
     for host in gone {
         let seen = when::relative(host.seen_at.min(now), now);
-        let text = format!("the daemon of {} went without a word, and was seen {seen}", host.name);
+        let text = format!("The daemon on {} stopped sending heartbeats. It was last seen {seen}.", host.name);
         findings.push(Finding::new(Severity::Warning, format!("{} is dead", host.name), text));
     }
     for host in live.iter().filter(|host| host.clock_offset_ms.is_some_and(|ms| ms.abs() >= 1_000)) {
-        let text = format!("the clock of {} is {}", host.name, clock(host.clock_offset_ms));
-        findings.push(Finding::new(Severity::Warning, format!("clock of {}", host.name), text));
+        let text = format!("The clock on {} is {}.", host.name, clock(host.clock_offset_ms));
+        findings.push(Finding::new(Severity::Warning, format!("clock skew on {}", host.name), text));
     }
     findings
 }
@@ -111,7 +115,7 @@ fn of_failure(run: &RunRow, now: DateTime<Utc>) -> Finding {
         (None, Some(signal), None) => format!(": signal {signal}"),
         (None, None, None) => String::new(),
     };
-    let text = format!("the last run of {}{host} {} {ended} (run {}){why}", run.job, was(run.state), run.run.short());
+    let text = format!("The last run of {}{host} {} {ended} (run {}){why}.", run.job, was(run.state), run.run.short());
     let finding = Finding::new(Severity::Warning, format!("{} {}", run.job, was(run.state)), text);
     Finding { run: Some(run.run), ..finding.of_job(&run.job) }
 }

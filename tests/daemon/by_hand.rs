@@ -36,19 +36,19 @@ fn a_trigger_runs_once_and_is_waited_for(fleet: &mut Fleet, database: &Database)
     assert_eq!((said.code, said.stdout.as_str()), (0, "done\n"), "{said:?}");
     let run = &by_hand(database, "report")[0];
     let host = run.host.as_deref().unwrap();
-    assert!(said.stderr.contains(&format!("run {} succeeded on {host}", run.id)), "{said:?}");
+    assert!(said.stderr.contains(&format!("Run {} succeeded on {host}", run.id)), "{said:?}");
     assert_eq!((run.state.as_str(), run.attempt), ("succeeded", 1), "{run:#?}");
     let requested = fleet[host].wait_for_event("run.requested", |event| event["run"] == run.id.as_str());
     assert_eq!(requested["reason"], "it was empty");
     let shown = cronlatch(&config, &["runs", "show", &run.id]).stdout;
-    assert!(shown.contains("trigger      manual\nasked by     ") && shown.contains(": it was empty\n"), "{shown}");
+    assert!(shown.contains("trigger      manual\nrequested by ") && shown.contains(": it was empty\n"), "{shown}");
     wait_until_answered(database);
 
     let said = cronlatch(&config, &["start", "fails", "--wait", "--json"]);
     assert_eq!((said.code, said.stderr.as_str()), (1, ""), "{said:?}");
     assert_eq!((&said.objects()[0]["state"], &said.objects()[0]["exit_code"]), (&"failed".into(), &3.into()));
     let said = cronlatch(&config, &["trigger", "fails"]);
-    assert!(said.code == 0 && said.stderr.contains("run "), "{said:?}");
+    assert!(said.code == 0 && said.stderr.contains("\nRun "), "{said:?}");
     fleet.drain(PATIENCE);
     assert_eq!(database.runs_of("report").len(), 1);
     fleet.ledger().read().assert_each_trigger_ran_once();
@@ -82,11 +82,11 @@ fn who_can_not_be_heard_is_told_so_at_once() {
         assert_eq!((said.code, said.stdout.as_str()), (code, ""), "{said:?}");
         assert!(parts.iter().all(|part| said.stderr.contains(part)), "{said:?}");
     };
-    refused(&["trigger", "typo"], 64, &["\"typo\"", "no daemon has ever had it"]);
-    refused(&["trigger", "new"], 64, &["\"new\"", "start a daemon or reload it"]);
+    refused(&["trigger", "typo"], 64, &["\"typo\"", "no daemon has ever loaded it"]);
+    refused(&["trigger", "new"], 64, &["\"new\"", "start or reload a daemon"]);
     refused(&["trigger", "off"], 64, &["enabled = false"]);
-    refused(&["trigger", "elsewhere"], 64, &["labels gpu", "alive: a"]);
-    refused(&["trigger", "report", "--host", "b"], 64, &["no host \"b\"", "\"report\": a"]);
+    refused(&["trigger", "elsewhere"], 64, &["labels gpu", "live hosts: a"]);
+    refused(&["trigger", "report", "--host", "b"], 64, &["no host \"b\"", "live hosts with this job: a"]);
     // Another's schedule has it no more.
     fleet.start(&["b"], |host| schedule.on(host));
     fleet["b"].wait_for_event("daemon.started", |_| true);
@@ -94,10 +94,10 @@ fn who_can_not_be_heard_is_told_so_at_once() {
     let alone =
         || cronlatch(&config, &["status", "--json"]).objects().iter().filter(|o| o["kind"] == "host").count() == 1;
     eventually("a counts as dead", PATIENCE, alone);
-    refused(&["trigger", "elsewhere"], 64, &["no live host has the job \"elsewhere\"", "alive: b"]);
+    refused(&["trigger", "elsewhere"], 64, &["job elsewhere: no live host has loaded it", "live hosts: b"]);
     fleet["b"].signal(Signal::TERM);
     assert!(fleet["b"].wait_exit(PATIENCE).success());
-    refused(&["trigger", "report"], 69, &["no daemon is alive"]);
+    refused(&["trigger", "report"], 69, &["no daemon is running"]);
     assert!(database.rows("requests").is_empty());
 }
 
@@ -123,7 +123,7 @@ fn of_two_triggers_at_once_one_runs_and_the_other_says_who_has_the_lock() {
     assert_eq!(codes, [0, 75], "{said:?}");
     let blocker = held_off.blocked_by.as_deref().unwrap();
     assert!(
-        said.iter().any(|said| said.stderr.contains(&format!("was skipped: lock_held, by run {blocker}"))),
+        said.iter().any(|said| said.stderr.contains(&format!("was skipped (lock_held), blocked by run {blocker}"))),
         "{said:?}"
     );
     assert_eq!(by_hand(&database, "job").len(), 2);
@@ -176,22 +176,22 @@ fn a_paused_job_runs_by_hand_only_if_that_is_said() {
     let config = fleet.config_path("a");
     let ask = |arguments: &[&str]| cronlatch(&config, arguments);
     let paused = ask(&["pause", "job", "--reason", "the disk is full", "--for", "1h"]);
-    assert!(paused.code == 0 && paused.stdout.contains("job is paused since ") && paused.stdout.contains("(in 1h)"));
+    assert!(paused.code == 0 && paused.stdout.contains("Job job is paused from ") && paused.stdout.contains("(in 1h)"));
     let refused = ask(&["trigger", "job"]);
     assert_eq!(refused.code, 1, "{refused:?}");
-    for part in ["job is paused by ", "(the disk is full)", "resume it", "--even-if-paused"] {
+    for part in ["job job: it was paused by ", "(the disk is full)", "resume it", "--even-if-paused"] {
         assert!(refused.stderr.contains(part), "{part}: {refused:?}");
     }
     assert_eq!(ask(&["trigger", "job", "--even-if-paused", "--wait"]).code, 0);
     let resumed = ask(&["resume", "job"]);
-    assert!(resumed.stdout.contains("job is resumed"), "{resumed:?}");
-    assert_eq!(ask(&["resume", "job"]).stdout, "job is not paused\n");
+    assert!(resumed.stdout.contains("Resumed job job"), "{resumed:?}");
+    assert_eq!(ask(&["resume", "job"]).stdout, "Job job is not paused.\n");
 
     // Paused while it waits for room.
     assert_eq!(ask(&["trigger", "holder"]).code, 0);
     wait_for_beat(&fleet, "holder");
     let waits = ask(&["trigger", "job"]);
-    assert!(waits.code == 0 && waits.stdout.contains("no host has taken it yet"), "{waits:?}");
+    assert!(waits.code == 0 && waits.stdout.contains("No host has claimed the run yet"), "{waits:?}");
     assert_eq!(ask(&["pause", "job"]).code, 0);
     let_go(&fleet);
     let missed = database.wait_for_run("job", "is missed", |run| run.state == "missed");
@@ -230,9 +230,9 @@ fn pausing_names_what_it_can_not_do() {
     let ask = |arguments: &[&str]| cronlatch(&config, arguments);
     let half = ask(&["pause", "one", "typo"]);
     assert!(half.code == 64 && half.stderr.contains("\"typo\""), "{half:?}");
-    assert_eq!(ask(&["resume", "one"]).stdout, "one is not paused\n", "nothing was done by half");
+    assert_eq!(ask(&["resume", "one"]).stdout, "Job one is not paused.\n", "nothing was done by half");
     let over = ask(&["pause", "one", "--until", "2020-01-01T00:00:00Z"]);
-    assert!(over.code == 64 && over.stderr.contains("over already"), "{over:?}");
+    assert!(over.code == 64 && over.stderr.contains("is in the past"), "{over:?}");
     for wrong in [&["pause"][..], &["pause", "one", "--all"], &["pause", "one", "--for", "soon"], &["resume"]] {
         assert_eq!(ask(wrong).code, 64, "{wrong:?}");
     }
@@ -240,7 +240,7 @@ fn pausing_names_what_it_can_not_do() {
     assert!(all.code == 0 && all.stdout.lines().count() == 2, "{all:?}");
     let all = ask(&["resume", "--all"]);
     assert!(all.code == 0 && all.stdout.lines().count() == 2, "{all:?}");
-    assert_eq!(ask(&["resume", "--all"]).stdout, "no job is paused\n");
+    assert_eq!(ask(&["resume", "--all"]).stdout, "No jobs are paused.\n");
     let closed =
         Command::new(BINARY).arg("--config").arg(&config).args(["pause", "one"]).stdout(Stdio::null()).status();
     assert!(closed.unwrap().success());

@@ -36,7 +36,7 @@ fn a_cancel_from_another_host_stops_the_run_by_term() {
     let said = cronlatch(&fleet.config_path(other), &["cancel", &run.id, "--reason", "it hangs", "--wait"]);
     let took = asked.elapsed();
     assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    assert!(said.stdout.contains(&run.id) && said.stdout.contains("is over: cancelled (cancelled by "), "{said:?}");
+    assert!(said.stdout.contains(&run.id) && said.stdout.contains("has ended: cancelled (cancelled by "), "{said:?}");
     assert!(took < CANCEL_BOUND, "it took {took:?}");
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");
@@ -51,7 +51,7 @@ fn a_cancel_from_another_host_stops_the_run_by_term() {
     eventually("the request is answered", PATIENCE, answered);
     let again = cronlatch(&fleet.config_path(other), &["cancel", &run.id]);
     assert_eq!(again.code, 1, "{again:?}");
-    assert!(again.stderr.contains("is over: cancelled"), "{again:?}");
+    assert!(again.stderr.contains("has already ended (cancelled)"), "{again:?}");
     fleet.ledger().read().assert_locks_held();
 }
 
@@ -131,7 +131,7 @@ fn a_job_of_which_nothing_runs_or_waits_is_not_cancelled() {
     fleet.trigger("a", "job");
     database.wait_for_run("job", "ends", Run::is_final);
     let said = cronlatch(&fleet.config_path("a"), &["cancel", "job"]);
-    assert!(said.code == 1 && said.stderr.contains("no run of job is under way, and none waits"), "{said:?}");
+    assert!(said.code == 1 && said.stderr.contains("job job has no active or waiting run"), "{said:?}");
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn a_run_that_waits_is_cancelled_without_any_host() {
     let waiting = database.wait_for_run("patient", "waits", |run| run.state == "waiting");
     fleet["a"].kill9();
     let said = cronlatch(&fleet.config_path("a"), &["cancel", &waiting.id]);
-    assert!(said.code == 0 && said.stdout.contains("waited, and is cancelled"), "{said:?}");
+    assert!(said.code == 0 && said.stdout.contains("Cancelled waiting run"), "{said:?}");
     let over = database.wait_for_run("patient", "is over", |run| run.id == waiting.id);
     assert_eq!(over.state, "cancelled");
     assert!(database.rows("requests").is_empty());
@@ -210,7 +210,7 @@ fn a_part_of_an_id_is_enough_if_no_other_run_has_it() {
         assert!(said.code == 64 && said.stderr.contains("no run"), "{said:?}");
     }
     let said = cancel(&whole[..whole.len() - 4]);
-    assert!(said.code == 0 && said.stdout.contains("is over: cancelled"), "{said:?}");
+    assert!(said.code == 0 && said.stdout.contains("has ended: cancelled"), "{said:?}");
     let shown = cronlatch(&config, &["runs", "show", &whole[..whole.len() - 4], "--json"]).objects();
     assert_eq!(shown[0]["state"], "cancelled");
 }

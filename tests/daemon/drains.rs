@@ -28,8 +28,8 @@ fn a_drained_host_takes_nothing_also_after_its_restart_and_the_other_takes_all(f
     fleet.wait_until_up();
     database.wait_for_run("tick", "runs on a", |run| run.host.as_deref() == Some("a"));
     let said = ask(fleet, &["hosts", "drain", "a", "--reason", "new disks"]);
-    assert!(said.code == 0 && said.stdout.starts_with("a is drained since "), "{said:?}");
-    assert!(said.stdout.contains("no other live host may run each"), "{said:?}");
+    assert!(said.code == 0 && said.stdout.starts_with("Host a is drained as of "), "{said:?}");
+    assert!(said.stdout.contains("their triggers may be missed: each"), "{said:?}");
     let drained_at = Utc::now();
     let refused = ask(fleet, &["trigger", "each", "--host", "a"]);
     assert!(refused.code == 69 && refused.stderr.contains("a is drained by "), "{refused:?}");
@@ -59,7 +59,7 @@ fn a_drained_host_takes_nothing_also_after_its_restart_and_the_other_takes_all(f
     let why = database.runs_of("each").into_iter().rfind(ran_on_b).unwrap().scheduled_at;
     let why = ask(fleet, &["why", "each", &why.to_rfc3339()]);
     let stdout = why.stdout.replace("\n ", " ");
-    assert!(stdout.contains("ran on b") && stdout.contains("not on a: drained by "), "{why:?}");
+    assert!(stdout.contains("Ran on b") && names_the_drain(&stdout), "{why:?}");
 
     let said = ask(fleet, &["hosts", "undrain", "a"]);
     assert!(said.stdout.contains("because \"new disks\""), "{said:?}");
@@ -71,6 +71,10 @@ fn a_drained_host_takes_nothing_also_after_its_restart_and_the_other_takes_all(f
 }
 
 /// In the listings, with who, why and since when.
+fn names_the_drain(why: &str) -> bool {
+    why.lines().any(|line| line.starts_with("Host a was not available from ") && line.contains("it was drained by "))
+}
+
 fn told_everywhere(fleet: &Fleet) {
     let hosts = ask(fleet, &["hosts", "--json"]).objects();
     let a = hosts.iter().find(|host| host["host"] == "a").unwrap();
@@ -84,7 +88,7 @@ fn told_everywhere(fleet: &Fleet) {
     let check = doctor.iter().find(|check| check["check"] == "drains").unwrap();
     assert_eq!(check["status"], "warn", "{check}");
     let unknown = ask(fleet, &["hosts", "drain", "web-9"]);
-    assert!(unknown.code == 64 && unknown.stderr.contains("known are: a, b"), "{unknown:?}");
+    assert!(unknown.code == 64 && unknown.stderr.contains("known hosts: a, b"), "{unknown:?}");
 }
 
 #[test]
@@ -126,6 +130,6 @@ fn a_drain_waits_until_what_runs_there_has_ended_by_itself() {
     let later = database.runs_of("long").last().unwrap().scheduled_at + TimeDelta::seconds(3);
     eventually("some triggers have come", PATIENCE, || Utc::now() > later + TimeDelta::seconds(1));
     let why = ask(&fleet, &["why", "long", &later.to_rfc3339()]);
-    assert!(why.stdout.contains("not on a: drained by "), "{why:?}");
+    assert!(names_the_drain(&why.stdout), "{why:?}");
     fleet.drain(PATIENCE);
 }

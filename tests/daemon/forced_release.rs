@@ -32,7 +32,7 @@ fn a_release_stops_the_run_and_frees_the_lock(fleet: &mut Fleet, database: &Data
     let said = cronlatch(&other, &[&RELEASE[..], &["--wait"]].concat());
     let took = asked.elapsed();
     assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    for part in [&format!("job:job is taken away from {host}, which held it since "), &run.id, "job:job is free\n"] {
+    for part in [&format!("Force-released lock job:job, held by {host} since "), &run.id, "Lock job:job is free.\n"] {
         assert!(said.stdout.contains(part), "{part}: {said:?}");
     }
     assert!(took < PATIENCE, "it took {took:?}");
@@ -85,9 +85,9 @@ fn a_run_that_does_not_stop_at_once_keeps_the_lock_until_it_has() {
     assert_eq!((&held[0]["state"], &held[0]["host"]), (&"forced".into(), &serde_json::Value::Null), "{held:?}");
     assert_eq!((&held[0]["run"], &held[0]["job"]), (&beat.run.as_str().into(), &"job".into()), "{held:?}");
     let shown = cronlatch(&config, &["locks"]).stdout;
-    assert!(shown.contains("taken away by "), "{shown}");
+    assert!(shown.contains("force-released by "), "{shown}");
     let again = cronlatch(&config, &RELEASE);
-    assert!(again.code == 0 && again.stdout.contains("released by force before"), "{again:?}");
+    assert!(again.code == 0 && again.stdout.contains("was already force-released by "), "{again:?}");
     let ended = database.wait_for_run("job", "is killed", |run| run.id == beat.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(9)), "{ended:#?}");
     fleet["a"].wait_for_event("lock.forced", |event| event["run"] == beat.run.as_str());
@@ -142,7 +142,7 @@ fn of_a_host_that_is_dead_the_lock_runs_out_and_nothing_is_run_again() {
 fn a_run_whose_lock_is_taken_away_before_its_process_is_there_executes_nothing() {
     let held = HeldStart::new();
     let said = cronlatch(&held.config(), &[&RELEASE[..], &["--wait"]].concat());
-    assert!(said.code == 0 && said.stdout.ends_with("job:job is free\n"), "{said:?}");
+    assert!(said.code == 0 && said.stdout.ends_with("Lock job:job is free.\n"), "{said:?}");
     held.executes_nothing();
 }
 
@@ -166,7 +166,10 @@ fn only_a_lock_that_is_held_is_released_and_only_by_force_and_with_a_reason() {
     }
     assert!(database.rows("forced_releases").is_empty());
     let now = cronlatch(&config, &[&RELEASE[..], &["--now"]].concat());
-    assert!(now.code == 0 && now.stdout.contains("is free now, whether its holder has stopped or not"), "{now:?}");
+    assert!(
+        now.code == 0 && now.stdout.contains("is free now, even though its previous holder may still be running"),
+        "{now:?}"
+    );
     fleet["a"].wait_for_event("lock.forced", |event| event["reason"].to_string().contains("the disk hangs"));
     eventually("another run has it", PATIENCE, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
 }

@@ -90,7 +90,7 @@ fn its_lock_is_heeded_unless_somebody_says_otherwise() {
     );
     let free = cronlatch(&config, &["run", "job", "--no-lock", "--as-now", "2031-05-01T12:00:00Z"]);
     assert_eq!((free.code, free.stdout.as_str()), (3, "2031-05-01T12:00:00Z none none\n"), "{free:?}");
-    assert!(free.stderr.contains("job runs without its lock, one:"), "{free:?}");
+    assert!(free.stderr.contains("running job job without lock one;"), "{free:?}");
     let_go(&fleet);
     let is_free = || database.lock("one").is_some_and(|lock| lock.is_released);
     eventually("the lock is free", PATIENCE, is_free);

@@ -40,11 +40,14 @@ fn the_end_of_the_output_is_kept_by_the_table(fleet: &mut Fleet, database: &Data
     }
     let shown = said(logs(fleet, "exit 1", &["speaks"]));
     assert_eq!((shown.code, shown.stdout.as_str()), (0, "one\ntwo\n"), "{shown:?}");
-    assert!(shown.stderr.contains("is of host b, which has all of its output in its log"), "{shown:?}");
+    assert!(shown.stderr.contains("ran on b; showing at most the last 8 KiB, see that host's log"), "{shown:?}");
     let id = &database.runs_of("speaks")[0].id;
     assert_eq!(said(logs(fleet, "exit 1", &[id, "-f"])).stdout, "one\ntwo\n");
     let silent = said(logs(fleet, "exit 1", &["silent"]));
-    assert!(silent.code == 0 && silent.stdout.is_empty() && silent.stderr.contains("left no output"), "{silent:?}");
+    assert!(
+        silent.code == 0 && silent.stdout.is_empty() && silent.stderr.contains("has no recorded output"),
+        "{silent:?}"
+    );
     let typo = said(logs(fleet, "exit 1", &["typo"]));
     assert!(typo.code == 64 && typo.stderr.contains("no run or job \"typo\""), "{typo:?}");
 }
@@ -81,7 +84,7 @@ fn a_file_of_this_host_is_followed_to_the_end_of_the_run() {
     assert_eq!((all.code, all.stdout.as_str()), (0, "first\nlast\n"), "{all:?}");
     fs::remove_file(&file).unwrap();
     let gone = said(logs(&fleet, "exit 1", &["job"]));
-    assert!(gone.stdout == "first\nlast\n" && gone.stderr.contains("job.log is not there"), "{gone:?}");
+    assert!(gone.stdout == "first\nlast\n" && gone.stderr.contains("job.log does not exist"), "{gone:?}");
 }
 
 #[test]

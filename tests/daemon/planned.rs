@@ -24,7 +24,7 @@ fn it_runs_once_at_its_instant(fleet: &mut Fleet, database: &Database) {
     let config = fleet.config_path("a");
     let at = Utc::now().trunc_subsecs(0) + TimeDelta::seconds(6);
     let planned = cronlatch(&config, &["start", "report", "--at", &text(at + TimeDelta::days(1))]);
-    assert!(planned.code == 0 && planned.stdout.contains("report is to run at "), "{planned:?}");
+    assert!(planned.code == 0 && planned.stdout.contains("Scheduled a run of report for "), "{planned:?}");
     let said = cronlatch(&config, &["start", "report", "--at", &text(at), "--wait"]);
     assert_eq!((said.code, said.stdout), (0, format!("{}\n", text(at))));
     let shown = cronlatch(&config, &["status"]);
@@ -41,7 +41,7 @@ fn it_runs_once_at_its_instant(fleet: &mut Fleet, database: &Database) {
     assert_eq!((cancelled.state.as_str(), cancelled.scheduled_at), ("cancelled", at + TimeDelta::days(1)));
     assert_eq!(database.rows("requests").iter().filter(|request| request["done_at"].is_null()).count(), 0);
     let over = cronlatch(&config, &["start", "report", "--at", "2020-01-01"]);
-    assert!(over.code == 69 || over.stderr.contains("is over already"), "{over:?}");
+    assert!(over.code == 69 || over.stderr.contains("is in the past"), "{over:?}");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_host_that_does_not_know_a_parameter_leaves_the_trigger_to_one_that_does() {
     let config = fleet.config_path("new");
     // Nobody knows it: it is missed for that.
     let missed = cronlatch(&config, &["start", "report", "--param", "day=1", "--wait"]);
-    assert!(missed.code == 1 && missed.stderr.contains("was missed: parameters"), "{missed:?}");
+    assert!(missed.code == 1 && missed.stderr.contains("was missed (parameters)"), "{missed:?}");
     fleet.launch("new");
     fleet["new"].wait_for_event("daemon.started", |_| true);
     let said = cronlatch(&config, &["start", "report", "--param", "day=1", "--wait"]);

@@ -46,7 +46,7 @@ fn a_failed_run_is_run_again_for_its_own_instant(fleet: &mut Fleet, database: &D
     assert_eq!((&first["rerun_of"], &first["rerun_scheduled_at"]), (&Value::Null, &Value::Null));
     assert_eq!(object["rerun_scheduled_at"], first["scheduled_at"]);
     let text = cronlatch(&config, &["runs", "show", &again.id]).stdout;
-    assert!(text.contains(&format!("rerun of     {}, of ", failed.id)), "{text}");
+    assert!(text.contains(&format!("rerun of     {}, scheduled for ", failed.id)), "{text}");
 
     // A rerun of the rerun is told the same instant; a job's name means its newest run.
     assert_eq!(cronlatch(&config, &["rerun", "report", "--wait"]).code, 0);
@@ -91,7 +91,7 @@ fn what_is_still_going_on_is_not_run_again() {
         assert_eq!((said.code, said.stdout.as_str()), (64, ""), "{said:?}");
         assert!(parts.iter().all(|part| said.stderr.contains(part)), "{said:?}");
     };
-    refused(&run.id, &["is still going on", &format!("cronlatch cancel {}", run.id)]);
+    refused(&run.id, &["it has not finished", &format!("cronlatch cancel {}", run.id)]);
     refused("typo", &["no run or job \"typo\""]);
     let_go(&fleet);
 
@@ -100,7 +100,7 @@ fn what_is_still_going_on_is_not_run_again() {
     eventually("it is tried again", PATIENCE, || database.runs_of("tries").len() == 2);
     let first = database.runs_of("tries").into_iter().find(|run| run.attempt == 1).unwrap();
     assert_eq!(first.state, "failed");
-    refused(&first.id, &["is being tried again", "attempt 2"]);
+    refused(&first.id, &["is being retried", "attempt 2"]);
     assert_eq!(database.rows("requests").len(), 2);
 }
 
@@ -120,7 +120,7 @@ fn a_rerun_that_waits_for_its_lock_is_a_rerun_all_the_same() {
     assert_eq!(cronlatch(&config, &["start", "holder"]).code, 0);
     wait_for_beat(&fleet, "holder");
     let waits = cronlatch(&config, &["rerun", &failed.id]);
-    assert!(waits.code == 0 && waits.stderr.contains("waits: lock_held"), "{waits:?}");
+    assert!(waits.code == 0 && waits.stderr.contains("is waiting (lock_held)"), "{waits:?}");
     let_go(&fleet);
     eventually("it runs", PATIENCE, || told(&fleet).len() == 2);
     let lines = told(&fleet);

@@ -37,7 +37,12 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
     let config = fleet.config_path("a");
     let check = |more: &[&str]| ask(&config, &[&["status", "--check"], more].concat());
     assert_eq!(ask(&config, &["migrate"]).code, 0);
-    assert_says(&check(&[]), 2, "CRITICAL - no daemon is alive", "CRITICAL: no daemon is alive, so nothing runs");
+    assert_says(
+        &check(&[]),
+        2,
+        "CRITICAL - no daemon is running",
+        "CRITICAL: No daemon is running, so no jobs will run",
+    );
 
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
@@ -49,13 +54,13 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
     assert_eq!(figures(&check(&[])).join(" "), expected);
 
     assert_eq!(ask(&config, &["trigger", "bad", "--wait"]).code, 1);
-    assert_says(&check(&[]), 1, "WARNING - bad failed", "WARNING: the last run of bad on ");
+    assert_says(&check(&[]), 1, "WARNING - bad failed", "WARNING: The last run of bad on ");
     assert_says(&check(&["--job", "good"]), 0, "OK - 1 job on 2 hosts", "");
     assert_says(&check(&["--job", "good", "--job", "bad"]), 1, "WARNING - bad failed", "exit code 1");
     assert_says(
         &check(&["--job", "odd"]),
         3,
-        "UNKNOWN - no host has a job \"odd\"; `cronlatch next` lists those of this host",
+        "UNKNOWN - no host has loaded a job named \"odd\"; `cronlatch next` lists the jobs on this host",
         "",
     );
     // Whoever paused it knows.
@@ -64,14 +69,14 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
 
     fleet["b"].kill9();
     eventually("b counts as dead", PATIENCE, || check(&[]).code == 1);
-    assert_says(&check(&[]), 1, "WARNING - b is dead", "the daemon of b went without a word");
+    assert_says(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
     eventually("the backup is overdue", PATIENCE, || check(&[]).code == 2);
     let said = check(&[]);
     assert_says(
         &said,
         2,
         "CRITICAL - backup is overdue, b is dead",
-        "and alert_if_no_success is 30s: its last success was at ",
+        "(`alert_if_no_success` is 30s). Its last success was at ",
     );
     assert!(said.stdout.find("CRITICAL: ") < said.stdout.find("WARNING: "), "{said:?}");
     assert!(figures(&said).contains(&"overdue=1;;0".to_owned()), "{said:?}");
@@ -86,7 +91,7 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
         "{overdue:?}"
     );
     let why = ask(&config, &["why", "backup", "2026-01-01T00:00:00Z"]);
-    assert!(why.stdout.contains("and alert_if_no_success is 30s"), "{why:?}");
+    assert!(why.stdout.contains("(`alert_if_no_success` is 30s)"), "{why:?}");
 
     assert_eq!(ask(&config, &["hosts", "drain", "a"]).code, 0);
     assert_says(&check(&["--job", "good"]), 2, "CRITICAL - every host is drained, b is dead", "drained: a drained by ");
@@ -141,7 +146,7 @@ fn files_that_cannot_be_read_are_unknown_and_a_bad_file_of_jobs_is_a_warning() {
     std::fs::create_dir(&jobs).unwrap();
     std::fs::write(jobs.join("odd.toml"), "[jobs.odd]\nschedule = \"odd\"\nshell = \"true\"\n").unwrap();
     let said = ask(&config, &["status", "--check"]);
-    assert_says(&said, 1, "WARNING - the schedule files of this host have 1 problem", "see `cronlatch check`");
+    assert_says(&said, 1, "WARNING - configuration has 1 problem", "Run `cronlatch check`");
     fleet.configure("a", "[database]\nurl = \"odd\"\n");
     let said = ask(&config, &["status", "--check"]);
     assert!(said.code == 3 && said.stdout.starts_with("CRONLATCH UNKNOWN - "), "{said:?}");
@@ -160,7 +165,7 @@ fn a_job_that_was_taken_out_while_its_daemon_was_down_worries_nobody() {
     let config = fleet.config_path("a");
     let check = || ask(&config, &["status", "--check"]);
     assert_eq!(ask(&config, &["trigger", "old", "--wait"]).code, 1);
-    assert_says(&check(), 1, "WARNING - old failed", "WARNING: the last run of old on ");
+    assert_says(&check(), 1, "WARNING - old failed", "WARNING: The last run of old on ");
     fleet.drain(PATIENCE);
     fleet.start(&["a"], |host| kept.on(host));
     fleet.wait_until_up();

@@ -44,7 +44,7 @@ fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
         fleet[host].kill9();
     }
     eventually("all count as dead", PATIENCE, || of_kind("dead_host") == ["a", "b"]);
-    assert!(ask(&config, &["status"]).stdout.starts_with("no daemon is alive\n"));
+    assert!(ask(&config, &["status"]).stdout.starts_with("No daemon is running.\n"));
 }
 
 #[test]

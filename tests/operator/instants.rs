@@ -29,7 +29,7 @@ fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
         assert!(of_the_day.stdout.contains(&format!("run {}", run.id)), "{of_the_day:?}");
     }
     let none = ask(&config, &["why", "future", "2026-03-04"]);
-    assert!(none.code == 0 && none.stdout.contains("not an instant of this schedule"), "{none:?}");
+    assert!(none.code == 0 && none.stdout.contains("not a scheduled time of the job"), "{none:?}");
     let whole = ask(&config, &["why", "future", "2099-01-01"]);
     assert!(whole.stdout.starts_with("future at 2099-01-01 00:00:00Z"), "{whole:?}");
 }
@@ -59,7 +59,7 @@ fn instants_and_ids_mean_the_same_to_all_commands() {
     database.wait_for_run("fails", "ends", |run| run.state == "failed");
     database.wait_for_run("works", "ends", |run| run.state == "succeeded");
     let tomorrow = ask(&fleet.config_path("a"), &["why", "works", "tomorrow"]).stdout;
-    assert!(tomorrow.starts_with("works, 50 triggers from ") && tomorrow.contains("\nnot due yet\n"), "{tomorrow}");
+    assert!(tomorrow.starts_with("works, 50 triggers from ") && tomorrow.contains("\nNot due yet.\n"), "{tomorrow}");
     let config = fleet.config_path("a");
     let day = Utc::now().date_naive();
     let later_day = day.checked_add_days(Days::new(2)).unwrap().to_string();
@@ -75,7 +75,7 @@ fn instants_and_ids_mean_the_same_to_all_commands() {
     assert_eq!(ask(&config, &["pause", "works"]).code, 0);
     let status = ask(&config, &["status"]).stdout;
     let line = status.lines().skip_while(|line| !line.starts_with("PAUSED")).nth(1).unwrap();
-    assert!(line.contains("  no end  "), "{line}");
+    assert!(line.contains("  indefinite  "), "{line}");
     assert_eq!(ask(&config, &["resume", "works"]).code, 0);
     for arguments in [
         ["runs", "--since", "noon"].as_slice(),

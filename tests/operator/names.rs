@@ -40,7 +40,7 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
         }
     }
     // That nobody holds one that is known is an answer.
-    assert_eq!(ask(&config, &["locks", "warehouse"]).stdout, "nobody holds warehouse\n");
+    assert_eq!(ask(&config, &["locks", "warehouse"]).stdout, "Lock warehouse is not held.\n");
     assert_eq!(ask(&config, &["locks", "warehouse", "--json"]).stdout, "[]\n");
     assert!(ask(&config, &["contention", "warehouse"]).stdout.contains("no lock was held"));
 

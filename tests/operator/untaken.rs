@@ -23,11 +23,11 @@ fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
     database.stop_between_writes(fleet["a"].pid());
     for job in ["report", "brief"] {
         let asked = ask(&config, &["trigger", job, "--reason", "it was empty"]);
-        assert!(asked.code == 0 && asked.stdout.contains("no host has taken it yet"), "{asked:?}");
+        assert!(asked.code == 0 && asked.stdout.contains("No host has claimed the run yet"), "{asked:?}");
     }
     let status = ask(&config, &["status"]).stdout;
     let line = status.lines().find(|line| line.starts_with("report ")).unwrap_or_else(|| panic!("{status}"));
-    assert!(line.contains("asked for") && line.contains("it was empty"), "{line}");
+    assert!(line.contains("requested") && line.contains("it was empty"), "{line}");
     let requests = || -> Vec<_> {
         let all = ask(&config, &["status", "--json"]).objects();
         all.into_iter().filter(|object| object["kind"] == "request").collect()
@@ -38,10 +38,10 @@ fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
     assert!(line.contains(&id[id.len() - 8..]), "{line}");
 
     let back = ask(&config, &["cancel", &id[id.len() - 8..], "--reason", "a mistake"]);
-    assert!(back.code == 0 && back.stdout.contains("is taken back"), "{back:?}");
+    assert!(back.code == 0 && back.stdout.contains("Cancelled the request for job report"), "{back:?}");
     assert!(requests().iter().all(|request| request["job"] == "brief"));
     let said = refused(&config, &["cancel", "report"], 1);
-    assert!(said.contains("no run of report is under way, and none waits"), "{said}");
+    assert!(said.contains("job report has no active or waiting run"), "{said}");
     let run = database.wait_for_run("report", "is over", |run| run.state == "cancelled");
     assert!(run.reason.as_deref().unwrap().contains(": a mistake"), "{run:?}");
 
@@ -84,11 +84,14 @@ fn a_host_that_may_not_take_a_trigger_is_refused_at_once() {
     let config = fleet.config_path("web-1");
     for (job, host, able) in [("bound", "web-2", "web-1"), ("labelled", "web-1", "web-2")] {
         let said = refused(&config, &["trigger", job, "--host", host], 64);
-        assert!(said.contains(&format!("host {host} may not run {job}")) && said.contains(able), "{said}");
+        assert!(
+            said.contains(&format!("cannot start job {job}: host {host} is not eligible")) && said.contains(able),
+            "{said}"
+        );
         assert_eq!(ask(&config, &["trigger", job, "--host", able, "--wait"]).code, 0);
     }
     let said = refused(&config, &["trigger", "bound", "--host", "web1"], 64);
-    assert!(said.contains("no host \"web1\"; did you mean \"web-"), "{said}");
+    assert!(said.contains("no host \"web1\"") && said.contains("; did you mean \"web-"), "{said}");
 
     // Who asks from a host without the file hears it from the daemon.
     fleet.configure("bare", &Schedule::new(&fleet, &database).on("bare"));
@@ -99,7 +102,7 @@ fn a_host_that_may_not_take_a_trigger_is_refused_at_once() {
     let dead = || ask(&config, &["trigger", "labelled", "--host", "web-2"]).code == 69;
     eventually("web-2 counts as dead", PATIENCE, dead);
     let said = refused(&config, &["trigger", "labelled", "--host", "web-2"], 69);
-    assert!(said.contains("host \"web-2\" is dead or cut off: last seen "), "{said}");
+    assert!(said.contains("host \"web-2\" is down or unreachable (last seen "), "{said}");
 }
 
 #[test]
@@ -112,7 +115,11 @@ fn a_trigger_that_only_a_drained_host_may_take_is_refused_though_others_have_the
     let config = fleet.config_path("web-2");
     assert_eq!(ask(&config, &["hosts", "drain", "web-1", "--reason", "new disks"]).code, 0);
     let said = refused(&config, &["trigger", "bound"], 69);
-    assert!(said.contains("drained; nothing was asked for") && said.contains("web-1 is drained by "), "{said}");
+    assert!(
+        said.contains("cannot start job bound: every host that could run it is drained")
+            && said.contains("web-1 is drained by "),
+        "{said}"
+    );
     assert_eq!(ask(&config, &["hosts", "undrain", "web-1"]).code, 0);
     assert_eq!(ask(&config, &["trigger", "bound", "--wait"]).code, 0);
 }

@@ -58,7 +58,7 @@ fn gather(path: &Path) -> Result<Facts, Failure> {
     let facts =
         opened.work(async |store| match tokio::time::timeout(WITHIN, Facts::read(store, opened.loaded())).await {
             Ok(facts) => Ok(facts?),
-            Err(_) => Err(Failure::unavailable(format!("no answer from the database within {}", human(WITHIN)))),
+            Err(_) => Err(Failure::unavailable(format!("the database did not respond within {}", human(WITHIN)))),
         });
     // A look-up of a name that hangs is not waited for.
     opened.abandon();
@@ -68,7 +68,7 @@ fn gather(path: &Path) -> Result<Facts, Failure> {
 fn unknown_job(facts: &Facts, only: &[String]) -> Option<String> {
     let is_known = |name: &&String| facts.jobs.names.iter().any(|job| job.as_str() == name.as_str());
     let unknown = only.iter().find(|name| !is_known(name))?;
-    Some(format!("no host has a job {unknown:?}; `cronlatch next` lists those of this host"))
+    Some(format!("no host has loaded a job named {unknown:?}; `cronlatch next` lists the jobs on this host"))
 }
 
 impl Facts {
@@ -123,11 +123,16 @@ impl Facts {
     fn findings(&self, now: DateTime<Utc>) -> Vec<Finding> {
         let mut findings = findings(&self.situation, &self.jobs.outcomes, now);
         if self.problems > 0 {
-            let text = format!("the schedule files of this host have {}", counted(self.problems, "problem"));
-            findings.push(Finding::new(Severity::Warning, text.clone(), format!("{text}; see `cronlatch check`")));
+            let problems = counted(self.problems, "problem");
+            let text = format!("The configuration on this host has {problems}. Run `cronlatch check` for details.");
+            findings.push(Finding::new(Severity::Warning, format!("configuration has {problems}"), text));
         }
         findings.extend(self.mismatches.iter().map(|mismatch| {
-            Finding::new(Severity::Warning, format!("outdated rules for {}", mismatch.zone), mismatch.to_string())
+            Finding::new(
+                Severity::Warning,
+                format!("outdated time zone rules for {}", mismatch.zone),
+                mismatch.to_string(),
+            )
         }));
         findings
     }

@@ -19,7 +19,7 @@ pub(super) fn text(report: &TzdataReport) -> String {
     let mut text = if rows.is_empty() { String::new() } else { format!("\n{}", table(&ZONES, &rows, width())) };
     let outdated = report.outdated_hosts().join(", ");
     let newest = report.newest_version().filter(|_| !outdated.is_empty());
-    let outdated = newest.map(|newest| format!("tzdata is older than {newest} on {outdated}"));
+    let outdated = newest.map(|newest| format!("The tzdata on these hosts is older than {newest}: {outdated}."));
     for line in outdated.into_iter().chain(report.mismatches.iter().map(ToString::to_string)) {
         writeln!(text, "\n{line}").expect("writing to a String cannot fail");
     }

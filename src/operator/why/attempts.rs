@@ -25,14 +25,15 @@ pub(super) fn findings(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>
         RunState::Skipped => ("skipped", skipped(attempt)),
         RunState::Missed => ("missed", missed(evidence, attempt)),
     };
-    let prefix = if row.attempt > 1 { format!("attempt {}: ", row.attempt) } else { String::new() };
-    let target = match row.target.as_str() {
-        "" => String::new(),
-        host => format!("for {host}: "),
+    let prefix = match (row.target.as_str(), row.attempt) {
+        ("", ..=1) => String::new(),
+        ("", attempt) => format!("Attempt {attempt}: "),
+        (host, ..=1) => format!("For host {host}: "),
+        (host, attempt) => format!("For host {host}, attempt {attempt}: "),
     };
     let held = attempt.held.as_ref();
     let holding = held.and_then(|held| held.holding.as_ref());
-    let finding = Finding::new(kind, format!("{target}{prefix}{sentence}"))
+    let finding = Finding::new(kind, format!("{prefix}{sentence}"))
         .with("run", row.run.to_string())
         .with("attempt", row.attempt)
         .with("trigger", row.kind.as_str())
@@ -60,27 +61,29 @@ pub(super) fn findings(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>
 fn ran(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> String {
     let row = &attempt.row;
     let host = row.host.as_deref().unwrap_or("an unknown host");
-    let made = match row.kind {
-        TriggerKind::Schedule if is_alone(evidence, attempt) => Some(" (which did not reach the database)".to_owned()),
-        TriggerKind::Schedule => place(evidence, attempt, job).map(|place| format!(" ({place})")),
-        TriggerKind::Manual => Some(" (somebody asked for it)".to_owned()),
-        TriggerKind::CatchUp => Some(" (late: nobody could at the time)".to_owned()),
-        TriggerKind::Retry => Some(" (tried again after the failure before)".to_owned()),
-        TriggerKind::Rerun => Some(" (run again after the loss before)".to_owned()),
-        TriggerKind::After => Some(" (after the success of what it follows)".to_owned()),
+    let cause = match row.kind {
+        TriggerKind::Schedule if is_alone(evidence, attempt) => {
+            "offline, while the database was unreachable".to_owned()
+        }
+        TriggerKind::Schedule => place(evidence, attempt, job).unwrap_or_else(|| "scheduled".to_owned()),
+        TriggerKind::Manual => "requested manually".to_owned(),
+        TriggerKind::CatchUp => "caught up, because no host could run it on time".to_owned(),
+        TriggerKind::Retry => "retried after a failed attempt".to_owned(),
+        TriggerKind::Rerun => "rerun after a lost attempt".to_owned(),
+        TriggerKind::After => "after its upstream job succeeded".to_owned(),
     };
-    let verb = if row.state.is_final() { "ran" } else { "runs" };
-    let mut sentence = format!("{verb} on {host}{}", made.unwrap_or_default());
+    let verb = if row.state.is_final() { "Ran" } else { "Running" };
+    // The run's own web page removes "; run ID" from this sentence.
+    let mut sentence = format!("{verb} on {host} ({cause}; run {}).", row.run);
     if let (Some(held), Some(claimed)) = (&attempt.held, row.claimed_at) {
         let waited = human((claimed - attempt.created_at).to_std().unwrap_or_default());
-        sentence.push_str(&format!(", after it had waited {waited}: {}", holder(held, attempt.created_at)));
+        sentence.push_str(&format!(" It first waited {waited}: {}.", holder(held, attempt.created_at)));
     }
     let started = row.started_at.map(|at| ("started", at));
-    if let Some((what, at)) = started.or(row.claimed_at.map(|at| ("claimed", at))) {
-        sentence.push_str(&format!("; {what} {}", when::people(at)));
+    match started.or(row.claimed_at.map(|at| ("was claimed", at))) {
+        Some((what, at)) => format!("{sentence} It {what} at {} and {}.", when::people(at), end(attempt)),
+        None => format!("{sentence} It {}.", end(attempt)),
     }
-    sentence.push_str(&format!(": {}", end(attempt)));
-    format!("{sentence}; run {}", row.run)
 }
 
 /// How an attempt ended, or that it hasn't.
@@ -95,7 +98,8 @@ fn end(attempt: &Attempt) -> String {
         _ => String::new(),
     };
     match row.state {
-        RunState::Claimed | RunState::Running => "it is under way".to_owned(),
+        RunState::Claimed | RunState::Running => "has not finished".to_owned(),
+        state @ (RunState::Cancelled | RunState::Lost) => format!("was {state}{took}{why}"),
         state => format!("{state}{took}{why}"),
     }
 }
@@ -104,19 +108,15 @@ fn end(attempt: &Attempt) -> String {
 pub fn in_words(reason: &str) -> String {
     let (word, rest) = reason.split_once("; ").map_or((reason, None), |(word, rest)| (word, Some(rest)));
     let said = match word {
-        "lease_expired" => "its host renewed its lease no more: it died, or didn't reach the database",
+        "lease_expired" => "the lock expired because the host crashed or lost its database connection",
         "lease_not_renewed" => "its lease could not be renewed in time, so it was stopped",
-        "lease_taken_over" => "its lease ran out, and another took the lock",
-        "lease_gone" => "its lock's row was gone or released",
-        "timeout" => "it took longer than its `timeout`",
-        "not_seen_out" => {
-            "it ran without the database, and its daemon or its shim was killed, so nobody knows how far it came"
-        }
-        "drained" => "its daemon was stopped",
-        "replaced" => "a newer trigger of the job took its place",
-        "restored" => {
-            "the database was restored from a backup while it was open there, so nobody knows what became of it"
-        }
+        "lease_taken_over" => "its lease expired, and another holder took over the lock",
+        "lease_gone" => "its lock had been deleted or released",
+        "timeout" => "it exceeded its `timeout`",
+        "not_seen_out" => "its daemon or shim was killed during an offline run, so the outcome is unknown",
+        "drained" => "its daemon was shut down",
+        "replaced" => "it was replaced by a newer trigger of the job",
+        "restored" => "the database was restored from a backup in which it had not finished, so the outcome is unknown",
         _ => return reason.to_owned(),
     };
     [Some(said), rest].into_iter().flatten().collect::<Vec<_>>().join("; ")
@@ -144,54 +144,67 @@ fn place(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> Option<St
     let ids: Vec<_> = live.iter().map(|host| host.instance).collect();
     let place = rank(&trigger, instance, &ids);
     Some(match (place, ids.len()) {
-        (_, 1) => "the only daemon known of that time that may run it".to_owned(),
-        (0, count) => format!("it ranked first of {count}"),
+        (_, 1) => "the only eligible daemon on record for that time".to_owned(),
+        (0, count) => format!("ranked first of {count} eligible hosts"),
         (place, count) => {
             let before = live.iter().filter(|host| rank(&trigger, host.instance, &ids) < place);
             let before: Vec<_> = before.map(|host| host.name.as_str()).collect();
-            format!("it ranked {} of {count}; before it {} did not claim in time", place + 1, before.join(", "))
+            format!(
+                "ranked {} of {count} eligible hosts, after {}, which did not claim it in time",
+                place + 1,
+                before.join(", ")
+            )
         }
     })
 }
 
 /// Who held the lock, since when, and how long was left.
 fn holder(held: &HeldBy, at: DateTime<Utc>) -> String {
-    let lock = held.resource.as_deref().map_or_else(|| "the lock".to_owned(), |lock| format!("the lock {lock}"));
+    let lock = held.resource.as_deref().map_or_else(|| "the lock".to_owned(), |lock| format!("lock {lock}"));
+    if let Some(by) = &held.forced_by {
+        let left = held.left.map(|left| format!(" (for up to {} more)", human(left))).unwrap_or_default();
+        return format!("{lock} had been force-released by {by} and was not free yet{left}");
+    }
     let since = held.since.map(|since| {
         let ago = (at - since).to_std().unwrap_or_default();
-        format!(" since {} ({} before)", when::people(since), human(ago))
+        format!(" since {} ({} earlier)", when::people(since), human(ago))
     });
-    let left = held.left.map(|left: Duration| format!(" and had {} left unless renewed", human(left)));
-    format!("{} held {lock}{}{}", who(held), since.unwrap_or_default(), left.unwrap_or_default())
+    let left = held.left.map(|left: Duration| format!(", with {} left on the lease", human(left)));
+    format!("{lock} was held by {}{}{}", who(held), since.unwrap_or_default(), left.unwrap_or_default())
 }
 
 fn skipped(attempt: &Attempt) -> String {
     let row = &attempt.row;
     let holder = attempt.held.as_ref().map(|held| holder(held, attempt.created_at));
-    let holder = holder.unwrap_or_else(|| "somebody held the lock".to_owned());
+    let holder = holder.unwrap_or_else(|| "the lock was held".to_owned());
     let waited = row.finished_at.map(|at| human((at - attempt.created_at).to_std().unwrap_or_default()));
     match row.reason.as_deref().and_then(SkipReason::from_column) {
         Some(SkipReason::WaitTimedOut) => {
-            format!("skipped: it waited {} in vain: {holder} when it came", waited.unwrap_or_default())
+            let waited = waited.map(|waited| format!(" {waited}")).unwrap_or_default();
+            format!("Skipped: it timed out after waiting{waited} for its lock. When it became due, {holder}.")
         }
-        Some(SkipReason::AlreadyWaiting) => format!("skipped: an earlier trigger of the job waited already; {holder}"),
+        Some(SkipReason::AlreadyWaiting) => {
+            format!("Skipped: an earlier trigger of the job was already waiting, and {holder}.")
+        }
         Some(SkipReason::Superseded) => {
-            let by = row.blocked_by.map(|run| format!(", run {run},")).unwrap_or_default();
-            format!("skipped: a later trigger of the job{by} took its place")
+            let by = row.blocked_by.map(|run| format!(" (run {run})")).unwrap_or_default();
+            format!("Skipped: it was superseded by a later trigger of the job{by}.")
         }
-        Some(SkipReason::LockHeld) | None => format!("skipped: {holder}"),
+        Some(SkipReason::LockHeld) | None => format!("Skipped: {holder}."),
     }
 }
 
 fn waits(attempt: &Attempt) -> String {
     let row = &attempt.row;
-    let until = row.wait_until.map(|until| format!(" until {} at most", when::people(until))).unwrap_or_default();
-    let why = match (&attempt.held, row.reason.as_deref()) {
-        (Some(held), _) => format!("for its lock: {} when it came", holder(held, attempt.created_at)),
-        (None, Some(reason)) => format!("for a host ({reason})"),
-        (None, None) => "for a host".to_owned(),
-    };
-    format!("it waits{until} {why}; run {}", row.run)
+    let until = row.wait_until.map_or_else(|| "no deadline".to_owned(), |at| format!("deadline {}", when::people(at)));
+    let details = format!("{until}; run {}", row.run);
+    match (&attempt.held, row.reason.as_deref()) {
+        (Some(held), _) => {
+            format!("Waiting for its lock ({details}). When it became due, {}.", holder(held, attempt.created_at))
+        }
+        (None, Some(reason)) => format!("Waiting for a host (reason `{reason}`, {details})."),
+        (None, None) => format!("Waiting for a host ({details})."),
+    }
 }
 
 fn missed(evidence: &Evidence, attempt: &Attempt) -> String {
@@ -199,9 +212,9 @@ fn missed(evidence: &Evidence, attempt: &Attempt) -> String {
         Some(MissedReason::Paused) => {
             let pause = evidence.standing.as_ref().and_then(|standing| standing.pause.as_ref());
             let told = pause.map(|pause| super::unclaimed::paused(pause.by.as_deref(), pause.reason.as_deref()));
-            format!("missed: {}", told.unwrap_or_else(|| "the job was paused".to_owned()))
+            format!("Missed: the job was paused{}.", told.unwrap_or_default())
         }
-        Some(reason) => format!("missed: {}", super::unclaimed::reason_in_words(reason)),
-        None => format!("missed: {}", attempt.row.reason.as_deref().unwrap_or("nobody took it")),
+        Some(reason) => format!("Missed: {}.", super::unclaimed::reason_in_words(reason)),
+        None => format!("Missed: {}.", attempt.row.reason.as_deref().unwrap_or("no host claimed it")),
     }
 }

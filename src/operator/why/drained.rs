@@ -29,7 +29,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
 fn finding(drain: &HostDrain) -> Finding {
     let (host, since) = (&drain.host, when::people(drain.from));
     let until = drain.to.map(|to| format!(" until {}", when::people(to))).unwrap_or_default();
-    Finding::new("drained", format!("not on {host}: {} since {since}{until}", drain.in_words()))
+    Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.in_words()))
         .with("host", host.as_str())
         .with("drained_by", drain.by.clone())
         .with("drained_reason", drain.reason.clone())

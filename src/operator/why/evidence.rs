@@ -84,12 +84,18 @@ impl Evidence {
 
     /// What became of the trigger; never nothing.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
+        self.findings_with_upstream(job, &[])
+    }
+
+    /// Like [`Self::findings`], but uses the attempts of the job's upstream jobs at the same scheduled time to explain
+    /// why a downstream job has no run.
+    pub(crate) fn findings_with_upstream(&self, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
         let mut findings: Vec<_> =
             self.attempts.iter().flat_map(|attempt| attempts::findings(self, attempt, job)).collect();
         // What runs late has a range for those before it; one that ran on some host may be missed on another.
         findings.extend(self.ranges.iter().map(|range| unclaimed::of_range(range, job)));
         if findings.is_empty() {
-            findings = unclaimed::findings(self, job);
+            findings = unclaimed::findings(self, job, upstream);
         }
         // Of a trigger that never was to run, nobody asks who could have.
         let was_due = findings.iter().any(|finding| ["missed", "open", "unknown", "ran"].contains(&finding.kind));
@@ -117,8 +123,7 @@ impl Evidence {
 
 fn outage(outage: &Outage) -> Finding {
     let (from, to) = (when::people(outage.from), when::people(outage.to));
-    let sentence =
-        format!("the database was unreachable from {}: it had no answer between {from} and {to}", outage.host);
+    let sentence = format!("Host {} could not reach the database between {from} and {to}.", outage.host);
     Finding::new("outage", sentence)
         .with("host", outage.host.as_str())
         .with("from", when::json(outage.from))

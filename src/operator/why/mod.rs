@@ -5,6 +5,7 @@ mod drained;
 mod evidence;
 mod finding;
 mod unclaimed;
+mod upstream;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
@@ -14,6 +15,7 @@ pub use attempts::in_words;
 pub use evidence::{Evidence, Standing};
 pub use finding::Finding;
 pub use unclaimed::reason_in_words;
+pub(crate) use upstream::upstream_attempts;
 
 /// By the clocks of the zone, and in UTC where that is another time.
 pub fn local(at: DateTime<Utc>, zone: Tz) -> String {

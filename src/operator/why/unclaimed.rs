@@ -4,68 +4,69 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::evidence::Evidence;
 use super::finding::Finding;
-use super::local;
+use super::{local, upstream};
 use crate::fleet::Label;
 use crate::job::Job;
 use crate::job::schedule::Schedule;
 use crate::operator::when;
-use crate::store::RangeAt;
+use crate::store::{Attempt, RangeAt};
 use crate::trigger::{MissedReason, RangeKind};
 
-/// Who paused a job, and why.
+/// Who paused a job and why, as a phrase to follow "paused".
 pub(super) fn paused(by: Option<&str>, reason: Option<&str>) -> String {
     let by = by.map(|by| format!(" by {by}")).unwrap_or_default();
     let because = reason.filter(|reason| !reason.is_empty()).map(|reason| format!(" because {reason:?}"));
-    format!("the job was paused{by}{}", because.unwrap_or_default())
+    format!("{by}{}", because.unwrap_or_default())
+}
+
+/// Names the host that a per-host trigger belongs to; empty for a trigger that any host can run.
+pub(super) fn for_target(target: &str) -> String {
+    if target.is_empty() { String::new() } else { format!(" for host {target}") }
 }
 
 /// Why nobody ran a trigger.
 pub fn reason_in_words(reason: MissedReason) -> &'static str {
     match reason {
-        MissedReason::Superseded => "nobody could run it at the time, and a later trigger was run late in its place",
-        MissedReason::StartDeadline => "no host took it within `start_deadline`",
-        MissedReason::TooOld => "nobody could run it at the time, and it was older than `catch_up_max_age` after that",
-        MissedReason::NoCatchUp => "nobody could run it at the time, and the job has `catch_up = \"none\"`",
+        MissedReason::Superseded => "no host could run it on time, and a later trigger was caught up instead",
+        MissedReason::StartDeadline => "no host claimed it within `start_deadline`",
+        MissedReason::TooOld => "no host could run it on time, and it became older than `catch_up_max_age`",
+        MissedReason::NoCatchUp => "no host could run it on time, and the job has `catch_up = \"none\"`",
         MissedReason::Paused => "the job was paused",
-        MissedReason::Edited => "the job was edited before it was accounted for",
-        MissedReason::Blackout => "a blackout of the job's schedule took it",
-        MissedReason::TooMany => "nobody could run it at the time, and later ones filled `catch_up_max_runs`",
-        MissedReason::NoHost => "no live host may run it",
+        MissedReason::Edited => "the job was edited before the trigger was processed",
+        MissedReason::Blackout => "it fell in a blackout period",
+        MissedReason::TooMany => "no host could run it on time, and later triggers used up `catch_up_max_runs`",
+        MissedReason::NoHost => "no live host was eligible to run it",
         MissedReason::Drained => "its host was drained",
-        MissedReason::Restored => "the database was restored from a backup, so nobody knows whether it ran",
-        MissedReason::Parameters => {
-            "no live host had a definition of the job that takes the parameters that were given"
-        }
+        MissedReason::Restored => "the database was restored from a backup, so it is unknown whether it ran",
+        MissedReason::Parameters => "no live host had a job definition that accepts the given parameters",
     }
 }
 
 /// A range that holds the trigger.
 pub(super) fn of_range(at: &RangeAt, job: Option<&Job>) -> Finding {
     let range = &at.range;
+    let target = for_target(range.target.as_str());
     let (kind, why) = match range.kind {
-        RangeKind::Paused => ("paused", paused(at.paused_by.as_deref(), at.paused_reason.as_deref())),
-        RangeKind::Blackout => ("blackout", "a blackout of the job's schedule took it".to_owned()),
+        RangeKind::Paused => {
+            let by = paused(at.paused_by.as_deref(), at.paused_reason.as_deref());
+            ("paused", format!("Did not run{target}: the job was paused{by}."))
+        }
+        RangeKind::Blackout => ("blackout", format!("Did not run{target}: it fell in a blackout period.")),
         RangeKind::Missed => {
             let reason = MissedReason::from_column(&range.reason);
             let words = reason.map_or_else(|| range.reason.clone(), |reason| reason_in_words(reason).to_owned());
             let asks = asked(job).filter(|_| reason == Some(MissedReason::NoHost)).unwrap_or_default();
-            ("missed", format!("missed: {words}{asks}"))
+            ("missed", format!("Missed{target}: {words}.{asks}"))
         }
     };
-    let target = match range.target.as_str() {
-        "" => String::new(),
-        host => format!("for {host}: "),
-    };
+    let (from, to) = (when::people(range.from), when::people(range.to));
     let all = match range.count {
         // Of a job that the host didn't have that recorded it.
-        0 => format!("; so may others be, {} to {}", when::people(range.from), when::people(range.to)),
+        0 => format!(" The same may apply to other triggers from {from} to {to}."),
         1 => String::new(),
-        count => {
-            let (from, to) = (when::people(range.from), when::people(range.to));
-            format!("; so were {} others, {from} to {to}", count - 1)
-        }
+        count => format!(" This applies to {count} triggers from {from} to {to}."),
     };
-    Finding::new(kind, format!("{target}{why}{all}"))
+    Finding::new(kind, format!("{why}{all}"))
         .with("reason", range.reason.clone())
         .with("target", range.target.as_str())
         .with("from", when::json(range.from))
@@ -83,12 +84,12 @@ fn asked(job: Option<&Job>) -> Option<String> {
     let labels = (!labels.is_empty()).then(|| format!("label {}", labels.join(", ")));
     let hosts = (!hosts.is_empty()).then(|| format!("name {}", hosts.join(", ")));
     let asked: Vec<_> = [labels, hosts].into_iter().flatten().collect();
-    (!asked.is_empty()).then(|| format!(": it asks for a host with {}", asked.join(" and ")))
+    (!asked.is_empty()).then(|| format!(" The job requires a host with {}.", asked.join(" and ")))
 }
 
 /// Nothing of the trigger is in the tables.
-pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
-    if let Some(finding) = job.and_then(|job| not_an_instant(evidence.at, job)) {
+pub(super) fn findings(evidence: &Evidence, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
+    if let Some(finding) = job.and_then(|job| not_an_instant(evidence.at, job, upstream)) {
         return vec![finding];
     }
     if evidence.at > evidence.now {
@@ -98,46 +99,51 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
     if let Some(through) =
         standing.and_then(|standing| standing.pruned_through).filter(|through| *through >= evidence.at)
     {
-        let sentence =
-            format!("it lies beyond what the history keeps: that is pruned through {}", when::people(through));
+        let sentence = format!("No record is left: the history has been pruned through {}.", when::people(through));
         return vec![Finding::new("pruned", sentence).with("pruned_through", when::json(through))];
     }
     let mut findings: Vec<_> = under_pause(evidence).into_iter().chain(nobody_may(evidence, job)).collect();
     let accounted = standing.and_then(|standing| standing.caught_up_through.iter().map(|(_, through)| *through).min());
     findings.push(match accounted {
-        None => Finding::new("unknown", "no host has registered the job: start a daemon that has it in its file"),
+        None => {
+            Finding::new("unknown", "No host has registered the job. Start a daemon whose configuration includes it.")
+        }
         Some(through) if through < evidence.at => {
             let through = when::people(through);
             Finding::new(
                 "open",
-                format!("no host has taken it so far; its triggers are accounted for through {through}"),
+                format!("No host has claimed it yet. The job's triggers have been processed through {through}."),
             )
         }
-        Some(_) if job.is_none() => {
-            Finding::new("unknown", "no file has the job any more, and nothing of it is recorded for this instant")
-        }
+        Some(_) if job.is_none() => Finding::new(
+            "unknown",
+            "The job is not in this host's configuration, and nothing is recorded for this time.",
+        ),
         Some(_) => Finding::new(
             "unknown",
-            "nothing is recorded of it: the job was new or edited then, or its schedule was another one",
+            "Nothing is recorded for this time. The job was new, had just been edited, or had a different schedule.",
         ),
     });
     findings
 }
 
 /// Where the schedule has no such instant.
-fn not_an_instant(at: DateTime<Utc>, job: &Job) -> Option<Finding> {
+fn not_an_instant(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<Finding> {
     let schedule = &job.schedule;
     if !job.enabled {
-        return Some(Finding::new("disabled", "the job is disabled: `enabled = false`"));
+        return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
     }
     if schedule.is_by_hand() {
-        let words = job.ticks_in_words();
-        return Some(Finding::new("not_an_instant", format!("the job has no instants of its own: it runs {words}")));
+        let sentence = match job.after.as_slice() {
+            [] => "The job has no schedule. It runs only on request.".to_owned(),
+            after => upstream::explain(after, upstream.iter().map(|attempt| &attempt.row)),
+        };
+        return Some(Finding::new("not_an_instant", sentence));
     }
     let second = TimeDelta::seconds(1);
     let passed = schedule.passed(at - second, at);
     if passed.blacked_out.is_some_and(|span| span.last == at) {
-        return Some(Finding::new("blackout", "a blackout of the job's schedule takes it"));
+        return Some(Finding::new("blackout", "This time falls in a blackout period, so the job does not run."));
     }
     if passed.live.is_some_and(|span| span.last == at) {
         return None;
@@ -146,11 +152,11 @@ fn not_an_instant(at: DateTime<Utc>, job: &Job) -> Option<Finding> {
     let zone = schedule.zone();
     let nearest: Vec<_> = [before, after].into_iter().flatten().map(|near| local(near, zone)).collect();
     let nearest = match nearest.as_slice() {
-        [] => "it has none".to_owned(),
-        [one] => format!("the nearest is {one}"),
-        both => format!("the nearest are {}", both.join(" and ")),
+        [] => "The schedule has no run times.".to_owned(),
+        [one] => format!("The nearest is {one}."),
+        both => format!("The nearest are {}.", both.join(" and ")),
     };
-    let sentence = format!("not an instant of this schedule ({}); {nearest}", schedule.words());
+    let sentence = format!("This is not a scheduled time of the job ({}). {nearest}", schedule.words());
     Some(
         Finding::new("not_an_instant", sentence)
             .with("before", before.map(when::json))
@@ -166,9 +172,9 @@ fn before(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
 }
 
 fn not_due(evidence: &Evidence) -> Finding {
-    let mut sentence = "not due yet".to_owned();
+    let mut sentence = "Not due yet.".to_owned();
     if let Some(pause) = under_pause(evidence) {
-        sentence.push_str(&format!("; {}", pause.sentence));
+        sentence.push_str(&format!(" {}", pause.sentence));
     }
     Finding::new("not_due", sentence)
 }
@@ -180,11 +186,11 @@ fn under_pause(evidence: &Evidence) -> Option<Finding> {
     let is_inside =
         pause.from.is_some_and(|from| from <= evidence.at) && pause.until.is_none_or(|until| until > evidence.at);
     let until = pause.until.map(|until| format!(" until {}", when::people(until))).unwrap_or_default();
-    let since = pause.from.map(|from| format!(" since {}", when::people(from))).unwrap_or_default();
+    let since = pause.from.map(|from| format!(" from {}", when::people(from))).unwrap_or_default();
     let who = paused(pause.by.as_deref(), pause.reason.as_deref());
-    let who = if standing.is_paused { who.replacen("was", "is", 1) } else { who };
+    let is = if standing.is_paused { "is" } else { "was" };
     is_inside.then(|| {
-        Finding::new("paused", format!("{who}{since}{until}"))
+        Finding::new("paused", format!("The job {is} paused{since}{until}{who}."))
             .with("paused_by", pause.by.clone())
             .with("paused_reason", pause.reason.clone())
             .with("from", pause.from.map(when::json))
@@ -197,17 +203,21 @@ fn nobody_may(evidence: &Evidence, job: Option<&Job>) -> Option<Finding> {
     let asks = asked(job)?;
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));
-    none.then(|| Finding::new("no_host", format!("no host that is known may run it{asks}")))
+    none.then(|| Finding::new("no_host", format!("No known host is eligible to run it.{asks}")))
 }
 
-/// All daemons that are known started later.
+/// Every daemon on record started after the trigger. A daemon that shuts down removes its record, so this does not
+/// show that none was running.
 pub(super) fn nobody_up(evidence: &Evidence) -> Option<Finding> {
     let first = evidence.hosts.iter().min_by_key(|host| host.started_at)?;
     let later = first.started_at > evidence.at;
     later.then(|| {
         let since = when::people(first.started_at);
-        let sentence =
-            format!("no daemon that is still known was up then: the first, on {}, started {since}", first.name);
+        let sentence = format!(
+            "It is unknown whether a daemon was running at that time: stopped daemons leave no record, and the oldest \
+             one on record (on {}) started later, at {since}.",
+            first.name
+        );
         Finding::new("no_daemon", sentence).with("host", first.name.as_str()).with("from", when::json(first.started_at))
     })
 }
