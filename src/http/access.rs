@@ -60,8 +60,10 @@ impl Access {
     pub fn new(settings: &HttpSettings) -> Result<Self, String> {
         let uid = |user: &String| match nix::unistd::User::from_name(user) {
             Ok(Some(found)) => Ok(found.uid.as_raw()),
-            Ok(None) => Err(format!("http.writers: there is no user {user:?} here; create it or remove the name")),
-            Err(error) => Err(format!("http.writers: can't look the user {user:?} up: {error}")),
+            Ok(None) => {
+                Err(format!("http.writers: user {user:?} does not exist; create it or remove it from the list"))
+            }
+            Err(error) => Err(format!("http.writers: cannot look up user {user:?}: {error}")),
         };
         let mut writers = settings.writers.iter().map(uid).collect::<Result<BTreeSet<_>, _>>()?;
         writers.extend([0, geteuid().as_raw()]);
@@ -80,9 +82,7 @@ impl Access {
         let by_peer = self.of_peer(peer);
         match (&self.tokens, bearer(headers)) {
             (Some(file), Some(token)) => file.scope_of(token).or(by_peer).ok_or_else(unknown_token),
-            (Some(_), None) => {
-                by_peer.ok_or_else(|| Problem::unauthorized("send a token: authorization: Bearer TOKEN"))
-            }
+            (Some(_), None) => by_peer.ok_or_else(missing_token),
             (None, _) => Ok(by_peer.unwrap_or(HttpScope::Read)),
         }
     }
@@ -115,7 +115,7 @@ impl Access {
         if is_of_this_machine(host) {
             return Ok(());
         }
-        let said = format!("no request for this machine by its header host; ask {address}");
+        let said = format!("This Host header is not allowed. Configure your proxy to send `Host: {address}`.");
         Err(Problem::new(StatusCode::MISDIRECTED_REQUEST, said))
     }
 }
@@ -179,14 +179,19 @@ fn said(path: &std::path::Path, unfit: &UnfitTokenFile) -> String {
     format!("http.token_file = {:?}: {unfit}; {}", path.display().to_string(), unfit.remedy(path))
 }
 
+/// The response to a request that needs a token and has none.
+pub(super) fn missing_token() -> Problem {
+    Problem::unauthorized("This request requires a token. Send the header `Authorization: Bearer TOKEN`.")
+}
+
 /// Why a token is refused.
 pub fn unknown_token() -> Problem {
-    Problem::unauthorized("this token is not one of [http] token_file")
+    Problem::unauthorized("This token is not listed in `[http] token_file`.")
 }
 
 /// Who has sent a request.
 pub fn peer(request: &Request) -> Result<Peer, Problem> {
-    let lost = || Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "whose request it is was lost, which is a bug");
+    let lost = || Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "Cannot identify the client. This is a bug.");
     request.extensions().get::<Peer>().copied().ok_or_else(lost)
 }
 
@@ -196,9 +201,13 @@ pub async fn check(State(access): State<Arc<Access>>, request: Request, next: Ne
     let scope = access.scope(request.headers(), peer)?;
     if scope < HttpScope::Write && !request.method().is_safe() {
         return Err(Problem::forbidden(match (&access.tokens, peer) {
-            (Some(_), _) => "this token only reads; writing takes one with a line \"write TOKEN\" in [http] token_file",
-            (None, Peer::Tcp(_)) => "without [http] token_file, TCP only reads; set one, or ask over a unix socket",
-            (None, Peer::Unix(_)) => "this user only reads; add it to [http] writers, or set [http] token_file",
+            (Some(_), _) => "This token is read-only. Use a token from a `write TOKEN` line in `[http] token_file`.",
+            (None, Peer::Tcp(_)) => {
+                "TCP access is read-only without `[http] token_file`. Set it, or use a Unix socket."
+            }
+            (None, Peer::Unix(_)) => {
+                "This user has read-only access. Add the user to `[http] writers`, or set `[http] token_file`."
+            }
         }));
     }
     Ok(next.run(request).await)

@@ -21,7 +21,7 @@ pub async fn to_the_end(State(tasks): State<TaskTracker>, request: Request, next
         Err(error) => match error.try_into_panic() {
             // It is answered where all panics are.
             Ok(panic) => resume_unwind(panic),
-            Err(_) => Problem::unavailable("the daemon ends").into_response(),
+            Err(_) => Problem::unavailable("The daemon is shutting down.").into_response(),
         },
     }
 }
@@ -33,7 +33,7 @@ pub async fn tell_refusals(request: Request, next: Next) -> Response {
     let id = request.headers().get(REQUEST_ID).cloned();
     let hosts = request.headers().get_all(HOST).iter().count();
     let response = if hosts > 1 || hosts == 0 && request.version() == Version::HTTP_11 {
-        Problem::new(StatusCode::BAD_REQUEST, "send one header host").into_response()
+        Problem::new(StatusCode::BAD_REQUEST, "The request must have exactly one Host header.").into_response()
     } else {
         next.run(request).await
     };

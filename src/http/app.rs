@@ -21,7 +21,7 @@ use super::access::{self, Access};
 use super::health::Readiness;
 use super::metrics::{self, Tables};
 use super::page::Pages;
-use super::problem::{Problem, no_such_method, no_such_path};
+use super::problem::{INTERNAL_ERROR, OUTCOME_UNKNOWN, Problem, no_such_method, no_such_path};
 use super::{REQUEST_TIMEOUT, answering, health, locks, openapi, page};
 use crate::clock::DatabaseClock;
 use crate::daemon::Vitals;
@@ -103,13 +103,13 @@ async fn harden(request: Request, next: Next) -> Response {
 
 async fn refused(error: BoxError) -> Problem {
     if error.is::<tower::timeout::error::Elapsed>() {
-        return Problem::unavailable("it took too long; it may have been done: ask again under the same owner");
+        return Problem::unavailable(format!("The request timed out. {OUTCOME_UNKNOWN}"));
     }
-    Problem::unavailable("too many requests are under way")
+    Problem::unavailable("Too many requests are in progress. Try again in a second.")
 }
 
 fn panicked(_: Box<dyn Any + Send + 'static>) -> Response {
-    Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "a bug; the log has it").into_response()
+    Problem::new(StatusCode::INTERNAL_SERVER_ERROR, INTERNAL_ERROR).into_response()
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -19,18 +19,19 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// Reads a body of JSON: all of it, of the right type, with no key that isn't known.
 pub async fn json<T: DeserializeOwned>(request: Request) -> Result<T, Problem> {
     if !is_of_type(request.headers(), "application/json") {
-        let said = "send content-type: application/json, not encoded";
+        let said = "Send the body with `Content-Type: application/json` and without a Content-Encoding header.";
         return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, said));
     }
     let bytes = all_of(request.into_body()).await?;
     // What is derived would take a list of the values, too.
     let read = bytes.trim_ascii_start().starts_with(b"{").then(|| serde_json::from_slice(&bytes));
-    let malformed = |error| Problem::new(StatusCode::BAD_REQUEST, format!("not JSON: {error}"));
+    let malformed =
+        |error| Problem::new(StatusCode::BAD_REQUEST, format!("The request body is not valid JSON: {error}"));
     let unfit = match read {
         Some(Ok(read)) => return Ok(read),
         Some(Err(error)) if !error.is_data() => return Err(malformed(error)),
-        Some(Err(error)) => error.to_string(),
-        None => "send an object".to_owned(),
+        Some(Err(error)) => format!("The request body is invalid: {error}"),
+        None => "The request body must be a JSON object.".to_owned(),
     };
     // A value that doesn't fit may stand before a fault in the JSON.
     serde_json::from_slice::<IgnoredAny>(&bytes).map_err(malformed)?;
@@ -40,14 +41,14 @@ pub async fn json<T: DeserializeOwned>(request: Request) -> Result<T, Problem> {
 /// Reads what a page's form was sent with.
 pub async fn form(request: Request) -> Result<Fields, Problem> {
     if !is_of_type(request.headers(), "application/x-www-form-urlencoded") {
-        let said = "send content-type: application/x-www-form-urlencoded";
+        let said = "Send the form with `Content-Type: application/x-www-form-urlencoded`.";
         return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, said));
     }
     Ok(Fields::read(&all_of(request.into_body()).await?))
 }
 
 async fn all_of(body: Body) -> Result<Bytes, Problem> {
-    let too_long = || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("a body has at most {LONGEST} bytes"));
+    let too_long = || Problem::new(StatusCode::PAYLOAD_TOO_LARGE, format!("The request body exceeds {LONGEST} bytes."));
     // What is announced needn't be read.
     if body.size_hint().lower() > LONGEST as u64 {
         return Err(too_long());
@@ -55,9 +56,9 @@ async fn all_of(body: Body) -> Result<Bytes, Problem> {
     match tokio::time::timeout(WITHIN, Limited::new(body, LONGEST).collect()).await {
         Ok(Ok(collected)) => Ok(collected.to_bytes()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_long()),
-        Ok(Err(error)) => Err(Problem::new(StatusCode::BAD_REQUEST, format!("the body can't be read: {error}"))),
+        Ok(Err(error)) => Err(Problem::new(StatusCode::BAD_REQUEST, format!("Cannot read the request body: {error}"))),
         Err(_) => {
-            let said = format!("the body did not come within {} s", WITHIN.as_secs());
+            let said = format!("The request body did not arrive within {}s.", WITHIN.as_secs());
             Err(Problem::new(StatusCode::REQUEST_TIMEOUT, said))
         }
     }

@@ -11,33 +11,36 @@ use super::app::App;
 use super::problem::Problem;
 use crate::store::SharedStore;
 
-/// Says whether the daemon's tick loop and heartbeats go on.
+/// Check that the daemon is alive.
 ///
-/// Asks nobody; needs no token.
+/// Reports whether the scheduler and heartbeat loops are running. Does not query the database or require a token.
 #[utoipa::path(get, path = "/healthz", tag = "health", security(()), responses(
-    (status = 200, description = "It lives", content_type = "text/plain", body = String),
-    (status = 503, description = "A loop that must not stop has stopped"),
+    (status = 200, description = "The daemon is alive.", content_type = "text/plain", body = String),
+    (status = 503, description = "The scheduler loop or a heartbeat loop has stalled."),
 ))]
 pub async fn healthz(State(app): State<Arc<App>>) -> Response {
     match app.vitals.stopped() {
         None => ok(),
-        Some(what) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("{what} has stopped")).into_response(),
+        Some(what) => {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("The daemon is unhealthy: {what} has stalled."))
+                .into_response()
+        }
     }
 }
 
-/// Says whether the database answers and has the tables that this version needs.
+/// Check that the database is ready.
 ///
-/// Needs no token.
+/// Reports whether the database is reachable and has a schema that this version supports. Does not require a token.
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()), responses(
-    (status = 200, description = "The database answers", content_type = "text/plain", body = String),
-    (status = 503, description = "It doesn't, or has other tables"),
+    (status = 200, description = "The database is ready.", content_type = "text/plain", body = String),
+    (status = 503, description = "The database is unreachable or its schema is incompatible."),
 ))]
 pub async fn readyz(State(app): State<Arc<App>>) -> Response {
     match app.readiness.judge(&app.store).await {
         Ready::Yes => ok(),
         // What it says may name the database: who may know that asks with a token.
-        Ready::NotNow => Problem::unavailable("the database does not answer").into_response(),
-        Ready::Never => Problem::unavailable("the database can't be used as it is; the log says why").into_response(),
+        Ready::NotNow => Problem::unavailable("The database is unreachable.").into_response(),
+        Ready::Never => Problem::unavailable("The database is not usable. See the daemon's log.").into_response(),
     }
 }
 

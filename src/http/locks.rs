@@ -16,7 +16,7 @@ use super::body::json;
 use super::problem::Problem;
 use super::words::{AcquireAnswer, AcquireBody, Lock, Named, ReleaseBody, RenewBody, Whole};
 use crate::events;
-use crate::lock::{FencingToken, Owner, Resource, Ttl};
+use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use crate::store::{Acquire, Acquired, Holding, Loss, Released, Renewal, Renewed};
 
 /// How names of jobs' own locks begin.
@@ -27,13 +27,14 @@ pub(super) const BY_HTTP: &str = "http";
 
 type PathName = Result<Path<String>, PathRejection>;
 
-/// Tries once to get a lock, without waiting for its holder.
+/// Acquire a lock.
 ///
-/// The holder may ask again: the lock is granted anew, under the same token. Its caller may act from before it sent the
-/// request for as long as it asked for, less what it takes to stop.
+/// Tries once and does not wait for the current holder. If the holder repeats the request, the lock is granted again
+/// with the same fencing token. The caller may rely on the lock for `ttl_seconds` from the moment it sent the request,
+/// minus the time it needs to stop its work.
 #[utoipa::path(post, path = "/locks/{resource}", operation_id = "acquire_lock", tag = "locks", params(Named),
     request_body = AcquireBody, responses(
-    (status = 200, description = "Granted, or held by another", body = AcquireAnswer, links(
+    (status = 200, description = "The lock was granted, or another owner holds it.", body = AcquireAnswer, links(
         ("show" = (operation_id = "show_lock", parameters(("resource" = "$request.path.resource")))),
         ("renew" = (operation_id = "renew_lock", parameters(("resource" = "$request.path.resource")),
             request_body = json!({"owner": "$request.body#/owner", "ttl_seconds": 60}))),
@@ -53,7 +54,7 @@ pub async fn acquire(State(app): State<Arc<App>>, resource: PathName, request: R
             let from = grant.taken_from.as_ref().map(|from| &from.owner);
             events::hold_acquired(&acquire.resource, &acquire.owner.public(), grant.token, from);
             if grant.valid_until.has_passed() {
-                let said = "the lock was granted, and has run out before that could be said: ask again";
+                let said = "The lock was granted but expired before the response was sent. Acquire it again.";
                 return Err(Problem::unavailable(said));
             }
             Ok(answered(&AcquireAnswer::granted(&acquire.resource, shown, grant)))
@@ -68,17 +69,17 @@ pub async fn acquire(State(app): State<Arc<App>>, resource: PathName, request: R
             );
             Ok(answered(&AcquireAnswer::refused(holder)))
         }
-        Acquired::ClockStepped { .. } => {
-            Err(Problem::unavailable("the database's clock has stepped: whether the lock is free is not known yet"))
-        }
+        Acquired::ClockStepped { .. } => Err(Problem::unavailable(
+            "Cannot tell yet whether the lock is free because the database clock jumped. Try again.",
+        )),
     }
 }
 
-/// Says who holds a lock.
+/// Show the holder of a lock.
 #[utoipa::path(get, path = "/locks/{resource}", operation_id = "show_lock", tag = "locks", params(Named), responses(
-    (status = 200, description = "It is held", body = Lock),
-    (status = 404, description = "Nobody holds it"),
-    (status = 422, description = "No lock can have this name"),
+    (status = 200, description = "The lock is held.", body = Lock),
+    (status = 404, description = "The lock is not held."),
+    (status = 422, description = "The lock name is invalid."),
 ))]
 pub async fn get(State(app): State<Arc<App>>, resource: PathName) -> Result<Response, Problem> {
     let resource = named(resource)?;
@@ -87,12 +88,12 @@ pub async fn get(State(app): State<Arc<App>>, resource: PathName) -> Result<Resp
     Ok(answered(&Lock::held(row.holder)))
 }
 
-/// Gives a lock back.
+/// Release a lock.
 #[utoipa::path(delete, path = "/locks/{resource}", operation_id = "release_lock", tag = "locks", params(Named),
     request_body = ReleaseBody, responses(
-    (status = 204, description = "It is free"),
-    (status = 403, description = "It is another's, or this caller may not write"),
-    (status = 404, description = "Nobody holds it"),
+    (status = 204, description = "The lock was released."),
+    (status = 403, description = "Another owner holds the lock, its name is reserved, or the caller cannot write."),
+    (status = 404, description = "The lock is not held."),
 ))]
 pub async fn release(State(app): State<Arc<App>>, resource: PathName, request: Request) -> Result<Response, Problem> {
     let resource = of_callers(resource)?;
@@ -100,19 +101,18 @@ pub async fn release(State(app): State<Arc<App>>, resource: PathName, request: R
     match app.store.let_go(&resource, &owner, token).await? {
         Released::Released => Ok(StatusCode::NO_CONTENT.into_response()),
         Released::NotFound => Err(free(&resource)),
-        Released::Forbidden(holder) => {
-            Err(Problem::forbidden(format!("{resource} is held by {}, not under this owner and token", holder.owner)))
-        }
+        Released::Forbidden(holder) => Err(Problem::forbidden(held_by_another(&resource, &holder.owner))),
     }
 }
 
-/// Lengthens a lock from now on.
+/// Renew a lock.
 ///
-/// One that has run out can't be renewed, for somebody else may have had it since.
+/// Sets the lock to expire `ttl_seconds` from now. An expired lock cannot be renewed, because another owner may have
+/// held it in the meantime.
 #[utoipa::path(post, path = "/locks/{resource}/renew", operation_id = "renew_lock", tag = "locks", params(Named),
     request_body = RenewBody, responses(
-    (status = 200, description = "It goes on", body = Lock),
-    (status = 409, description = "It is not the caller's any more"),
+    (status = 200, description = "The lock was renewed.", body = Lock),
+    (status = 409, description = "The caller no longer holds the lock."),
 ))]
 pub async fn renew(State(app): State<Arc<App>>, resource: PathName, request: Request) -> Result<Response, Problem> {
     let resource = of_callers(resource)?;
@@ -126,15 +126,13 @@ pub async fn renew(State(app): State<Arc<App>>, resource: PathName, request: Req
             Some(row) if row.holder.owner == public => {
                 Ok(answered(&Lock::renewed(row.holder, expires_at, valid_until)))
             }
-            _ => conflict(format!("{resource} was renewed, and is not held any more")),
+            _ => conflict(format!("Lock {resource} was renewed, but this owner no longer holds it.")),
         },
-        Some(Renewed::Lost(Loss::TakenOver(by))) => {
-            conflict(format!("{resource} is held by {by}, not under this owner and token"))
-        }
-        Some(Renewed::Lost(Loss::Expired)) => conflict(format!("{resource} has run out: acquire it again")),
-        Some(Renewed::Lost(Loss::Gone)) => conflict(format!("nobody holds {resource}: acquire it again")),
+        Some(Renewed::Lost(Loss::TakenOver(by))) => conflict(held_by_another(&resource, &by)),
+        Some(Renewed::Lost(Loss::Expired)) => conflict(format!("Lock {resource} has expired. Acquire it again.")),
+        Some(Renewed::Lost(Loss::Gone)) => conflict(format!("Lock {resource} is not held. Acquire it again.")),
         Some(Renewed::Unknown) | None => {
-            Err(Problem::unavailable(format!("{resource} is being changed: renew it again")))
+            Err(Problem::unavailable(format!("Lock {resource} is being updated concurrently. Retry the renewal.")))
         }
     }
 }
@@ -175,9 +173,8 @@ fn answered(body: &impl Serialize) -> Response {
 }
 
 fn named(resource: PathName) -> Result<Resource, Problem> {
-    let Path(name) =
-        resource.map_err(|_| Problem::unprocessable("the resource's name is not UTF-8, percent-encoded"))?;
-    Resource::new(name).map_err(|error| Problem::unprocessable(error.to_string()))
+    let Path(name) = resource.map_err(|_| Problem::unprocessable("The lock name must be percent-encoded UTF-8."))?;
+    Resource::new(name).map_err(|error| Problem::unprocessable(format!("Invalid lock name: {error}")))
 }
 
 /// A name that callers may lock.
@@ -185,34 +182,46 @@ fn of_callers(resource: PathName) -> Result<Resource, Problem> {
     let resource = named(resource)?;
     if resource.as_str().starts_with(OF_JOBS) {
         return Err(Problem::forbidden(format!(
-            "names that begin with {OF_JOBS:?} are the daemon's; give the job a `lock` of its own"
+            "Lock names that start with `{OF_JOBS}` are reserved for the daemon. To share a lock with a job, set the \
+             job's `lock` key to another name."
         )));
     }
     Ok(resource)
 }
 
 fn owner(owner: String) -> Result<Owner, Problem> {
-    let owner = Owner::new(owner).map_err(|error| Problem::unprocessable(error.to_string()))?;
+    let owner = Owner::new(owner).map_err(|error| Problem::unprocessable(format!("Invalid `owner`: {error}")))?;
     if owner.public().as_str() != owner.reveal() {
-        return Err(Problem::unprocessable("HOST/UUID/UUID is the form of a daemon's owners; choose another"));
+        return Err(Problem::unprocessable(
+            "Owners of the form HOST/UUID/UUID are reserved for daemons. Choose another `owner`.",
+        ));
     }
     Ok(owner)
 }
 
 fn ttl(Whole(seconds): Whole) -> Result<Ttl, Problem> {
     let Some(seconds) = u64::try_from(seconds).ok().filter(|seconds| *seconds > 0) else {
-        return Err(Problem::unprocessable(format!("ttl_seconds is {seconds}, and has to be at least 1")));
+        return Err(Problem::unprocessable(format!("The value of `ttl_seconds` must be at least 1, not {seconds}.")));
     };
-    Ttl::new(Duration::from_secs(seconds)).map_err(|error| Problem::unprocessable(error.to_string()))
+    Ttl::new(Duration::from_secs(seconds))
+        .map_err(|error| Problem::unprocessable(format!("Invalid `ttl_seconds`: {error}")))
 }
 
 fn token(Whole(token): Whole) -> Result<FencingToken, Problem> {
     if token < 1 {
-        return Err(Problem::unprocessable(format!("token is {token}, and has to be at least 1")));
+        return Err(Problem::unprocessable(format!("The value of `token` must be at least 1, not {token}.")));
     }
     Ok(FencingToken::new(token))
 }
 
+/// Explains why the caller's owner and token do not match the lock. A force-released lock has a placeholder owner.
+fn held_by_another(resource: &Resource, holder: &PublicOwner) -> String {
+    match holder.forced_by() {
+        Some(by) => format!("Lock {resource} was force-released by {by} and is not held by this owner."),
+        None => format!("Lock {resource} is held by {holder}. The owner or token in the request does not match."),
+    }
+}
+
 fn free(resource: &Resource) -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, format!("nobody holds {resource}"))
+    Problem::new(StatusCode::NOT_FOUND, format!("Lock {resource} is not held."))
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 use super::app::App;
-use super::problem::Problem;
+use super::problem::{INTERNAL_ERROR, Problem};
 use crate::metrics::{self, ClusterState, JobState};
 use crate::store::StoreError;
 
@@ -22,9 +22,9 @@ const GOOD_FOR: Duration = Duration::from_secs(10);
 /// How long they are waited for. Then what they said before is told.
 const WITHIN: Duration = Duration::from_secs(1);
 
-/// Says what this daemon has counted, and how the cluster's jobs fare, as Prometheus reads it.
+/// Get Prometheus metrics for this daemon and the cluster's jobs.
 #[utoipa::path(get, path = "/metrics", tag = "metrics", responses(
-    (status = 200, description = "Prometheus' text format 0.0.4", content_type = "text/plain", body = String),
+    (status = 200, description = "Prometheus text format 0.0.4.", content_type = "text/plain", body = String),
 ))]
 pub async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Problem> {
     let cluster = app.tables.state(&app).await;
@@ -33,7 +33,7 @@ pub async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Problem> {
     let turn = app.tables.writing.lock().await;
     let text = tokio::task::spawn_blocking(move || metrics::text(host.as_ref(), cluster.as_deref())).await;
     drop(turn);
-    let text = text.map_err(|_| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "a bug; the log has it"))?;
+    let text = text.map_err(|_| Problem::new(StatusCode::INTERNAL_SERVER_ERROR, INTERNAL_ERROR))?;
     Ok(([(CONTENT_TYPE, metrics::CONTENT_TYPE), (CACHE_CONTROL, "no-store")], text).into_response())
 }
 
@@ -86,7 +86,7 @@ impl Tables {
         self.said.send_modify(|said| match answer {
             Ok(state) => *said = Said { state: Some(Arc::new(state)), asked, is_silent: false },
             Err(error) => {
-                tracing::debug!("metrics lack what the tables say: {error}");
+                tracing::debug!("Cannot refresh the cluster metrics: {error}");
                 (said.asked, said.is_silent) = (asked, true);
             }
         });

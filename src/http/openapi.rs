@@ -15,7 +15,7 @@ use super::problem::ProblemBody;
 /// All paths for programs. One that is missing here, or isn't there, fails `tests/http/description.rs`.
 #[derive(OpenApi)]
 #[openapi(
-    info(title = "cronlatch", description = "Locks that live by heartbeats, metrics, and whether the daemon lives."),
+    info(title = "cronlatch", description = "Distributed locks, Prometheus metrics and health checks."),
     paths(
         super::locks::acquire,
         super::locks::get,
@@ -37,19 +37,19 @@ struct Common;
 
 /// The answers of all paths that ask who is there: those that don't say `security(())`.
 const TO_ANYBODY: [(&str, &str); 3] = [
-    ("401", "No token, or an unknown one"),
-    ("421", "The header `host` names another machine"),
-    ("503", "Too much is under way, or the database does not answer. What was asked may have been done: ask again"),
+    ("401", "The bearer token is missing or unknown."),
+    ("421", "The daemon listens on a loopback address and the `Host` header names another host."),
+    ("503", "The daemon is overloaded or the database is unreachable. The request may have taken effect; retry it."),
 ];
 
 /// The answers of all paths that take a body.
 const TO_A_BODY: [(&str, &str); 6] = [
-    ("400", "It is no JSON"),
-    ("403", "This caller may not write, or not this"),
-    ("408", "It did not come in time"),
-    ("413", "It has more than 64 KiB"),
-    ("415", "It is not said to be `application/json`"),
-    ("422", "A value in it, or the path, means nothing that can be done"),
+    ("400", "The body is not valid JSON."),
+    ("403", "The caller has read-only access, or the lock name is reserved."),
+    ("408", "The body did not arrive in time."),
+    ("413", "The body exceeds 64 KiB."),
+    ("415", "The content type is not `application/json`."),
+    ("422", "A value in the body or the path is invalid."),
 ];
 
 impl Modify for Common {
@@ -91,9 +91,9 @@ fn complete(operation: &mut Operation) {
     }
 }
 
-/// Describes all paths.
+/// Get the OpenAPI description of this API.
 #[utoipa::path(get, path = "/openapi.json", operation_id = "describe", tag = "health", responses(
-    (status = 200, description = "This document", body = serde_json::Value),
+    (status = 200, description = "This document.", body = serde_json::Value),
 ))]
 pub fn document(token_is_needed: bool) -> impl Fn() -> Ready<Response> + Clone + Send + Sync + 'static {
     let mut document = Document::openapi();

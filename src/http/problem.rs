@@ -1,10 +1,16 @@
-use axum::http::header::{ALLOW, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::store::StoreError;
+
+/// The detail of a response to a request whose handler panicked.
+pub(super) const INTERNAL_ERROR: &str = "An internal error occurred. This is a bug; see the daemon's log.";
+
+/// Advice for a request that failed after it may have been committed.
+pub(super) const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner.";
 
 /// Why a request was not served, as RFC 9457 has it.
 #[derive(Debug)]
@@ -14,19 +20,19 @@ pub struct Problem {
     header: Option<(HeaderName, HeaderValue)>,
 }
 
-/// Why a request was not served.
+/// An error response in the format of RFC 9457.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Problem)]
 pub struct ProblemBody {
-    /// `about:blank`: the status says it all.
+    /// Always `about:blank`. The status code identifies the kind of error.
     #[serde(rename = "type")]
     kind: &'static str,
-    /// The status in words.
+    /// The reason phrase of the HTTP status code.
     title: &'static str,
-    /// The status as a number.
+    /// The HTTP status code.
     #[schema(minimum = 400, maximum = 599)]
     status: u16,
-    /// What is wrong this time, and what to do.
+    /// A description of the error and how to fix it. The wording can change between versions.
     detail: String,
 }
 
@@ -65,8 +71,10 @@ impl Problem {
 
 impl From<StoreError> for Problem {
     fn from(error: StoreError) -> Self {
-        let unknown = if error.is_unknown() { "; it may have been done: ask again under the same owner" } else { "" };
-        Self::unavailable(format!("{error}{unknown}"))
+        if error.is_unknown() {
+            return Self::unavailable(format!("The request was interrupted. {OUTCOME_UNKNOWN} Cause: {error}"));
+        }
+        Self::unavailable(format!("The request failed: {error}"))
     }
 }
 
@@ -91,7 +99,7 @@ impl IntoResponse for Problem {
 
 /// A path that is not there.
 pub async fn no_such_path() -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, "nothing is there; /openapi.json says what is")
+    Problem::new(StatusCode::NOT_FOUND, "This path does not exist. See `/openapi.json` for the API paths.")
 }
 
 /// A method that this path doesn't have; which it has is said in `Allow`, and that is all that `OPTIONS` asks for.
@@ -99,6 +107,6 @@ pub async fn no_such_method(method: Method) -> Response {
     if method == Method::OPTIONS {
         return StatusCode::NO_CONTENT.into_response();
     }
-    let said = format!("not with this method; the header {ALLOW} says with which");
+    let said = "This method is not allowed for this path. The Allow header lists the supported methods.";
     Problem::new(StatusCode::METHOD_NOT_ALLOWED, said).into_response()
 }

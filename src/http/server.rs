@@ -45,7 +45,7 @@ const AFTER_FAILURE: Duration = Duration::from_millis(100);
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
     /// The address.
-    #[error("can't listen on http.listen = {address:?}: {source}{remedy}")]
+    #[error("cannot listen on http.listen = {address:?}: {source}{remedy}")]
     Address {
         /// As the configuration has it.
         address: String,
@@ -141,9 +141,9 @@ impl Server {
         };
         let (listener, address, file) = bound.map_err(|source| {
             let remedy = match source.kind() {
-                io::ErrorKind::AddrInUse => "; another daemon listens there: choose another, or stop that one",
-                io::ErrorKind::NotFound => "; make the folder, for one with RuntimeDirectory= of the unit",
-                io::ErrorKind::PermissionDenied => "; choose one that this user may use",
+                io::ErrorKind::AddrInUse => "; choose another address, or stop the process that is using this one",
+                io::ErrorKind::NotFound => "; create the directory, for example with `RuntimeDirectory=` in the unit",
+                io::ErrorKind::PermissionDenied => "; choose an address that the daemon's user can bind to",
                 _ => "",
             };
             BindError::Address { address: listen.clone(), source, remedy }
@@ -226,7 +226,7 @@ impl Server {
                 }
             };
             if let Some(error) = failed {
-                tracing::debug!("a connection was not taken: {error}");
+                tracing::debug!("Cannot accept an HTTP connection: {error}");
                 tokio::time::sleep(AFTER_FAILURE).await;
             }
         }
@@ -253,7 +253,7 @@ where
         graceful.watch(connection.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service)));
     async move {
         if let Err(error) = connection.await {
-            tracing::debug!("a connection ended: {error}");
+            tracing::debug!("An HTTP connection ended with an error: {error}");
         }
         drop(place);
     }

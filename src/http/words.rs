@@ -13,7 +13,7 @@ use crate::clock::BootInstant;
 use crate::lock::Resource;
 use crate::store::{Grant, Holder, PreviousOwner};
 
-/// 1 to 255 characters, none a control character, and not white space alone.
+/// A name of 1 to 255 characters. It cannot be blank or contain control characters.
 #[derive(ToSchema)]
 #[schema(
     value_type = String,
@@ -29,7 +29,7 @@ pub struct Name(String);
 #[into_params(parameter_in = Path)]
 #[expect(dead_code, reason = "it only describes")]
 pub struct Named {
-    /// What is locked, percent-encoded. Names that begin with `job:` are the daemon's.
+    /// The lock name, percent-encoded. Names that start with `job:` are reserved for the daemon.
     #[param(value_type = Name)]
     resource: String,
 }
@@ -67,112 +67,112 @@ impl<'de> Deserialize<'de> for Whole {
     }
 }
 
-/// Asks for a lock.
+/// A request to acquire a lock.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AcquireBody {
-    /// Who asks: whatever identifies one holder. Whoever knows it can renew and release, and it is shown to those who
-    /// meet the lock.
+    /// A string that identifies the lock holder. Any client with write access that knows it can renew or release the
+    /// lock. It is shown to clients that query the lock or fail to acquire it.
     #[schema(value_type = Name)]
     pub owner: String,
-    /// How long the lock lasts unless it is renewed, in whole seconds.
+    /// The number of seconds until the lock expires unless it is renewed.
     #[schema(value_type = i64, minimum = 1, maximum = 604_800)]
     pub ttl_seconds: Whole,
 }
 
-/// Renews a lock.
+/// A request to renew a lock.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
-    /// Whose it is.
+    /// The owner that acquired the lock.
     #[schema(value_type = Name)]
     pub owner: String,
-    /// How long from now, in whole seconds.
+    /// The number of seconds from now until the lock expires.
     #[schema(value_type = i64, minimum = 1, maximum = 604_800)]
     pub ttl_seconds: Whole,
-    /// Only the ownership with this fencing token.
+    /// Renew the lock only if it has this fencing token.
     #[schema(value_type = Option<i64>, minimum = 1)]
     pub token: Option<Whole>,
 }
 
-/// Releases a lock.
+/// A request to release a lock.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseBody {
-    /// Whose it is.
+    /// The owner that acquired the lock.
     #[schema(value_type = Name)]
     pub owner: String,
-    /// Only the ownership with this fencing token; released before, it is answered as it was then.
+    /// Release the lock only if it has this fencing token. Repeating a successful release returns 204 again.
     #[schema(value_type = Option<i64>, minimum = 1)]
     pub token: Option<Whole>,
 }
 
-/// A lock that somebody holds. Instants are the database's.
+/// A lock that is currently held. Timestamps come from the database clock.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Lock {
-    /// What is held.
+    /// The lock name.
     resource: String,
-    /// Who holds it; the secret part of a daemon's or a command's is left out.
+    /// The lock holder. For a daemon or `cronlatch lock`, the secret part of the owner is omitted.
     owner: String,
-    /// The fencing token: rises with every new ownership.
+    /// The fencing token, which increases with every new holder.
     #[schema(minimum = 1)]
     token: i64,
-    /// Since when.
+    /// When the lock was acquired.
     #[schema(format = DateTime)]
     acquired_at: String,
-    /// Until when unless renewed.
+    /// When the lock expires unless it is renewed.
     #[schema(format = DateTime)]
     expires_at: String,
-    /// The same from the answer on, in milliseconds: never compare your own clock with `expires_at`.
+    /// Milliseconds from this response until the lock expires. Never compare your own clock with `expires_at`.
     #[schema(minimum = 0)]
     expires_in_ms: u64,
 }
 
-/// From whom a lock was taken over: it ran out, and nobody had released it.
+/// The previous holder of a lock that expired without being released and was taken over.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct TakenFrom {
-    /// Who.
+    /// The previous owner.
     owner: String,
-    /// Its fencing token.
+    /// The previous owner's fencing token.
     #[schema(minimum = 1)]
     token: i64,
-    /// Since when it held the lock.
+    /// When the previous owner acquired the lock.
     #[schema(format = DateTime)]
     acquired_at: String,
-    /// When its grant ran out.
+    /// When the previous owner's lease expired.
     #[schema(format = DateTime)]
     expired_at: String,
 }
 
-/// The caller has the lock now.
+/// The caller now holds the lock.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Granted {
     #[schema(schema_with = always_true)]
     acquired: bool,
-    /// It.
+    /// The acquired lock.
     lock: Lock,
-    /// Only after a takeover.
+    /// The previous holder. Present only after a takeover.
     #[serde(skip_serializing_if = "Option::is_none")]
     taken_from: Option<TakenFrom>,
 }
 
-/// Somebody else has it.
+/// Another owner holds the lock.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Refused {
     #[schema(schema_with = always_false)]
     acquired: bool,
-    /// Who, since when, until when.
+    /// The current holder and its lease.
     #[serde(flatten)]
     held: Lock,
 }
 
-/// Either of the two: a lost race is no error.
+/// The result of an attempt to acquire a lock. A lock held by another owner is not an error.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum AcquireAnswer {
-    /// See there.
+    /// The lock was granted.
     Granted(Granted),
-    /// See there.
+    /// The lock was not granted.
     Refused(Refused),
 }
 

@@ -55,17 +55,17 @@ pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String 
         add_cluster(&mut all, cluster);
     }
     let mut text = String::new();
-    encode(&mut text, &all).expect("a text in memory takes all that is written");
+    encode(&mut text, &all).expect("writing to a String cannot fail");
     text
 }
 
 fn add_program(all: &mut Registry, counts: &Counts) {
     let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-    all.register("build", "Which version of cronlatch this daemon is", version);
+    all.register("build", "The version of cronlatch that this daemon runs", version);
     let started = ConstGauge::new(since_1970(counts.started_at).as_secs_f64());
-    all.register("start_time_seconds", "When this program began to count: its start, or its upgrade in place", started);
+    all.register("start_time_seconds", "Unix time at which the daemon started or was last upgraded in place", started);
     let failures = counts.database_failures().map(|(why, count)| ([label("kind", why.as_str())], counted(count)));
-    let help = "Calls of this host to the database that failed; busy: a row or all connections were in use";
+    let help = "Failed database calls from this host. The kind busy means a locked row or no free connection";
     all.register("database_errors", help, Labelled(failures.into()));
 }
 
@@ -73,12 +73,13 @@ fn add_runs(all: &mut Registry, counts: &Counts, jobs: &[(Arc<str>, Arc<OfJob>)]
     let outcomes = jobs.iter().flat_map(|(name, job)| {
         Outcome::ALL.map(|outcome| ([of_job(name), label("outcome", outcome.as_str())], counted(job.count(outcome))))
     });
-    let help = "Attempts that ended on this host, and triggers that it skipped or found missed; no job_name: of jobs that its schedule lacks";
+    let help = "Attempts that finished on this host, plus triggers that it skipped or recorded as missed. \
+                An empty job_name covers jobs that are not configured on this host";
     all.register("runs", help, Labelled(outcomes.collect()));
     let durations = jobs.iter().filter_map(|(name, job)| Some(([of_job(name)], job.durations()?.clone())));
-    let help = "How long the processes of runs on this host took";
+    let help = "Duration of runs on this host";
     all.register("run_duration_seconds", help, Labelled(durations.collect()));
-    let help = "How long after its instant, or when it was asked for, a run started on this host; retries left out";
+    let help = "Delay from the scheduled or requested time to the start of a run on this host, excluding retries";
     all.register("run_lateness_seconds", help, counts.lateness.clone());
 }
 
@@ -87,47 +88,49 @@ fn add_locks(all: &mut Registry, counts: &Counts, jobs: &[(Arc<str>, Arc<OfJob>)
         let series = jobs.iter().map(|(name, job)| ([of_job(name)], counter(count(job))));
         all.register(name, help, Labelled(series.collect()));
     };
-    of_jobs("lock_grants", "Locks that runs on this host, or callers over HTTP, were given", |job| &job.grants);
-    let help = "How often a trigger on this host, or a caller over HTTP, met a lock that somebody held";
+    of_jobs("lock_grants", "Locks granted to runs and HTTP clients on this host", |job| &job.grants);
+    let help = "Times that a trigger or an HTTP client on this host was blocked by a held lock";
     of_jobs("lock_contentions", help, |job| &job.contentions);
-    let help = "Locks among those given that their holder before had let expire";
+    let help = "Lock grants that took over an expired lock from its previous holder";
     of_jobs("lock_takeovers", help, |job| &job.takeovers);
-    let help = "Locks that runs on this host still needed when somebody else had them, or nobody";
+    let help = "Locks that runs on this host lost before they finished";
     all.register("lock_losses", help, counter(&counts.losses));
-    all.register("lock_hold_seconds", "How long runs on this host held their locks", counts.holds.clone());
+    all.register("lock_hold_seconds", "Time for which runs on this host held their locks", counts.holds.clone());
 }
 
 fn add_leases(all: &mut Registry, counts: &Counts) {
-    let help = "How long renewals of the locks of runs on this host took";
+    let help = "Duration of lock renewals for runs on this host";
     all.register("lock_renewal_seconds", help, counts.renewals.clone());
-    let help = "Renewals of the locks of runs on this host that brought no answer; they are tried again";
+    let help = "Lock renewals for runs on this host that got no response and are retried";
     all.register("lock_renewal_failures", help, counter(&counts.failed_renewals));
     if let Some((seconds, ratio)) = counts.least_margin() {
-        let help = "The least time that any run on this host had left before it is stopped for want of a renewal, in the last five minutes";
+        let help = "Shortest time that a run on this host had left to renew its lock before being stopped, \
+                    over the last five minutes";
         all.register("lock_least_margin_seconds", help, ConstGauge::new(seconds));
-        let help = "The same as a part of what is left when a renewal comes on time: 1 is well, at 0 a run is stopped";
+        let help = "Smallest renewal margin of the last five minutes, as a fraction of the margin of an on-time \
+                    renewal. 1 is healthy; at 0 a run is stopped";
         all.register("lock_least_margin_ratio", help, ConstGauge::new(ratio));
     }
 }
 
 fn add_host(all: &mut Registry, host: &HostState) {
-    gauge(all, "jobs", "Jobs in the schedule of this host", host.jobs);
-    let help = "1 if the schedule files of this host had no problem when they were read last";
+    gauge(all, "jobs", "Jobs configured on this host", host.jobs);
+    let help = "1 if this host's configuration files were valid when they were last read";
     gauge(all, "config_valid", help, u32::from(host.is_config_valid));
-    gauge(all, "running_jobs", "Runs under way on this host", host.running_jobs);
-    gauge(all, "max_running_jobs", "How many runs may be under way on this host", host.max_running_jobs);
-    let help = "Triggers that wait on this host until fewer runs are under way";
+    gauge(all, "running_jobs", "Runs in progress on this host", host.running_jobs);
+    gauge(all, "max_running_jobs", "Maximum number of concurrent runs on this host", host.max_running_jobs);
+    let help = "Triggers waiting for a run slot on this host";
     gauge(all, "waiting_triggers", help, host.waiting_triggers);
-    gauge(all, "database_up", "1 if the database answers this host", u32::from(host.is_database_up));
-    let help =
-        "1 if the database is older than what this host has seen of it: nothing runs until somebody puts it right";
+    gauge(all, "database_up", "1 if the database is reachable from this host", u32::from(host.is_database_up));
+    let help = "1 if the database has lost commits that this host has seen, for example after a restore. \
+                No runs start until `cronlatch migrate --after-restore` is run";
     gauge(all, "database_behind", help, u32::from(host.is_database_behind));
     if let Some(offset) = host.clock_offset {
-        gauge(all, "clock_offset_seconds", "The clock of this host less that of the database", offset);
+        gauge(all, "clock_offset_seconds", "This host's clock minus the database clock", offset);
     }
-    let help = "Runs of the cluster that wait for a host or a lock, at most 1000";
+    let help = "Runs in the cluster that are waiting for a host or a lock, capped at 1000";
     gauge(all, "waiting_runs", help, host.waiting_runs);
-    gauge(all, "live_daemons", "Daemons of the cluster that are alive", host.live_daemons);
+    gauge(all, "live_daemons", "Live daemons in the cluster", host.live_daemons);
 }
 
 fn add_cluster(all: &mut Registry, cluster: &ClusterState) {
@@ -135,15 +138,16 @@ fn add_cluster(all: &mut Registry, cluster: &ClusterState) {
         .jobs
         .iter()
         .filter_map(|job| Some(([label("job_name", &job.name)], ConstGauge::new(job.last_success?.as_secs_f64()))));
-    let help = "When a job last succeeded in the cluster, or on this host if it runs on every host";
+    let help = "Unix time of the job's last success in the cluster, or on this host if the job runs on every host";
     all.register("last_success_timestamp_seconds", help, Labelled(successes.collect()));
     let overdue = cluster
         .jobs
         .iter()
         .filter_map(|job| Some(([label("job_name", &job.name)], ConstGauge::new(u32::from(job.is_overdue?)))));
-    let help = "1 if a job has not succeeded for longer than its alert_if_no_success, in the cluster or as above";
+    let help = "1 if the job has not succeeded within its `alert_if_no_success` period in the cluster, \
+                or on this host if the job runs on every host";
     all.register("job_overdue", help, Labelled(overdue.collect()));
-    let help = "When the database was last asked for the two above";
+    let help = "Unix time at which last successes and overdue jobs were last read from the database";
     gauge(all, "tables_read_timestamp_seconds", help, since_1970(cluster.read_at).as_secs_f64());
 }
 

@@ -68,7 +68,7 @@ fn a_token_opens_what_its_line_says_and_all_but_health_asks_for_one() {
         assert_eq!(door.ask("GET", path, None).status, 200, "{path}");
     }
     assert_eq!(with_token(door, READ, "GET", "/locks/report", None).status, 404);
-    assert!(with_token(door, READ, "POST", "/locks/report", Some(&body())).problem(403).contains("only reads"));
+    assert!(with_token(door, READ, "POST", "/locks/report", Some(&body())).problem(403).contains("read-only"));
     assert_eq!(with_token(door, WRITE, "POST", "/locks/report", Some(&body())).json()["acquired"], true);
     assert_eq!(with_token(door, READ, "GET", "/locks/report", None).status, 200);
 }
@@ -183,15 +183,15 @@ fn what_would_be_open_to_all_or_to_nobody_is_refused_before_it_starts() {
     let said = refused("daemon", &tokens);
     assert!(said.contains("http.token_file") && said.contains("openssl rand"), "{said}");
     let said = refused("daemon", "listen = \"unix:/nowhere/at/all.sock\"");
-    assert!(said.contains("/nowhere/at/all.sock") && said.contains("make the folder"), "{said}");
+    assert!(said.contains("/nowhere/at/all.sock") && said.contains("create the directory"), "{said}");
     assert!(
         refused(
             "daemon",
             &format!("listen = \"unix:{}/s\"\nwriters = [\"nobody-of-that-name\"]", fleet.folder().display())
         )
-        .contains("no user")
+        .contains("does not exist")
     );
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let said = refused("daemon", &format!("listen = \"{}\"", taken.local_addr().unwrap()));
-    assert!(said.contains("another daemon listens there"), "{said}");
+    assert!(said.contains("stop the process that is using this one"), "{said}");
 }

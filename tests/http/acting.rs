@@ -13,7 +13,7 @@ on_both!(a_pause_is_made_and_ended, a_lock_is_taken_away_with_a_reason);
 fn a_pause_is_made_and_ended(stage: &Stage) {
     let mut browser = Browser::new(&stage.door);
     let over = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
-    over.has("note refused").has("the pause would be over already");
+    over.has("note refused").has("the pause would end in the past");
     let odd = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
     odd.has("note refused").has("soon&quot; is no instant");
     assert_eq!(stage.database.rows("pauses").len(), 0);
@@ -32,12 +32,15 @@ fn a_pause_is_made_and_ended(stage: &Stage) {
 fn a_lock_is_taken_away_with_a_reason(stage: &Stage) {
     stage.take("report", "deploy-42", 600);
     let mut browser = Browser::new(&stage.door);
-    browser.act("/", "release", &[]).has("reason: write something");
+    browser.act("/", "release", &[]).has("the reason field is required");
     assert!(stage.database.rows("forced_releases").is_empty());
     browser.act("/", "release", &[("reason", "it hangs")]).has("report is taken away from deploy-42");
     let forced = stage.database.rows("forced_releases").remove(0);
     assert_eq!((&forced["resource"], &forced["reason"]), (&json!("report"), &json!("it hangs")));
-    stage.renew("report", "deploy-42", 600).problem(409);
+    let by = forced["made_by"].as_str().unwrap();
+    let refusal = format!("Lock report was force-released by {by} and is not held by this owner.");
+    assert_eq!(stage.renew("report", "deploy-42", 600).problem(409), refusal);
+    assert_eq!(stage.release("report", "another").problem(403), refusal);
 }
 
 #[test]
@@ -52,14 +55,14 @@ fn a_job_is_run_and_its_run_is_cancelled_by_somebody_with_a_token() {
     let fields = [("param.mode", "full"), ("reason", "the table was empty")];
     let page = browser.act("/jobs/long", "trigger", &fields);
     // It waits for a host, but not for long.
-    let said = ["and a host has taken it", "and the first host that can takes it"];
+    let said = ["A host has claimed it.", "The first available host will run it."];
     assert!(said.iter().any(|said| page.text.contains(said)), "{}", page.text);
     let run = stage.database.wait_for_run("long", "is under way", |run| run.state == "running");
     let path = format!("/runs/{}", run.id);
     crate::support::wait::eventually("its output is there", crate::support::wait::PATIENCE, || {
         browser.read(&path).text.contains("today full\n</pre>")
     });
-    browser.read(&path).has("Asked for by").has("anna@127.0.0.1: the table was empty").has("mode=full");
+    browser.read(&path).has("Requested by").has("anna@127.0.0.1: the table was empty").has("mode=full");
     browser.act(&path, "cancel", &[("reason", "a mistake")]).has("is to stop");
     let run = stage.database.wait_for_run("long", "is over", |run| run.state == "cancelled");
     assert_eq!(run.reason.as_deref(), Some("cancelled by anna@127.0.0.1: a mistake"));

@@ -87,8 +87,8 @@ try {
     await page.goto(`${home}/timeline?since=15m`);
     const lane = page.locator("#timeline .lane", { has: page.locator(".lock a", { hasText: /^shared$/ }) });
     const titles = await lane.locator("title").allTextContents();
-    assert.ok(titles.some(title => title.includes("backup on web-1") && title.includes("held off")), titles.join("\n\n"));
-    assert.ok(titles.some(title => title.includes("held off sync")), titles.join("\n\n"));
+    assert.ok(titles.some(title => title.includes("backup on web-1") && title.includes("blocked")), titles.join("\n\n"));
+    assert.ok(titles.some(title => title.includes("blocked sync")), titles.join("\n\n"));
     await page.locator("#words table", { hasText: "backup" }).waitFor();
   });
 
@@ -111,7 +111,7 @@ try {
     assert.equal((await answer.json()).acquired, true);
     await page.goto(home);
     const lock = page.locator("#locks li", hostile);
-    await act(lock, "Release by force", "Release by force", { reason: "its owner is gone" });
+    await act(lock, "Force release", "Force release", { reason: "its owner is gone" });
     await note("");
     await lock.locator("form").waitFor({ state: "detached" });
   });

@@ -21,7 +21,7 @@ on_both!(
 );
 
 fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Stage) {
-    assert_eq!(stage.get("report").problem(404), "nobody holds report");
+    assert_eq!(stage.get("report").problem(404), "Lock report is not held.");
     let before = Utc::now();
     let lock = stage.take("report", "deploy-1", 60)["lock"].clone();
     assert_eq!((&lock["resource"], &lock["owner"]), (&json!("report"), &json!("deploy-1")));
@@ -64,7 +64,7 @@ fn a_lock_of_another_is_not_granted_and_its_holder_is_told(stage: &Stage) {
 }
 
 fn only_its_owner_releases_a_lock_and_only_while_it_is_held(stage: &Stage) {
-    assert_eq!(stage.release("report", "a").problem(404), "nobody holds report");
+    assert_eq!(stage.release("report", "a").problem(404), "Lock report is not held.");
     stage.take("report", "a", 60);
     assert!(stage.release("report", "b").problem(403).contains("held by a"));
     assert_eq!(stage.release("report", "a").status, 204);
@@ -75,7 +75,7 @@ fn only_its_owner_releases_a_lock_and_only_while_it_is_held(stage: &Stage) {
 fn a_lock_that_has_run_out_is_nobodys_and_is_taken_over_under_a_later_token(stage: &Stage) {
     let first = stage.take("report", "a", 4)["lock"].clone();
     eventually("it has run out", PATIENCE, || stage.get("report").status == 404);
-    assert!(stage.renew("report", "a", 60).problem(409).contains("has run out"));
+    assert!(stage.renew("report", "a", 60).problem(409).contains("has expired"));
     assert_eq!(stage.release("report", "a").status, 404);
     let next = stage.take("report", "b", 60);
     assert!(next["lock"]["token"].as_i64() > first["token"].as_i64());
@@ -87,7 +87,7 @@ fn a_lock_that_has_run_out_is_nobodys_and_is_taken_over_under_a_later_token(stag
 }
 
 fn a_renewal_moves_the_end_alone_and_is_refused_to_all_but_the_holder(stage: &Stage) {
-    assert!(stage.renew("report", "a", 60).problem(409).contains("nobody holds report"));
+    assert!(stage.renew("report", "a", 60).problem(409).contains("Lock report is not held."));
     let lock = stage.take("report", "a", 60)["lock"].clone();
     let renewed = stage.renew("report", "a", 600);
     assert_eq!(renewed.status, 200);
@@ -185,7 +185,7 @@ fn what_is_wrong_in_a_request_is_said_and_nothing_is_written(stage: &Stage) {
         }
     }
     let ours = "web-1/0197c2f0-0000-7000-8000-000000000000/0197c2f0-0000-4000-8000-000000000000";
-    refuse("/locks/report", json!({"owner": ours, "ttl_seconds": 60}), "choose another");
+    refuse("/locks/report", json!({"owner": ours, "ttl_seconds": 60}), "Choose another");
     refuse("/locks/report/renew", json!({"owner": "a", "ttl_seconds": 60, "token": 0}), "at least 1");
     for (path, says) in [("/locks/%20", "blank"), ("/locks/a%00b", "control"), ("/locks/%FF", "UTF-8")] {
         refuse(path, json!({"owner": "a", "ttl_seconds": 60}), says);

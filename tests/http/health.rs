@@ -17,7 +17,7 @@ fn without_a_database_it_lives_is_not_ready_and_refuses_for_now() {
     // What it says is of the last second.
     eventually("it is not ready", PATIENCE, || status("/readyz") == 503);
     let refused = stage.door.ask("GET", "/readyz", None);
-    assert_eq!(refused.problem(503), "the database does not answer");
+    assert_eq!(refused.problem(503), "The database is unreachable.");
     let refused = stage.acquire("report", "a", 60);
     refused.problem(503);
     assert_eq!(refused.header("retry-after"), Some("1"));

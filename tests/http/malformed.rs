@@ -38,7 +38,7 @@ fn each_fault_has_its_status() {
         "{\"owner\":\"\\ud800\"}",
     ] {
         let said = send("POST", "/locks/report", &[JSON], broken.as_bytes()).problem(400);
-        assert!(said.contains("not JSON"), "{broken}: {said}");
+        assert!(said.contains("not valid JSON"), "{broken}: {said}");
     }
     send("POST", "/locks/report", &[JSON], b"{\"owner\":\"\xff\",\"ttl_seconds\":1}").problem(400);
     send("POST", "/locks/report", &[JSON], b" [\"a\",60]").problem(422);
@@ -85,7 +85,7 @@ fn head_is_get_without_a_body_and_other_methods_are_told_which_there_are() {
     for path in ["/locks", "/locks/", "/locks/a/b", "/locks/a/renew/", "/nothing"] {
         assert_eq!(
             connection.ask("GET", path, &[], None).problem(404),
-            "nothing is there; /openapi.json says what is",
+            "This path does not exist. See `/openapi.json` for the API paths.",
             "{path}"
         );
     }

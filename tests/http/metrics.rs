@@ -165,7 +165,7 @@ fn the_alerts_the_dashboard_and_the_readme_know_what_a_daemon_gives() {
         let foreign: Vec<_> = named(file).difference(&given.metrics).cloned().collect();
         assert!(foreign.is_empty(), "{file} names what no daemon gives: {foreign:?}");
     }
-    assert_eq!(named("README.md"), given.metrics);
+    assert_eq!(named("docs/monitoring.md"), given.metrics);
 
     let dashboard = fs::read_to_string(root.join("config/grafana-dashboard.json")).unwrap();
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();

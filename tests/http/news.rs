@@ -45,7 +45,7 @@ fn so_many_watch_at_once_and_nobody_holds_a_stop_up() {
     let browser = Browser::new(&stage.door);
     let mut watching: Vec<_> = (0..64).map(|_| browser.listen("/live")).collect();
     watching.iter_mut().for_each(|news| news.wait_for(|name, _| name == "changed").unwrap());
-    assert!(stage.door.ask("GET", "/live", None).problem(503).contains("too many pages"));
+    assert!(stage.door.ask("GET", "/live", None).problem(503).contains("Too many pages"));
     assert_eq!(stage.acquire("report", "a", 60).status, 200, "others are served");
     stage.fleet["web-1"].signal(Signal::TERM);
     assert!(stage.fleet["web-1"].wait_exit(PATIENCE).success());

@@ -71,10 +71,10 @@ fn what_can_not_be_served_is_a_page_for_people_and_a_problem_for_programs() {
     let stage = Stage::sqlite();
     let mut browser = Browser::new(&stage.door);
     for (path, said) in [
-        ("/nothing", "nothing is there"),
-        ("/jobs/unknown", "no host has a job"),
-        ("/runs/0123456789", "is in the history"),
-        ("/locks/free", "nobody holds free"),
+        ("/nothing", "This path does not exist"),
+        ("/jobs/unknown", "No job named"),
+        ("/runs/0123456789", "is not in the history"),
+        ("/locks/free", "Lock free is not held."),
     ] {
         let page = browser.read(path);
         assert_eq!(page.reply.status, 404, "{path}");
@@ -102,7 +102,7 @@ fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
     let failed = stage.database.wait_for_run("broken", "has failed", |run| run.state == "failed");
     let page = || Browser::new(&stage.door).read("/");
     // A page is read in parts: for a moment one that has just failed may be under way, too.
-    let told = |text: &str| text.contains("One thing is wrong") && text.contains("4 jobs on 1 host · 1 running");
+    let told = |text: &str| text.contains("1 problem found") && text.contains("4 jobs on 1 host · 1 running");
     eventually("all of it is told", PATIENCE, || told(&page().text));
     page()
         .has(&format!("<a href=\"/runs/{}\">broken failed</a>", failed.id))
@@ -118,11 +118,11 @@ fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
         .has("broken failed")
         .has("no such table\n</pre>")
         .has("<dt>Exit code</dt><dd>3</dd>")
-        .has("What became of its trigger");
+        .has("Trigger outcome");
     let short = browser.read(&format!("/runs/{}", &failed.id[28..]));
     assert_eq!(short.reply.header("location"), Some(format!("/runs/{}", failed.id).as_str()), "{}", short.text);
     let held_off = stage.database.wait_for_run("long", "was held off", |run| run.state == "skipped");
-    browser.read(&format!("/runs/{}", held_off.id)).has("Held off by").has(&format!("href=\"/runs/{}\"", run.id));
+    browser.read(&format!("/runs/{}", held_off.id)).has("Blocked by").has(&format!("href=\"/runs/{}\"", run.id));
     std::fs::write(stage.fleet.folder().join("go-on"), "").unwrap();
 }
 
@@ -156,7 +156,7 @@ fn with_the_database_away_a_page_says_so_and_what_is_known() {
     let mut cluster = Cluster::start();
     let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
-    browser.read("/").has("All is well").has("data-host=\"web-1\"");
+    browser.read("/").has("No problems").has("data-host=\"web-1\"");
     let paused = cluster.pause_all();
     // What waits for the database does so each time.
     let mut read = |path: &str| {
@@ -171,12 +171,12 @@ fn with_the_database_away_a_page_says_so_and_what_is_known() {
         }
         panic!("{path} took {took:?}");
     };
-    eventually("it is said", PATIENCE, || read("/").text.contains("The database has not answered for"));
-    read("/").has("What follows is what it said").has("data-job=\"idle\"").has("data-host=\"web-1\"");
-    read("/jobs/idle").has("The database has not answered for").has("<dt>Runs</dt>");
-    read("/runs").has("The database has not answered for");
+    eventually("it is said", PATIENCE, || read("/").text.contains("The database has been unreachable for"));
+    read("/").has("This page shows data from").has("data-job=\"idle\"").has("data-host=\"web-1\"");
+    read("/jobs/idle").has("The database has been unreachable for").has("<dt>Schedule</dt>");
+    read("/runs").has("The database has been unreachable for");
     drop(paused);
-    eventually("all is well again", PATIENCE, || read("/").text.contains("All is well"));
+    eventually("all is well again", PATIENCE, || read("/").text.contains("No problems"));
 }
 
 #[test]
@@ -191,8 +191,8 @@ fn a_daemon_that_has_never_reached_its_database_tells_what_it_has_read() {
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
     let mut browser = Browser::new(&Door::Unix(socket));
-    eventually("it is said", PATIENCE, || browser.read("/").text.contains("what this daemon knows by itself"));
-    browser.read("/").has("The database has not answered yet").has("data-job=\"idle\"");
+    eventually("it is said", PATIENCE, || browser.read("/").text.contains("only this host's configuration"));
+    browser.read("/").has("Waiting for the database").has("data-job=\"idle\"");
 }
 
 #[test]
@@ -244,12 +244,12 @@ fn a_name_that_nobody_knows_is_told_and_which_one_may_be_meant() {
     let stage =
         Stage::with(fleet, database, |schedule| schedule.job("backup", NEVER, "true", &["lock = \"warehouse\""]));
     let mut browser = Browser::new(&stage.door);
-    browser.read("/runs?job=bakup").has("No host has a job &quot;bakup&quot;").has("did you mean &quot;backup&quot;?");
-    browser.read("/runs?job=backup").has("None.");
+    browser.read("/runs?job=bakup").has("No job named &quot;bakup&quot;").has("did you mean &quot;backup&quot;?");
+    browser.read("/runs?job=backup").has("No runs found.");
     assert_eq!(browser.read("/jobs/bakup").has("did you mean &quot;backup&quot;?").reply.status, 404);
     let lock = browser.read("/timeline?lock=warehous");
-    lock.has("Nobody has ever held a lock &quot;warehous&quot;").has("did you mean &quot;warehouse&quot;?");
-    browser.read("/timeline?lock=warehouse").has("warehouse was not held in this time");
+    lock.has("No lock named &quot;warehous&quot; has ever been held").has("did you mean &quot;warehouse&quot;?");
+    browser.read("/timeline?lock=warehouse").has("Lock warehouse was not held and blocked no triggers");
 }
 
 #[test]
@@ -270,7 +270,7 @@ fn a_job_that_was_taken_out_while_its_daemon_was_down_is_no_worry_and_has_no_ser
     stage.fleet.drain(PATIENCE);
     let stage = Stage::with(stage.fleet, stage.database, |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
-    browser.read("/").has("All is well").has("1 job on 1 host").lacks("bad");
+    browser.read("/").has("No problems").has("1 job on 1 host").lacks("bad");
     browser.read("/metrics").lacks(series);
 }
 

@@ -21,7 +21,7 @@ fn a_browser_shows_a_token_once_and_is_known_until_it_signs_out() {
 
     let refused = browser.send("/sign-in", &[("token", "wrong-0123456789abcdef")]);
     assert_eq!((refused.reply.status, browser.cookies().as_str()), (403, ""));
-    refused.has("This is no token of the file");
+    refused.has("This token is not valid");
     let again = browser.read("/sign-in");
     assert_eq!((again.reply.status, again.reply.header("location")), (303, Some("/")), "its page is read again");
 

@@ -86,11 +86,11 @@ fn a_contention_is_told_and_a_takeover(mut fleet: Fleet, database: &Database) {
     assert_eq!(lane.name, "shared", "it held most off");
     let held_off = database.runs_of("report").into_iter().filter(blocked).count();
     let times = if held_off == 1 { "once".to_owned() } else { format!("{held_off} times") };
-    let said = format!("held off report {times}: {held_off} skipped");
-    let of_backup = lane.class_of(&["backup on web-2\n", "expired: nobody renewed it in time", &said]);
-    let of_report = lane.class_of(&["report on web-1\n", "taken over from web-2, which had let it expire"]);
+    let said = format!("blocked report {times}: {held_off} skipped");
+    let of_backup = lane.class_of(&["backup on web-2\n", "expired: not renewed in time", &said]);
+    let of_report = lane.class_of(&["report on web-1\n", "taken over from web-2 after its lease expired"]);
     assert_eq!((of_backup, of_report), (Some("host-1"), Some("host-0")), "{lane:#?}");
-    assert!(lane.class_of(&["held off report", "by backup on web-2"]).is_some(), "{lane:#?}");
+    assert!(lane.class_of(&["blocked report", "by backup on web-2"]).is_some(), "{lane:#?}");
     assert!(html.contains(&format!("href=\"/runs/{}\"", backup.id)));
     let legend = between(&html, "<ul class=\"legend\">", "</ul>")[0];
     for (class, host) in [("host-0", "web-1"), ("host-1", "web-2")] {
@@ -148,8 +148,8 @@ fn what_can_not_be_read_is_told_with_what_was_typed() {
     let stage = Stage::sqlite();
     for (query, said) in [
         ("since=noon", "&quot;noon&quot; is no instant"),
-        ("since=1h&until=2h", "has to be before"),
-        ("lock=%00", "Lock: "),
+        ("since=1h&until=2h", "before the To time"),
+        ("lock=%00", "Invalid lock name: "),
     ] {
         let reply = stage.door.ask("GET", &format!("/timeline?{query}"), None);
         assert_eq!(reply.status, 422, "{query}");

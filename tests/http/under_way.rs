@@ -123,7 +123,7 @@ fn while_the_database_hangs_what_is_too_much_is_refused_at_once_and_a_grant_that
     waiting.iter_mut().for_each(|connection| connection.send("GET", "/locks/report", &[], &[]));
     assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200, "it says that it lives all the same");
     let refusals = waiting.iter_mut().map(|connection| connection.read("GET").unwrap().problem(503));
-    assert!(refusals.filter(|refusal| refusal == "too many requests are under way").count() >= BEYOND);
+    assert!(refusals.filter(|refusal| refusal.starts_with("Too many requests are in progress.")).count() >= BEYOND);
     drop(paused);
     eventually("it serves again", PATIENCE, || stage.get("report").status == 404);
 
@@ -132,7 +132,7 @@ fn while_the_database_hangs_what_is_too_much_is_refused_at_once_and_a_grant_that
     send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 1}));
     eventually("the lock would have run out", PATIENCE, || began.elapsed() > Duration::from_millis(1_500));
     drop(paused);
-    assert!(connection.read("POST").unwrap().problem(503).contains("has run out"));
+    assert!(connection.read("POST").unwrap().problem(503).contains("granted but expired"));
 }
 
 #[test]
@@ -142,6 +142,6 @@ fn a_body_that_does_not_come_is_not_waited_for() {
     let head = "POST /locks/report HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 40\r\n\r\n{";
     connection.raw(head.as_bytes()).unwrap();
     let refused = connection.read("POST").expect("an answer");
-    assert!(refused.problem(408).contains("did not come within 5 s"));
+    assert!(refused.problem(408).contains("did not arrive within 5s"));
     assert_eq!(connection.read_to_end(), b"", "what may still come can't be told from a request: it closes");
 }

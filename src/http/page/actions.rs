@@ -83,7 +83,7 @@ pub async fn act(
     request: Request,
 ) -> Result<Response, Problem> {
     if !viewer.may_act() {
-        return Err(Problem::forbidden("you may look here, not act: that takes a token for writing"));
+        return Err(Problem::forbidden("You have read-only access. This action requires a write token."));
     }
     let headers = request.headers().clone();
     let fields = body::form(request).await?;
@@ -119,9 +119,11 @@ fn with_note(path: &str, note: Uuid) -> String {
 impl Undone {
     fn in_words(self) -> String {
         match self {
-            Self::Refused(refusal) => refusal.text,
-            Self::Store(error) if error.is_unknown() => format!("{error}; it may have been done all the same"),
-            Self::Store(error) => format!("{error}; nothing was done"),
+            Self::Refused(refusal) => format!("Nothing was changed: {}", refusal.text),
+            Self::Store(error) if error.is_unknown() => {
+                format!("The action was interrupted and may have taken effect: {error}")
+            }
+            Self::Store(error) => format!("Nothing was changed: {error}"),
         }
     }
 }
@@ -129,8 +131,9 @@ impl Undone {
 impl Wish<'_> {
     /// A field that has to be there and to be fit.
     fn named<T>(&self, field: &str, read: impl FnOnce(&str) -> Result<T, String>) -> Result<T, Refusal> {
-        let typed = self.fields.get(field).ok_or_else(|| Refusal::senseless(format!("{field}: write something")))?;
-        read(typed).map_err(|wrong| Refusal::senseless(format!("{field}: {wrong}")))
+        let typed =
+            self.fields.get(field).ok_or_else(|| Refusal::senseless(format!("the {field} field is required")))?;
+        read(typed).map_err(|wrong| Refusal::senseless(format!("the {field} field is invalid: {wrong}")))
     }
 
     fn job(&self) -> Result<JobName, Refusal> {
@@ -138,7 +141,7 @@ impl Wish<'_> {
     }
 
     fn id<T: FromStr>(&self, field: &str) -> Result<T, Refusal> {
-        self.named(field, |id| id.parse().map_err(|_| format!("{id:?} is no id")))
+        self.named(field, |id| id.parse().map_err(|_| format!("{id:?} is not a valid ID")))
     }
 
     fn reason(&self) -> Result<Option<String>, Refusal> {
@@ -160,7 +163,7 @@ impl Wish<'_> {
             particulars: Particulars { parameters, ..Particulars::default() },
         };
         let row = store.job(&name).await?.ok_or_else(|| never_had(&name))?;
-        let (plan, file) = (self.app.pages.plan(), format!("the schedule of {}", self.app.host));
+        let (plan, file) = (self.app.pages.plan(), format!("the configuration of {}", self.app.host));
         let in_file = plan.find(&name).map(|job| InFile { job, file: &file });
         let asked = start.ask(store, &row, in_file).await??;
         let onwards = match asked.as_slice() {
@@ -168,8 +171,8 @@ impl Wish<'_> {
             _ => None,
         };
         let is_taken =
-            if onwards.is_some() { "and a host has taken it" } else { "and the first host that can takes it" };
-        Ok(Done { text: format!("{name} is asked for, {is_taken}"), onwards })
+            if onwards.is_some() { "A host has claimed it." } else { "The first available host will run it." };
+        Ok(Done { text: format!("Requested a run of {name}. {is_taken}"), onwards })
     }
 
     /// The run that a host has made of a trigger, if one does soon.
@@ -192,7 +195,7 @@ impl Wish<'_> {
     async fn stop(&self, run: RunId) -> Result<Done, Undone> {
         let store = &self.app.store;
         let row = run_of(store, run).await?;
-        let row = row.ok_or_else(|| Refusal::needless(format!("run {run} is not in the history any more")))?;
+        let row = row.ok_or_else(|| Refusal::needless(format!("run {run} is no longer in the history")))?;
         let asked = store.request_cancel(run, &Cancel { by: self.by.clone(), reason: self.reason()? }).await?;
         Ok(stopping::cancel_in_words(&row, asked)?.into())
     }
@@ -200,12 +203,12 @@ impl Wish<'_> {
     async fn take_back(&self) -> Result<Done, Undone> {
         let (request, store): (Uuid, _) = (self.id("request")?, &self.app.store);
         let open = store.open_starts().await?.into_iter().find(|open| open.request == request);
-        let open = open.ok_or_else(|| Refusal::needless("a host has taken it, or somebody has taken it back"))?;
+        let open = open.ok_or_else(|| Refusal::needless("the request has already been claimed or cancelled"))?;
         let name = JobName::new(open.job.as_str()).map_err(|wrong| Refusal::senseless(wrong.to_string()))?;
         let (plan, cancel) = (self.app.pages.plan(), Cancel { by: self.by.clone(), reason: self.reason()? });
         match stopping::take_back(store, &open, &name, plan.find(&name).map(AsRef::as_ref), cancel).await? {
             Some(run) => self.stop(run).await,
-            None => Ok(format!("{name} is taken back: no host had taken it").into()),
+            None => Ok(format!("Cancelled the request for job {name} before any host claimed it.").into()),
         }
     }
 
@@ -216,12 +219,12 @@ impl Wish<'_> {
         let wish = Pausing { by: self.by.clone(), reason: self.reason()?, until };
         match store.pause(&name, &wish).await? {
             Paused::Paused { from, closed } => {
-                let paused = pausing::paused(&name, from, until, row.now, "somebody resumes it");
+                let paused = pausing::paused(&name, from, until, row.now, "it is resumed");
                 Ok([paused, pausing::goes_on(row.under_way), pausing::closed(closed)].concat().into())
             }
             Paused::Over => {
                 let now = when::people(row.now);
-                Err(Refusal::senseless(format!("the pause would be over already: it is {now} in the database")).into())
+                Err(Refusal::senseless(format!("the pause would end in the past; the database time is {now}")).into())
             }
             Paused::Unknown => Err(never_had(&name).into()),
         }
@@ -239,7 +242,7 @@ impl Wish<'_> {
             Resumed::Resumed { from, closed } => {
                 Ok([pausing::resumed(&name, from), pausing::closed(closed)].concat().into())
             }
-            Resumed::NotPaused => Ok(format!("{name} is not paused").into()),
+            Resumed::NotPaused => Ok(format!("Job {name} is not paused.").into()),
             Resumed::Unknown => Err(never_had(&name).into()),
         }
     }
@@ -251,17 +254,17 @@ impl Wish<'_> {
         let name = &release.resource;
         match releasing::take_away(&self.app.store, &release).await? {
             Forced::Forced(from) => Ok(releasing::evicted(&release, &from).into()),
-            Forced::Free => Err(Refusal::needless(format!("nobody holds {name}: there is nothing to release")).into()),
+            Forced::Free => Err(Refusal::needless(format!("lock {name} is not held")).into()),
             Forced::Before { owner, free_at } => {
                 let (by, at) = (owner.forced_by().unwrap_or(owner.as_str()), when::people(free_at));
-                Ok(format!("{name} was released by force before, by {by}; it is free at {at} at the latest").into())
+                Ok(format!("Lock {name} was already force-released by {by}. It will be free by {at}.").into())
             }
         }
     }
 }
 
 fn never_had(job: &JobName) -> Refusal {
-    Refusal::senseless(format!("no daemon has ever had a job {:?}", job.as_str()))
+    Refusal::senseless(format!("no daemon has registered a job named {:?}", job.as_str()))
 }
 
 #[cfg(test)]

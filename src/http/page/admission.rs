@@ -17,7 +17,7 @@ use super::sign_in;
 use super::viewer::{Viewer, Who};
 use crate::config::HttpScope;
 use crate::fleet::HostName;
-use crate::http::access::{Access, Peer, bearer, is_of_this_machine, peer, unknown_token};
+use crate::http::access::{Access, Peer, bearer, is_of_this_machine, missing_token, peer, unknown_token};
 use crate::http::problem::Problem;
 
 /// From where a browser says that a request comes; it says so only to addresses that it trusts: HTTPS, and this machine.
@@ -90,7 +90,7 @@ impl Admission {
         if bool::from(sent.as_bytes().ct_eq(form.as_bytes())) {
             return Ok(());
         }
-        Err(Problem::forbidden("this form is of another visit: go back, read the page again, and send it from there"))
+        Err(Problem::forbidden("This form has expired. Go back, reload the page and submit it again."))
     }
 
     /// Our cookie's value. Its name is this host's own: browsers keep one set of cookies for all ports of a machine, and
@@ -127,7 +127,7 @@ pub fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
     if is_ours {
         return Ok(());
     }
-    Err(Problem::forbidden("this form was not sent from a page of this daemon"))
+    Err(Problem::forbidden("This form was not submitted from this daemon's web UI."))
 }
 
 /// Whether somebody has followed a link of a foreign page: a browser keeps our cookie to itself then.
@@ -167,9 +167,7 @@ pub async fn admit(State(admission): State<Arc<Admission>>, mut request: Request
         Ok(viewer) => viewer,
         Err(Unadmitted::Refused(problem)) => return problem.into_response(),
         Err(Unadmitted::Unknown) if is_for_people(request.headers()) => return sign_in::ask(&admission, &request),
-        Err(Unadmitted::Unknown) => {
-            return Problem::unauthorized("send a token: authorization: Bearer TOKEN").into_response();
-        }
+        Err(Unadmitted::Unknown) => return missing_token().into_response(),
     };
     let said = Fields::of(request.uri()).parsed("said");
     let note = said.and_then(|name| admission.notes.find(name));

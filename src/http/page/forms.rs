@@ -48,7 +48,7 @@ fn reason(is_required: bool, typed: Option<&Fields>) -> Markup {
     let typed = typed.and_then(|typed| typed.get("reason"));
     html! {
         label {
-            span { "Why" @if !is_required { small { " for the history, if you like" } } }
+            span { "Reason" @if !is_required { small { " optional, recorded in the history" } } }
             input type="text" name="reason" value=[typed] maxlength=(LONGEST_REASON) required[is_required];
         }
     }
@@ -61,12 +61,15 @@ pub fn trigger(viewer: &Viewer, name: &str, job: Option<&Job>, is_paused: bool, 
         html! {
             @for parameter in parameters { (self::parameter(parameter, typed)) }
             label {
-                span { "Host" small { " any that may, if you leave it empty" } }
+                span { "Host" small { " leave empty for any eligible host" } }
                 input type="text" name="host" value=[typed.and_then(|typed| typed.get("host"))] maxlength="64";
             }
             (reason(false, typed))
             @if is_paused {
-                label.check { input type="checkbox" name="even_if_paused" value="yes" required; "Although it is paused" }
+                label.check {
+                    input type="checkbox" name="even_if_paused" value="yes" required;
+                    "Run even though the job is paused"
+                }
             }
             button.main { "Run now" }
         }
@@ -95,9 +98,9 @@ fn parameter(parameter: &Parameter, typed: Option<&Fields>) -> Markup {
 pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
     let content = |typed: Option<&Fields>| {
         html! {
-            p.soft { "Nothing of it starts; what runs goes on, and what comes meanwhile never runs." }
+            p.soft { "Runs in progress continue. Runs due during the pause are skipped." }
             label {
-                span { "Until" small { " it is resumed, if you leave it empty" } }
+                span { "Until" small { " leave empty to pause until resumed" } }
                 input type="text" name="until" value=[typed.and_then(|typed| typed.get("until"))]
                     list="times" placeholder="8h, tomorrow 08:00" autocomplete="off";
             }
@@ -118,7 +121,7 @@ pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
 pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
     let content = |typed: Option<&Fields>| {
         html! {
-            p.soft { "It is told to end, and killed if it doesn't. Nothing runs in its place." }
+            p.soft { "The run receives SIGTERM, then SIGKILL if it does not exit. It is not retried." }
             (reason(false, typed))
             button.grave { "Cancel this run" }
         }
@@ -128,7 +131,7 @@ pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
 
 /// Takes a trigger by hand back.
 pub fn take_back(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {
-    form(viewer, ("take-back", ("request", &open.request.to_string())), back, html! { button { "Take back" } })
+    form(viewer, ("take-back", ("request", &open.request.to_string())), back, html! { button { "Cancel request" } })
 }
 
 /// Takes a lock away.
@@ -136,13 +139,12 @@ pub fn release(viewer: &Viewer, holder: &Holder, back: &str) -> Markup {
     let content = |typed: Option<&Fields>| {
         html! {
             p.soft {
-                "Its holder loses it and has its time to stop"
-                @if holder.run.is_some() { "; the run that it guards is ended" }
-                ". Nothing is run in its place."
+                "The holder loses the lock and is given time to stop before the lock can be acquired again."
+                @if holder.run.is_some() { " Its run is cancelled and is not retried." }
             }
             (reason(true, typed))
-            button.grave { "Release by force" }
+            button.grave { "Force release" }
         }
     };
-    folded(viewer, "Release by force", ("release", ("lock", holder.resource.as_str())), back, content)
+    folded(viewer, "Force release", ("release", ("lock", holder.resource.as_str())), back, content)
 }

@@ -43,7 +43,7 @@ pub enum Place {
 
 /// The navigation, in its order.
 const PLACES: [(Place, &str, &str); 3] =
-    [(Place::Overview, "/", "Now"), (Place::Runs, "/runs", "Runs"), (Place::Timeline, "/timeline", "Locks")];
+    [(Place::Overview, "/", "Overview"), (Place::Runs, "/runs", "Runs"), (Place::Timeline, "/timeline", "Locks")];
 
 /// A page before it has its content.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl<'a> Page<'a> {
     pub fn with(self, content: Markup) -> Response {
         let host = &self.app.host;
         let body = html! {
-            a.skip href="#content" { "Skip to the content" }
+            a.skip href="#content" { "Skip to content" }
             (self.header())
             main #content tabindex="-1" data-live=[&self.live] data-now=(self.app.clock.now().timestamp_millis()) {
                 @if let Some(note) = &self.viewer.note {
@@ -100,14 +100,14 @@ impl<'a> Page<'a> {
         html! {
             header.top {
                 a.name href="/" { "cronlatch" }
-                nav aria-label="Pages" {
+                nav aria-label="Main" {
                     ul {
                         @for (place, path, name) in PLACES {
                             li { a href=(path) aria-current=[(place == self.place).then_some("page")] { (name) } }
                         }
                     }
                 }
-                @if !self.viewer.may_act() { span.viewer title="Acting takes a token for writing" { "Read-only" } }
+                @if !self.viewer.may_act() { span.viewer title="Actions require a write token." { "Read-only" } }
                 (way_out(self.viewer))
             }
         }

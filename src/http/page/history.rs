@@ -26,9 +26,9 @@ pub fn table<'a>(entries: impl IntoIterator<Item = &'a Entry>, of: Of, now: Date
                     th scope="col" { "State" }
                     @if of == Of::All { th scope="col" { "Job" } }
                     th scope="col" { "Scheduled" }
-                    th scope="col" { "Took" }
+                    th scope="col" { "Duration" }
                     th scope="col" { "Host" }
-                    th scope="col" { "Why" }
+                    th scope="col" { "Reason" }
                 }
             }
             tbody {

@@ -38,7 +38,7 @@ pub async fn page(
 ) -> Result<Response, Problem> {
     let unknown = |said: String| Problem::new(StatusCode::NOT_FOUND, said);
     let Path(name) = name.map_err(|error| unknown(error.body_text()))?;
-    let name = JobName::new(name).map_err(|error| unknown(error.to_string()))?;
+    let name = JobName::new(name).map_err(|error| unknown(format!("Invalid job name: {error}")))?;
     let seen = app.pages.fresh().await;
     let (now, plan, look) = (app.clock.now(), app.pages.plan(), seen.look.as_deref());
     let roster = Roster::new(&plan, look);
@@ -47,14 +47,13 @@ pub async fn page(
     let path = job_path(name.as_str());
     let found = read(&app, seen.number(), &question).await;
     if look.is_some() && !roster.has(&name) && found.as_ref().is_some_and(|found| found.is_empty()) {
-        let meant = roster.meant(&name);
-        return Err(unknown(format!("no host has a job {:?}, and none is in the history{meant}", name.as_str())));
+        return Err(unknown(roster.not_found(&name)));
     }
     let known = roster.known(&name);
     Ok(Page::new(&app, &viewer, Place::Elsewhere, name.as_str()).live(News::Job(name.clone()).address(look)).with(html! {
         (away(&seen, now))
         .columns {
-            section #job .part.side data-part aria-label="The job" {
+            section #job .part.side data-part aria-label="Job details" {
                 @if let Some(description) = known.job.and_then(|job| job.description.as_ref()) { p { (description) } }
                 (standing(&known, now))
                 (schedule(&viewer, &known, now))
@@ -69,7 +68,7 @@ pub async fn page(
                     h2 #runs-title { "Runs" }
                     form.filter method="get" action=(path) role="search" {
                         (states(question.state.as_deref()))
-                        button { "Show" }
+                        button { "Filter" }
                     }
                     #runs data-part { (list(found.as_deref(), &question, &path, now)) }
                 }
@@ -82,14 +81,25 @@ pub async fn page(
 fn standing(known: &Known<'_>, now: DateTime<Utc>) -> Markup {
     html! {
         @if let Some(paused) = known.paused { (pause(paused, now)) }
-        @if known.is_overdue { p { span.state data-state="overdue" { "overdue" } " It has not succeeded for longer than it may." } }
+        @if known.is_overdue {
+            p {
+                span.state data-state="overdue" { "overdue" }
+                " The job has not succeeded within its " code { "alert_if_no_success" } " period."
+            }
+        }
         dl.facts {
             @for run in &known.open {
-                div { dt { "Now" } dd { a href=(run_path(run.run)) { (state(run.state)) } @if let Some(host) = &run.host { " on " (host) } } }
+                div {
+                    dt { "Current run" }
+                    dd {
+                        a href=(run_path(run.run)) { (state(run.state)) }
+                        @if let Some(host) = &run.host { " on " (host) }
+                    }
+                }
             }
             @for run in &known.outcomes {
                 div {
-                    dt { "Last" @if !run.target.as_str().is_empty() { " on " (run.target.as_str()) } }
+                    dt { "Last run" @if !run.target.as_str().is_empty() { " on " (run.target.as_str()) } }
                     dd {
                         a href=(run_path(run.run)) { (state(run.state)) } " "
                         (when(run.finished_at.unwrap_or(run.scheduled_at).min(now), now))
@@ -106,7 +116,7 @@ fn pause(paused: &PausedJob, now: DateTime<Utc>) -> Markup {
             span.state data-state="paused" { "paused" } " " (when(paused.from.min(now), now))
             @if let Some(by) = &paused.by { " by " (by) }
             @if let Some(reason) = &paused.reason { ": " (reason) }
-            @if let Some(until) = paused.until { "; goes on " (when(until, now)) }
+            @if let Some(until) = paused.until { "; resumes " (when(until, now)) }
         }
     }
 }
@@ -114,15 +124,15 @@ fn pause(paused: &PausedJob, now: DateTime<Utc>) -> Markup {
 /// What this host's schedule says of it.
 fn schedule(viewer: &Viewer, known: &Known<'_>, now: DateTime<Utc>) -> Markup {
     let Some(job) = known.job else {
-        return html! { p.soft { "This host doesn't have it in its schedule; others may." } };
+        return html! { p.soft { "This job is not configured on this host. Other hosts may have it." } };
     };
     let zone = job.schedule.zone();
     html! {
         dl.facts {
-            div { dt { "Runs" } dd { @if job.enabled { (job.ticks_in_words()) } @else { "never: it is switched off" } } }
+            div { dt { "Schedule" } dd { @if job.enabled { (job.ticks_in_words()) } @else { "disabled" } } }
             @if let Some(first) = coming(job, now).first() {
                 div {
-                    dt { "Next" }
+                    dt { "Next runs" }
                     dd {
                         (when(*first, now))
                         ol.coming { @for at in coming(job, now) { li { time datetime=(json(at)) title=(people(at)) { (told(at, now, zone)) } } } }
@@ -130,8 +140,8 @@ fn schedule(viewer: &Viewer, known: &Known<'_>, now: DateTime<Utc>) -> Markup {
                 }
             }
             div { dt { "Lock" } dd { (job.resource) } }
-            div { dt { "Where" } dd { (job.placement) } }
-            @if let Some(timeout) = job.timeout { div { dt { "Time-out" } dd { (human(timeout)) } } }
+            div { dt { "Runs on" } dd { (job.placement) } }
+            @if let Some(timeout) = job.timeout { div { dt { "Timeout" } dd { (human(timeout)) } } }
             @if viewer.sees_output() { div { dt { "Command" } dd { code { (command(job)) } } } }
         }
     }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::fields::Fields;
 use super::look::Look;
+use super::pieces::with_suggestion;
 use crate::daemon::Plan;
 use crate::job::{Job, JobName};
-use crate::operator::did_you_mean;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::RunState;
 
@@ -160,9 +160,10 @@ impl<'a> Roster<'a> {
         self.names.binary_search(&name).is_ok()
     }
 
-    /// Which one may have been meant by a name that no host has.
-    pub fn meant(&self, typed: &JobName) -> String {
-        did_you_mean(typed.as_str(), self.names.iter().map(|known| known.as_str()))
+    /// The message for an unknown job, with the closest known name.
+    pub fn not_found(&self, typed: &JobName) -> String {
+        let message = format!("No job named {:?} exists on any host or in the history", typed.as_str());
+        with_suggestion(&message, typed.as_str(), self.names.iter().map(|known| known.as_str()))
     }
 
     /// What is known of one of them.

@@ -130,7 +130,8 @@ pub async fn news(
 ) -> Result<Sse<impl tokio_stream::Stream<Item = Result<Event, Infallible>>>, Problem> {
     let viewers = &app.pages.viewers;
     let place = viewers.room.clone().try_acquire_owned();
-    let place = place.map_err(|_| Problem::unavailable("too many pages are kept live: read this one again by hand"))?;
+    let place =
+        place.map_err(|_| Problem::unavailable("Too many pages have live updates. Reload this page manually."))?;
     let peer = peer(&request)?;
     let fields = Fields::of(request.uri());
     let (watching, seen) = app.pages.looks.watch();

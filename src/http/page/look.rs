@@ -136,7 +136,7 @@ impl Looks {
             let began = Instant::now();
             number += 1;
             let look = timeout(LOOK_WITHIN, Look::at_all(store, clock, number, &mut jobs)).await;
-            let look = look.unwrap_or_else(|_| Err(format!("no answer within {} seconds", LOOK_WITHIN.as_secs())));
+            let look = look.unwrap_or_else(|_| Err(format!("no response within {}s", LOOK_WITHIN.as_secs())));
             self.seen.send_modify(|seen| seen.learn(look, began, clock.now()));
         }
     }

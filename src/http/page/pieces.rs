@@ -6,6 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use maud::{Markup, html};
 
+use crate::operator::did_you_mean;
 use crate::operator::fate::explained;
 use crate::operator::when::{json, people};
 use crate::store::RunRow;
@@ -62,7 +63,7 @@ pub fn encoded(text: &str) -> String {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
             path.push(char::from(byte));
         } else {
-            write!(path, "%{byte:02X}").expect("a text takes all that is written");
+            write!(path, "%{byte:02X}").expect("writing to a String cannot fail");
         }
     }
     path
@@ -73,6 +74,12 @@ pub fn address(path: &str, fields: &[(&str, Option<&str>)]) -> String {
     let given = fields.iter().filter_map(|(name, value)| Some(format!("{name}={}", encoded((*value)?))));
     let given: Vec<_> = given.collect();
     if given.is_empty() { path.to_owned() } else { format!("{path}?{}", given.join("&")) }
+}
+
+/// Ends a sentence about an unknown name with the closest known name, or with a period if none is close.
+pub fn with_suggestion<'a>(message: &str, typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let suggestion = did_you_mean(typed, known);
+    format!("{message}{}", if suggestion.is_empty() { "." } else { &suggestion })
 }
 
 /// A link to a job's page.

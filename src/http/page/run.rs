@@ -62,18 +62,18 @@ pub async fn page(
     let (now, plan, look) = (app.clock.now(), app.pages.plan(), seen.look.as_deref());
     let answer = app.pages.runs.ask(seen.number(), id.clone(), ask(&app.store, &id, &plan)).await;
     let Some(answer) = answer else {
-        return Ok(Page::new(&app, &viewer, Place::Runs, "The database doesn't answer").with(html! {
+        return Ok(Page::new(&app, &viewer, Place::Runs, "Database unreachable").with(html! {
             (away(&seen, now))
-            p { "What is known of this run can't be read now. Read the page again in a while." }
+            p { "Cannot load this run from the database. Reload the page later." }
         }));
     };
     let facts = match &*answer {
         Answer::None => {
-            let said = format!("no run {id:?} is in the history: it was pruned, or never was");
+            let said = format!("Run {id:?} is not in the history. Check the ID; old runs are pruned.");
             return Err(Problem::new(axum::http::StatusCode::NOT_FOUND, said));
         }
         Answer::Many(runs) => {
-            return Ok(Page::new(&app, &viewer, Place::Runs, "Which run?").with(html! {
+            return Ok(Page::new(&app, &viewer, Place::Runs, "Several runs match this ID").with(html! {
                 section.part { (table(runs, Of::All, now)) }
             }));
         }
@@ -96,7 +96,7 @@ pub async fn page(
                 (explained(facts))
                 (attempts(facts, now))
             }
-            section.part aria-label="Facts" {
+            section.part aria-label="Run details" {
                 (self::facts(&viewer, facts, now))
                 @if !row.state.is_final() { (forms::cancel(&viewer, row, &path)) }
             }
@@ -148,21 +148,21 @@ fn output(app: &App, viewer: &Viewer, row: &RunRow) -> Markup {
         section #output .part aria-labelledby="output-title" {
             h2 #output-title {
                 "Output"
-                @if viewer.sees_output() && shown > MAY_BE_CUT { small.soft { " the last 8 KiB at most" } }
+                @if viewer.sees_output() && shown > MAY_BE_CUT { small.soft { " up to the last 8 KiB" } }
             }
             @if !viewer.sees_output() {
-                p.soft { "It is shown to those who have a token: " code { "[http] token_file" } "." }
+                p.soft { "Viewing output requires a token. Configure tokens in " code { "[http] token_file" } "." }
             } @else if let Some(lines) = live {
-                pre.output data-output=(row.run) tabindex="0" role="region" aria-label="The end of the output" { (lines) }
+                pre.output data-output=(row.run) tabindex="0" role="region" aria-label="End of the output" { (lines) }
             } @else if let Some(tail) = row.output_tail.as_deref().filter(|tail| !tail.is_empty()) {
-                pre.output tabindex="0" role="region" aria-label="The end of the output" { (printable(tail)) }
+                pre.output tabindex="0" role="region" aria-label="End of the output" { (printable(tail)) }
             } @else if let (false, Some(host)) = (row.state.is_final(), elsewhere) {
                 p.soft {
-                    "It is on " strong { (host) } " while the run goes on: " code { "cronlatch logs -f " (row.run.short()) }
-                    " there. Its end is kept here when the run is over."
+                    "To follow the output, run " code { "cronlatch logs -f " (row.run.short()) }
+                    " on " strong { (host) } ". The end of the output appears here when the run finishes."
                 }
             } @else {
-                p.soft { "None." }
+                p.soft { "No output." }
             }
         }
     }
@@ -174,7 +174,7 @@ fn explained(facts: &Facts) -> Markup {
     html! {
         @if !facts.findings.is_empty() {
             section #why .part aria-labelledby="why-title" {
-                h2 #why-title { "What became of its trigger" }
+                h2 #why-title { "Trigger outcome" }
                 ul.plain { @for finding in &facts.findings { li data-kind=(finding.kind) { (finding.sentence.replace(&own, "")) } } }
             }
         }
@@ -204,27 +204,27 @@ fn facts(viewer: &Viewer, Facts { row, told, .. }: &Facts, now: DateTime<Utc>) -
     let fields = [
         ("Job", Some(job(&row.job))),
         ("State", Some(state(row.state))),
-        ("Why", Some(why).filter(|why| !why.0.is_empty())),
+        ("Reason", Some(why).filter(|why| !why.0.is_empty())),
         ("Scheduled", at(Some(row.scheduled_at))),
         ("Trigger", text(Some(row.kind.to_string()))),
-        ("Asked for by", text(asked.map(StartedBy::in_words))),
+        ("Requested by", text(asked.map(StartedBy::in_words))),
         ("Parameters", text(given)),
         ("Rerun of", rerun_of.map(|of| super::pieces::run(of.run))),
         ("Attempt", text(Some(row.attempt.to_string()))),
         ("Host", text(row.host.clone())),
         ("Lock", text(Some(row.resource.clone()))),
-        ("Token", text(row.token.map(|token| token.to_string()))),
-        ("Held off by", told.blocker.as_ref().map(blocker).or(text(held))),
-        ("Waits until", at(row.wait_until)),
+        ("Fencing token", text(row.token.map(|token| token.to_string()))),
+        ("Blocked by", told.blocker.as_ref().map(blocker).or(text(held))),
+        ("Wait deadline", at(row.wait_until)),
         ("Claimed", at(row.claimed_at)),
         ("Started", at(row.started_at)),
         ("Finished", at(row.finished_at)),
-        ("Took", text(took(row))),
-        ("Processor", text(row.cpu.map(human))),
-        ("Memory", text(row.memory_peak_kib.map(memory))),
+        ("Duration", text(took(row))),
+        ("CPU time", text(row.cpu.map(human))),
+        ("Peak memory", text(row.memory_peak_kib.map(memory))),
         ("Exit code", text(row.exit_code.map(|code| code.to_string()))),
         ("Signal", text(row.signal.map(|signal| EndingSignal(signal).to_string()))),
-        ("Id", Some(html! { code { (row.run) } })),
+        ("ID", Some(html! { code { (row.run) } })),
     ];
     html! {
         dl.facts {

@@ -81,11 +81,11 @@ pub async fn page(State(app): State<Arc<App>>, Extension(viewer): Extension<View
             form.filter method="get" action=(PATH) role="search" {
                 label { "Job" input type="text" name="job" value=[question.job.as_ref().map(JobName::as_str)]; }
                 (states(question.state.as_deref()))
-                button { "Show" }
+                button { "Filter" }
             }
             #runs data-part {
                 @match unknown {
-                    Some(job) => p.soft { "No host has a job " (format!("{:?}", job.as_str())) ", and none is in the history" (roster.meant(job)) },
+                    Some(job) => p.soft { (roster.not_found(job)) },
                     None => (list(found.as_deref(), &question, PATH, now)),
                 }
             }
@@ -115,13 +115,13 @@ pub async fn read(app: &App, look: Option<u64>, question: &Question) -> Option<A
 
 /// The same in a table, with the way to the next one.
 pub fn list(found: Option<&List>, question: &Question, path: &str, now: DateTime<Utc>) -> Markup {
-    let Some(found) = found else { return html! { p.soft { "The history can't be read now." } } };
+    let Some(found) = found else { return html! { p.soft { "Cannot load the run history." } } };
     let of = if path == PATH { Of::All } else { Of::One };
     let last = found.iter().rev().find_map(Entry::id).filter(|_| found.len() >= A_PAGE as usize);
     html! {
-        @if found.is_empty() { p.soft { "None." } } @else { (table(found, of, now)) }
+        @if found.is_empty() { p.soft { "No runs found." } } @else { (table(found, of, now)) }
         @if question.before.is_some() || last.is_some() {
-            nav.pages aria-label="Pages of runs" {
+            nav.pages aria-label="Run list pages" {
                 @if question.before.is_some() { a href=(question.address(path, None)) { "Newest" } }
                 @if let Some(last) = last { a rel="next" href=(question.address(path, Some(last))) { "Older" } }
             }

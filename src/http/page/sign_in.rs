@@ -22,13 +22,13 @@ const LONGEST_NAME: usize = 40;
 pub fn ask(admission: &Admission, request: &Request) -> Response {
     let (headers, uri) = (request.headers(), request.uri());
     if !request.method().is_safe() {
-        return form(admission, "/", StatusCode::FORBIDDEN, Some("You are not signed in any more; nothing was done."));
+        return form(admission, "/", StatusCode::FORBIDDEN, Some("Your session has ended. Nothing was changed."));
     }
     let path = path_of(uri);
     if comes_from_elsewhere(headers) {
         // Our own page asks again, and with our cookie.
-        let again = html! { p { "One moment. " a href=(path) { "Go on" } } };
-        return standing_alone(&admission.host, "One moment", StatusCode::OK, again, Some(&path));
+        let again = html! { p { "If the page does not load, " a href=(path) { "continue here" } "." } };
+        return standing_alone(&admission.host, "Redirecting", StatusCode::OK, again, Some(&path));
     }
     form(admission, &path, StatusCode::OK, None)
 }
@@ -39,11 +39,11 @@ fn form(admission: &Admission, back: &str, status: StatusCode, wrong: Option<&st
         form #sign-in .stack method="post" action="/sign-in" {
             input type="hidden" name="back" value=(back);
             label {
-                span { "Your name" small { " for the history, if you like" } }
+                span { "Your name" small { " optional, recorded with your actions" } }
                 input type="text" name="name" maxlength=(LONGEST_NAME) autocomplete="username";
             }
             label {
-                span { "Token" small { " one of " code { "[http] token_file" } } }
+                span { "Token" small { " from " code { "[http] token_file" } } }
                 input type="password" name="token" required autofocus autocomplete="current-password";
             }
             button.main { "Sign in" }
@@ -66,7 +66,7 @@ pub async fn sign_in(Extension(admission): Extension<Arc<Admission>>, request: R
     let back = own_path(fields.get("back"));
     let token = fields.get("token").unwrap_or_default();
     if admission.access.of_token(token).is_none() {
-        let wrong = "This is no token of the file.";
+        let wrong = "This token is not valid.";
         return Ok(form(&admission, &back, StatusCode::FORBIDDEN, Some(wrong)));
     }
     let name = fields.get("name").and_then(name);
@@ -105,7 +105,7 @@ pub fn go(path: &str, cookie: Option<String>) -> Response {
     // A path of ours is plain text; so is a cookie.
     let mut set = |name, value: &str| value.parse().map(|value| response.headers_mut().insert(name, value)).is_ok();
     let is_set = set(LOCATION, path) && cookie.is_none_or(|cookie| set(SET_COOKIE, &cookie));
-    debug_assert!(is_set, "{path:?} is no path");
+    debug_assert!(is_set, "{path:?} is not a valid path");
     response
 }
 

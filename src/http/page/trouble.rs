@@ -17,7 +17,7 @@ pub async fn explain(State(host): State<HostName>, request: Request, next: Next)
     let status = response.status();
     let content = html! {
         p { (detail) }
-        p { a href="/" { "To what is going on" } }
+        p { a href="/" { "Go to the overview" } }
     };
     let mut page = standing_alone(&host, status.canonical_reason().unwrap_or("Error"), status, content, None);
     for (name, value) in response.headers() {

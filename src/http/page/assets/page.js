@@ -112,7 +112,7 @@ const listen = () => {
   source.addEventListener("changed", changed);
   source.addEventListener("output", write);
   source.addEventListener("error", () => {
-    say("Not live: the daemon doesn't answer");
+    say("Live updates stopped: the daemon is unreachable.");
     // It gives up by itself if it was refused.
     if (source.readyState === EventSource.CLOSED) setTimeout(() => document.hidden || (changed(), listen()), LIVE_AGAIN);
   });

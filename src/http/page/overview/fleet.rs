@@ -24,7 +24,7 @@ pub fn hosts(sight: &Sight<'_>) -> Markup {
                 @for host in &roll.gone {
                     li data-host=(host.name) {
                         span.state data-state="dead" { "dead" } " " strong { (host.name) }
-                        p.soft { "Seen " (when(host.seen_at.min(sight.now), sight.now)) ", and gone without a word" }
+                        p.soft { "Stopped responding; last seen " (when(host.seen_at.min(sight.now), sight.now)) }
                     }
                 }
             }
@@ -48,9 +48,9 @@ fn live(sight: &Sight<'_>, host: &HostRow) -> Markup {
             p.soft {
                 "Up " (since(host.started_at.min(sight.now), sight.now))
                 ", clock " span class=[(!is_right).then_some("odd")] { (offset(host.clock_offset_ms)) }
-                ", " (host.version)
+                ", version " (host.version)
             }
-            @if let Some(drain) = drain { p.soft { "Takes nothing: " (drain.in_words()) } }
+            @if let Some(drain) = drain { p.soft { "Accepts no new runs: " (drain.in_words()) } }
         }
     }
 }
@@ -78,7 +78,7 @@ pub fn paused(sight: &Sight<'_>) -> Markup {
                                 (when(paused.from.min(sight.now), sight.now))
                                 @if let Some(by) = &paused.by { " by " (by) }
                                 @if let Some(reason) = &paused.reason { ": " (reason) }
-                                @if let Some(until) = paused.until { "; goes on " (when(until, sight.now)) }
+                                @if let Some(until) = paused.until { "; resumes " (when(until, sight.now)) }
                             }
                         }
                     }

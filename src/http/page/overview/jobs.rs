@@ -38,14 +38,14 @@ pub async fn part(
             h2 #jobs-title { "Jobs" }
             @if roster.len() > MANY || filter.is_narrow() { (search(filter)) }
             #job-list data-part {
-                @if page.is_empty() { p.soft { "No job is so." } } @else {
+                @if page.is_empty() { p.soft { "No jobs found." } } @else {
                     table.rows .jobs {
                         thead {
                             tr {
                                 th scope="col" { "Job" }
-                                th scope="col" { "Runs" }
-                                th scope="col" { "Last" }
-                                th scope="col" { "Next" }
+                                th scope="col" { "Schedule" }
+                                th scope="col" { "Last run" }
+                                th scope="col" { "Next run" }
                                 th scope="col" { "Recent runs" }
                             }
                         }
@@ -73,7 +73,7 @@ fn search(filter: &Filter) -> Markup {
                     }
                 }
             }
-            button { "Show" }
+            button { "Filter" }
         }
     }
 }
@@ -94,9 +94,11 @@ fn row(known: &Known<'_>, strip: Option<&Vec<&RunRow>>, now: DateTime<Utc>) -> M
             }
             td.next {
                 @if known.paused.is_some() { span.state data-state="paused" { "paused" } }
-                @else if known.job.is_some_and(|job| !job.enabled) { span.soft { "switched off" } }
+                @else if known.job.is_some_and(|job| !job.enabled) { span.soft { "disabled" } }
                 @else if let Some(next) = next { (when(next, now)) }
-                @else if known.job.is_none() { span.soft title="This host doesn't have it in its schedule" { "not here" } }
+                @else if known.job.is_none() {
+                    span.soft title="This job is not configured on this host." { "not on this host" }
+                }
                 @else { span.soft { "–" } }
             }
             td.recent { (self::strip(strip.map(Vec::as_slice).unwrap_or_default())) }
@@ -132,10 +134,10 @@ fn pages(filter: &Filter, all: usize) -> Markup {
     let last = all.div_ceil(A_PAGE);
     html! {
         @if last > 1 {
-            nav.pages aria-label="Pages of jobs" {
-                @if filter.page > 1 { a rel="prev" href=(to(filter.page - 1)) { "Before" } }
+            nav.pages aria-label="Job list pages" {
+                @if filter.page > 1 { a rel="prev" href=(to(filter.page - 1)) { "Previous" } }
                 span { "Page " (filter.page) " of " (last) ", " (counted(all, "job")) }
-                @if filter.page < last { a rel="next" href=(to(filter.page + 1)) { "After" } }
+                @if filter.page < last { a rel="next" href=(to(filter.page + 1)) { "Next" } }
             }
         }
     }

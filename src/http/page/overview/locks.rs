@@ -14,9 +14,11 @@ pub fn part(sight: &Sight<'_>) -> Markup {
     html! {
         section #locks .part data-part aria-labelledby="locks-title" {
             h2 #locks-title { "Locks held" }
-            @if locks.is_empty() { p.soft { "None." } }
+            @if locks.is_empty() { p.soft { "No locks are held." } }
             ul.plain { @for held in locks.iter().take(MOST) { (item(sight, held)) } }
-            @if locks.len() > MOST { p.soft { (locks.len() - MOST) " more; " code { "cronlatch locks" } " lists all" } }
+            @if locks.len() > MOST {
+                p.soft { (locks.len() - MOST) " more not shown. Run " code { "cronlatch locks" } " to list all locks." }
+            }
         }
     }
 }

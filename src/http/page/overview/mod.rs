@@ -45,7 +45,7 @@ pub async fn page(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     let roster = Roster::new(&plan, look);
     let jobs = jobs::part(&app, &roster, &filter, (seen.number(), now)).await;
     let Some(look) = look else {
-        let title = "The database has not answered yet";
+        let title = "Waiting for the database";
         return Page::new(&app, &viewer, Place::Overview, title).live(News::All.address(None)).with(html! {
             (away(&seen, now))
             (jobs)
@@ -58,7 +58,7 @@ pub async fn page(State(app): State<Arc<App>>, Extension(viewer): Extension<View
     } else {
         findings.first().map_or(Severity::Ok, |worst| worst.severity)
     };
-    let title = if seen.away.is_some() { "The database doesn't answer".to_owned() } else { verdict(&findings) };
+    let title = if seen.away.is_some() { "Database unreachable".to_owned() } else { verdict(&findings) };
     Page::new(&app, &viewer, Place::Overview, &title).live(News::All.address(Some(look))).severity(severity).with(
         html! {
             (away(&seen, now))
@@ -82,9 +82,8 @@ pub async fn page(State(app): State<Arc<App>>, Extension(viewer): Extension<View
 
 fn verdict(findings: &[Finding]) -> String {
     match findings.len() {
-        0 => "All is well".to_owned(),
-        1 => "One thing is wrong".to_owned(),
-        many => format!("{many} things are wrong"),
+        0 => "No problems".to_owned(),
+        count => format!("{} found", counted(count, "problem")),
     }
 }
 
@@ -94,11 +93,12 @@ pub fn away(seen: &Seen, now: DateTime<Utc>) -> Markup {
         #away data-part {
             @if let Some(away) = &seen.away {
                 p.note.refused {
-                    "The database has not answered for " (since(away.since, now)) ": " (away.error) ". "
+                    "The database has been unreachable for " (since(away.since, now)) ". "
                     @match &seen.look {
-                        Some(look) => { "What follows is what it said " (when(look.at.min(now), now)) "." },
-                        None => "What follows is what this daemon knows by itself.",
+                        Some(look) => { "This page shows data from " (when(look.at.min(now), now)) "." },
+                        None => "This page shows only this host's configuration.",
                     }
+                    " Last error: " (away.error)
                 }
             }
         }
@@ -110,8 +110,9 @@ impl Sight<'_> {
     fn findings(&self) -> Vec<Finding> {
         let mut findings = findings(&self.look.situation, &self.look.jobs.outcomes, self.now);
         if !self.app.pages.files_fit.get() {
-            let text = "the schedule files of this host can't be read whole, and what was read before is in use; see `cronlatch check`";
-            findings.push(Finding::new(Severity::Warning, format!("schedule files of {}", self.app.host), text));
+            let text = "This host's configuration files have errors, so the previous configuration is still in use. \
+                        Run `cronlatch check` for details.";
+            findings.push(Finding::new(Severity::Warning, format!("invalid configuration on {}", self.app.host), text));
         }
         findings
     }

@@ -24,7 +24,7 @@ pub fn running(sight: &Sight<'_>) -> Markup {
     html! {
         section #running .part data-part aria-labelledby="running-title" {
             h2 #running-title { "Running now" }
-            @if running.is_empty() { p.soft { "Nothing." } }
+            @if running.is_empty() { p.soft { "No jobs are running." } }
             ul.open {
                 @for run in running.iter().take(MOST) {
                     li data-run=(run.run) {
@@ -70,8 +70,10 @@ pub fn waiting(sight: &Sight<'_>) -> Markup {
     let held_off = by_job(&sight.look.held_off);
     html! {
         section #waiting .part data-part aria-labelledby="waiting-title" {
-            h2 #waiting-title { "Waiting and held off" }
-            @if waiting.is_empty() && situation.asked.is_empty() && held_off.is_empty() { p.soft { "Nothing." } }
+            h2 #waiting-title { "Waiting and blocked" }
+            @if waiting.is_empty() && situation.asked.is_empty() && held_off.is_empty() {
+                p.soft { "No runs are waiting or blocked." }
+            }
             ul.open {
                 @for run in waiting.iter().take(MOST) {
                     li data-run=(run.run) {
@@ -80,7 +82,7 @@ pub fn waiting(sight: &Sight<'_>) -> Markup {
                             (job(&run.job))
                             span.soft {
                                 (why(run, sight.now))
-                                @if let Some(until) = run.wait_until { ", given up " (when(until, sight.now)) }
+                                @if let Some(until) = run.wait_until { ", times out " (when(until, sight.now)) }
                             }
                             code.more { (run.run.short()) }
                         }
@@ -117,9 +119,9 @@ fn held_off(sight: &Sight<'_>, count: usize, run: &RunRow) -> Markup {
                         (count) " times in "
                         @match sight.look.held_off_since() {
                             Some(oldest) => (since(oldest, sight.now)),
-                            None => "a day",
+                            None => "the last day",
                         }
-                        ", last "
+                        ", most recently "
                     }
                     (when(run.scheduled_at, sight.now)) ": " (why(run, sight.now))
                 }
@@ -135,7 +137,7 @@ fn asked(sight: &Sight<'_>, open: &OpenStart) -> Markup {
     html! {
         li data-request=(open.request) {
             .line {
-                span.state data-state="waiting" { @if is_planned { "planned" } @else { "asked for" } }
+                span.state data-state="waiting" { @if is_planned { "scheduled" } @else { "requested" } }
                 (job(&open.job))
                 span.soft {
                     (when(open.at, sight.now))

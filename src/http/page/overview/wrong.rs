@@ -11,7 +11,7 @@ const MOST: usize = 12;
 /// What is wrong, each with the way to it.
 pub fn part(sight: &Sight<'_>, findings: &[Finding]) -> Markup {
     html! {
-        section #wrong data-part aria-label=[(!findings.is_empty()).then_some("What is wrong")] {
+        section #wrong data-part aria-label=[(!findings.is_empty()).then_some("Problems")] {
             @if !findings.is_empty() {
                 ul.findings {
                     @for finding in findings.iter().take(MOST) { (item(sight, finding)) }

@@ -57,15 +57,15 @@ impl Typed {
     pub fn read(&self, zone: Tz, now: DateTime<Utc>) -> Result<Asked, String> {
         let instant = |text: &str| typed(text)?.at(zone, now, Side::Past);
         let since = if self.since.is_empty() { A_DAY } else { &self.since };
-        let from = instant(since).map_err(|error| format!("From: {error}"))?;
+        let from = instant(since).map_err(|error| format!("Invalid From time: {error}"))?;
         let until = Some(self.until.as_str()).filter(|until| !until.is_empty()).map(instant).transpose();
-        let until = until.map_err(|error| format!("To: {error}"))?.filter(|until| *until < now);
+        let until = until.map_err(|error| format!("Invalid To time: {error}"))?.filter(|until| *until < now);
         let span = Span::at_least(from, until.unwrap_or(now))
-            .ok_or("From has to be before To, by a year at most; nothing is known of what is to come")?;
+            .ok_or("The From time must be in the past and before the To time. The range cannot exceed one year.")?;
         // Only a length goes on with the time; an instant stays where it is.
         let length = humantime::parse_duration(since).is_ok().then(|| since.to_owned()).filter(|_| until.is_none());
         let lock = Some(self.lock.as_str()).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
-        let lock = lock.map_err(|error| format!("Lock: {error}"))?;
+        let lock = lock.map_err(|error| format!("Invalid lock name: {error}"))?;
         let locks = self.locks.parse().unwrap_or(LOCKS).clamp(1, MOST_LOCKS);
         Ok(Asked { span, is_live: until.is_none(), length, lock, locks })
     }
@@ -140,10 +140,10 @@ mod tests {
             assert_eq!(asked(query).expect(query).span, span(from, to), "{query}");
         }
         for (query, said) in [
-            ("since=noon", "From: \"noon\""),
-            ("until=x", "To: "),
+            ("since=noon", "Invalid From time: "),
+            ("until=x", "Invalid To time: "),
             ("since=1h&until=2h", "before"),
-            ("lock=%00", "Lock: "),
+            ("lock=%00", "Invalid lock name: "),
         ] {
             assert!(asked(query).is_err_and(|error| error.contains(said)), "{query}");
         }

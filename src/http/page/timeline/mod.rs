@@ -36,15 +36,15 @@ pub use self::seen::Seen;
 use super::fields::Fields;
 use super::live::News;
 use super::overview::away;
+use super::pieces::with_suggestion;
 use super::{Page, Place, Viewer};
 use crate::clock::counted;
 use crate::daemon::Plan;
 use crate::http::app::App;
 use crate::lock::Resource;
-use crate::operator::did_you_mean;
 use crate::operator::when::people;
 
-const TITLE: &str = "Who held which lock";
+const TITLE: &str = "Lock timeline";
 
 /// The times up to now that are one click away.
 const LENGTHS: [&str; 5] = ["15m", "1h", "6h", "24h", "7d"];
@@ -68,16 +68,18 @@ pub async fn page(State(app): State<Arc<App>>, Extension(viewer): Extension<View
         (away(&known, now))
         @match seen.as_deref() {
             Some(seen) => (content(seen, &app.pages.plan())),
-            None => section.part { p { "The history of locks can't be read now, or that takes too long. Try a shorter time, or one lock." } },
+            None => section.part {
+                p { "The lock history query failed or timed out. Try a shorter time range or a single lock." }
+            },
         }
-        section.part aria-label="Another time" { (form(&typed)) }
+        section.part aria-label="Custom time range" { (form(&typed)) }
     })
 }
 
 fn content(seen: &Seen, plan: &Plan) -> Markup {
     html! {
-        nav #times .times data-part aria-label="Time" { (navigation(seen)) }
-        section #picture .part data-part aria-label="Picture" {
+        nav #times .times data-part aria-label="Time range" { (navigation(seen)) }
+        section #picture .part data-part aria-label="Chart" {
             @if seen.locks.is_empty() {
                 p.soft { (nothing(seen, plan)) }
             } @else {
@@ -86,7 +88,7 @@ fn content(seen: &Seen, plan: &Plan) -> Markup {
             (left_out(seen))
         }
         @if !seen.locks.is_empty() {
-            section #words .part data-part { h2 { "The same in words" } (table::table(seen)) }
+            section #words .part data-part { h2 { "Details" } (table::table(seen)) }
         }
     }
 }
@@ -94,14 +96,14 @@ fn content(seen: &Seen, plan: &Plan) -> Markup {
 /// Why there is no picture. A name that nobody knows would look like good news.
 fn nothing(seen: &Seen, plan: &Plan) -> String {
     let Some(lock) = seen.asked.lock.as_ref().map(Resource::as_str) else {
-        return "No lock was held in this time, and no trigger held off.".to_owned();
+        return "No locks were held and no triggers were blocked in this time range.".to_owned();
     };
     let of_jobs = plan.names().filter_map(|name| plan.find(name)).map(|job| job.resource.as_str());
     let known: BTreeSet<&str> = seen.known_names.iter().map(String::as_str).chain(of_jobs).collect();
     if known.contains(lock) {
-        return format!("{lock} was not held in this time, and held nothing off.");
+        return format!("Lock {lock} was not held and blocked no triggers in this time range.");
     }
-    format!("Nobody has ever held a lock {lock:?}, and no job of this host has it{}", did_you_mean(lock, known))
+    with_suggestion(&format!("No lock named {lock:?} has ever been held, and no job on this host uses it"), lock, known)
 }
 
 /// What time this is, and the ways to others. The script follows the same links by key, when the picture has the focus.
@@ -125,7 +127,7 @@ fn navigation(seen: &Seen) -> Markup {
             }
         }
         @if let Some(lock) = &asked.lock {
-            p { "Only " strong { (lock) } " · " a href=(asked.of_lock(None, now)) { "all locks" } }
+            p { "Showing only " strong { (lock) } " · " a href=(asked.of_lock(None, now)) { "Show all locks" } }
         }
         p.soft { (told::from_to(span.from, span.to)) }
     }
@@ -135,11 +137,14 @@ fn left_out(seen: &Seen) -> Markup {
     let rest = seen.known.saturating_sub(seen.locks.len());
     html! {
         @if let Some(cut_off) = seen.cut_off {
-            p.soft { "Too much happened to show it all: what came before " (people(cut_off)) " is left out, or a part of it. A shorter time shows more." }
+            p.soft {
+                "This time range has too many runs. Data before " (people(cut_off)) " is incomplete. "
+                "Choose a shorter range to see all of it."
+            }
         }
         @if rest > 0 {
             p.soft {
-                "And " (counted(rest, "more lock")) ", of which there is less to say. "
+                "Not shown: " (counted(rest, "more lock")) " with less contention. "
                 @if let Some(more) = seen.asked.more(seen.now) { a href=(more) { "Show more" } }
             }
         }

@@ -24,7 +24,8 @@ const HIGH: u32 = 20;
 pub fn picture(seen: &Seen) -> Markup {
     let (from, to) = (seen.asked.span.from.timestamp_millis(), seen.asked.span.to.timestamp_millis());
     html! {
-        figure.timeline #timeline tabindex="0" data-from=(from) data-to=(to) aria-label="Which host held which lock when. Arrow keys move the time, plus and minus zoom." {
+        figure.timeline #timeline tabindex="0" data-from=(from) data-to=(to)
+            aria-label="Lock holders over time. Use the arrow keys to pan, and plus and minus to zoom." {
             (patterns())
             (legend(seen))
             div.plot {
@@ -139,7 +140,7 @@ fn mark(seen: &Seen, lock: &SeenLock, mark: &Mark) -> Markup {
     let lines = if mark.count == 1 {
         Told::hold(hold, &lock.lane, seen.asked.span).lines()
     } else {
-        vec![format!("{}, at last:", times(mark.count)), happened(hold).join("; ")]
+        vec![format!("{}, most recently:", times(mark.count)), happened(hold).join("; ")]
     };
     // A hold begins behind the end of the one before.
     let aside = if mark.kind == Happened::TookOver { 10 } else { -8 };
@@ -174,7 +175,7 @@ fn held_off(lock: &SeenLock, job: &JobHeldOff) -> Markup {
     html! {
         p.job title=[(job.jobs.len() > 1).then(|| job.jobs.join(", "))] {
             span { (jobs) }
-            span { strong { (job.count) } " held off" }
+            span { strong { (job.count) } " blocked" }
         }
         svg.held-off aria-hidden="true" width="100%" height="12" {
             @for drawn in &job.pieces { (piece(lock, drawn)) }
@@ -232,7 +233,7 @@ fn legend(seen: &Seen) -> Markup {
         (Happened::Expired, "expired"),
         (Happened::Lost, "run lost"),
         (Happened::TookOver, "taken over"),
-        (Happened::TakenAway, "taken away by force"),
+        (Happened::TakenAway, "force-released"),
     ];
     let any_held_off = seen.locks.iter().any(|lock| !lock.row.held_off.is_empty());
     html! {
@@ -245,7 +246,13 @@ fn legend(seen: &Seen) -> Markup {
                 @if any(kind) { li { svg width="16" height="16" viewBox="-8 -8 16 16" aria-hidden="true" { (sign(kind)) } (said) } }
             }
             @if any_held_off {
-                li { svg.held-off width="18" height="12" aria-hidden="true" { rect.wait x="1" width="16" y="3" height="6" {} path.trigger d="M1 0V12" {} } "held off, and waiting" }
+                li {
+                    svg.held-off width="18" height="12" aria-hidden="true" {
+                        rect.wait x="1" width="16" y="3" height="6" {}
+                        path.trigger d="M1 0V12" {}
+                    }
+                    "blocked trigger and its wait"
+                }
             }
         }
     }

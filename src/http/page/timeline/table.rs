@@ -15,7 +15,7 @@ use crate::contention::{LaneHold, times};
 const MOST: usize = 6;
 const FEW: usize = 2;
 
-const COLUMNS: [&str; 5] = ["From (UTC)", "For", "Host", "What", "What came of it"];
+const COLUMNS: [&str; 5] = ["From (UTC)", "Duration", "Host", "Holder", "Events"];
 
 /// Locks in the order of the picture, of each what counts most.
 pub fn table(seen: &Seen) -> Markup {
@@ -46,7 +46,7 @@ fn rows(seen: &Seen, lock: &SeenLock) -> Markup {
                     a href=(path) { (name) } " "
                     span.soft {
                         "held " (times(count.held)) ", " (share(lock.held, seen.asked.span.length())) " of the time"
-                        @if count.held_off > 0 { "; " (counted(count.held_off, "trigger")) " held off" }
+                        @if count.held_off > 0 { "; " (counted(count.held_off, "trigger")) " blocked" }
                     }
                 }
             }
@@ -88,7 +88,7 @@ fn weight(hold: &LaneHold, width: u32) -> Weight {
 }
 
 fn row(told: &Told) -> Markup {
-    let when = told.to.map_or_else(|| "it goes on".to_owned(), |to| from_to(told.from, to));
+    let when = told.to.map_or_else(|| "still held".to_owned(), |to| from_to(told.from, to));
     let what = told.what.as_deref().unwrap_or("several");
     html! {
         tr {

@@ -61,8 +61,8 @@ impl Told {
     }
 
     fn brief(brief: &Brief, lane: &Lane) -> Self {
-        let many =
-            (brief.count > 1).then(|| format!("{}, {} in all", counted(brief.count, "short hold"), human(brief.held)));
+        let many = (brief.count > 1)
+            .then(|| format!("{}, {} in total", counted(brief.count, "short hold"), human(brief.held)));
         let telling = || brief.telling.iter().map(|place| &lane.holds[*place]);
         let happened = telling().flat_map(happened).collect::<BTreeSet<_>>();
         let held_off = held_off(telling().flat_map(|hold| &hold.held_off).map(|place| &lane.held_off[*place]));
@@ -103,23 +103,23 @@ pub fn from_to(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
 pub fn share(part: Duration, of: Duration) -> String {
     let percent = 100.0 * part.as_secs_f64() / of.as_secs_f64().max(0.001);
     match percent {
-        _ if part.is_zero() => "0 %".to_owned(),
-        ..1.0 => "under 1 %".to_owned(),
-        _ => format!("{percent:.0} %"),
+        _ if part.is_zero() => "0%".to_owned(),
+        ..1.0 => "under 1%".to_owned(),
+        _ => format!("{percent:.0}%"),
     }
 }
 
 /// What happened at the ends of a hold.
 pub fn happened(hold: &LaneHold) -> Vec<String> {
     let taken = hold.taken_from.as_ref().map(|from| match &from.host {
-        Some(host) => format!("taken over from {host}, which had let it expire"),
-        None => "taken over from an owner that had let it expire".to_owned(),
+        Some(host) => format!("taken over from {host} after its lease expired"),
+        None => "taken over after the previous owner's lease expired".to_owned(),
     });
     let ended = match &hold.ended {
         Ended::Well => None,
-        Ended::Expired => Some("expired: nobody renewed it in time".to_owned()),
-        Ended::Lost { reason } => Some(format!("its run was lost: {}", in_words(reason))),
-        Ended::TakenAway { why } if why.is_empty() => Some("taken away by force".to_owned()),
+        Ended::Expired => Some("expired: not renewed in time".to_owned()),
+        Ended::Lost { reason } => Some(format!("run lost: {}", in_words(reason))),
+        Ended::TakenAway { why } if why.is_empty() => Some("force-released".to_owned()),
         Ended::TakenAway { why } => Some(why.clone()),
     };
     taken.into_iter().chain(ended).collect()
@@ -131,8 +131,8 @@ pub fn held_off<'a>(triggers: impl Iterator<Item = &'a HeldOffTrigger>) -> Vec<S
     triggers.for_each(|off| jobs.entry(&off.job).or_default().push(off));
     let line = |(job, triggers): (&str, Vec<&HeldOffTrigger>)| {
         let longest = triggers.iter().map(|off| off.waited).max().filter(|waited| !waited.is_zero());
-        let waited = longest.map(|longest| format!(", waited {} at most", human(longest))).unwrap_or_default();
-        format!("held off {job} {}: {}{waited}", times(triggers.len()), fates(triggers))
+        let waited = longest.map(|longest| format!(", longest wait {}", human(longest))).unwrap_or_default();
+        format!("blocked {job} {}: {}{waited}", times(triggers.len()), fates(triggers))
     };
     jobs.into_iter().map(line).collect()
 }
