@@ -1,15 +1,15 @@
--- Two roles for PostgreSQL that may do no more than they need. The tables stay those of whoever has made them, who alone
--- changes them, by `cronlatch migrate`.
+-- Creates two least-privilege PostgreSQL roles for cronlatch. The tables keep their current owner, and only that role
+-- can upgrade the schema with `cronlatch migrate`. See docs/database.md.
 --
---   cronlatch_daemon   for daemons, and all other commands
---   cronlatch_reader   for commands and dashboards that only look: status, runs, logs, locks, hosts, why, contention
+--   cronlatch_daemon   for daemons and all commands except `migrate`
+--   cronlatch_reader   for dashboards and read-only commands: status, runs, logs, locks, hosts, why, contention
 --
--- Run this as a superuser in the database of cronlatch, when `cronlatch migrate` has made the tables, and again after an
--- upgrade that has changed them. Daemons may go on meanwhile.
+-- Run this script as a superuser in the cronlatch database after `cronlatch migrate` has created the schema, and again
+-- after each schema upgrade. Daemons can keep running.
 --
 --   psql --dbname cronlatch --file postgresql-roles.sql
 --
--- Neither logs in; whoever does is one of them:
+-- Neither role can log in. Create login roles as their members:
 --
 --   CREATE ROLE web_1 LOGIN PASSWORD '...' IN ROLE cronlatch_daemon;
 BEGIN;
@@ -25,7 +25,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Before PostgreSQL 15 everybody might make tables here.
+-- Before PostgreSQL 15, every role could create tables in this schema by default.
 REVOKE CREATE ON SCHEMA public FROM PUBLIC;
 
 REVOKE ALL ON ALL TABLES IN SCHEMA public FROM cronlatch_daemon, cronlatch_reader;
@@ -44,7 +44,7 @@ GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 
--- To draw a token, and to see how many were drawn.
+-- Daemons issue fencing tokens. Readers can only see the latest value.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;
 GRANT SELECT ON SEQUENCE fencing_tokens TO cronlatch_reader;
 

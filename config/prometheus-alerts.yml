@@ -1,8 +1,9 @@
-# Alerts for Prometheus about cronlatch: an example to take over into `rule_files`, with thresholds to change.
+# Example Prometheus alerting rules for cronlatch. Add this file to `rule_files` and adjust the thresholds.
+# See docs/monitoring.md for the metrics.
 #
-# `up` carries the name of the scrape job, here "cronlatch". Severities: `page` wakes somebody up, `ticket` waits for the
-# morning. What `job_name` says is the name of a job in the schedule; without it, the alert is about others than those of
-# the host's schedule.
+# CronlatchDown assumes that the scrape job is named "cronlatch". Severity `page` needs immediate attention; `ticket`
+# can wait for working hours. The `job_name` label is the name of a cronlatch job. It is empty for jobs that are not
+# configured on the reporting host.
 
 groups:
   - name: cronlatch
@@ -12,37 +13,40 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "the daemon on {{ $labels.instance }} doesn't answer"
+          summary: "The cronlatch daemon on {{ $labels.instance }} is not responding."
           description: >-
-            Other hosts take its jobs over; those that only this host may run, don't run. See `cronlatch hosts` there or
-            elsewhere, and `journalctl -u cronlatch`.
+            Other hosts take over its jobs, but jobs restricted to this host do not run. Check `cronlatch hosts` on any
+            host and `journalctl -u cronlatch` on this one.
 
-      # For each job that has `alert_if_no_success`. Time in which it is paused doesn't count. For one that has not, compare
-      # time() - max by (job_name) (cronlatch_last_success_timestamp_seconds{job_name="backup"}) with a time of your own.
+      # Covers jobs that set `alert_if_no_success`. Time spent paused does not count. For other jobs, set a threshold on
+      # time() - max by (job_name) (cronlatch_last_success_timestamp_seconds{job_name="backup"})
       - alert: CronlatchJobOverdue
         expr: max by (job_name) (cronlatch_job_overdue) == 1
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.job_name }} has not succeeded for longer than it may"
-          description: "`cronlatch runs {{ $labels.job_name }}` says what became of it, `cronlatch why` says why."
+          summary: "Job {{ $labels.job_name }} has not succeeded within its `alert_if_no_success` period."
+          description: >-
+            List its recent runs with `cronlatch runs {{ $labels.job_name }}`, and use `cronlatch why` to explain a
+            specific trigger.
 
       - alert: CronlatchRunLost
         expr: sum by (job_name) (increase(cronlatch_runs_total{outcome="lost"}[15m])) > 0
         labels: { severity: page }
         annotations:
-          summary: "a run of {{ $labels.job_name }} was lost: nobody knows how far it came"
+          summary: "A run of job {{ $labels.job_name }} was lost, and its outcome is unknown."
           description: >-
-            Its host died, or could not renew its lock in time and stopped it. Unless the job has `on_crash = "rerun"`, it is not
-            run again: look at what it left, then `cronlatch rerun`.
+            The host died, or it stopped the run because it could not renew the lock in time. The run is not repeated
+            unless the job sets `on_crash = "rerun"`. Check for partial work, then use `cronlatch rerun`.
 
       - alert: CronlatchLockLost
         expr: sum by (instance) (increase(cronlatch_lock_losses_total[15m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "a job on {{ $labels.instance }} lost its lock while it ran"
-          description: "Somebody took it away, or it had run out. `cronlatch contention` shows whose it was and who has it."
+          summary: "A job on {{ $labels.instance }} lost its lock while it was running."
+          description: >-
+            The lock expired or was force-released. Run `cronlatch contention` to see its previous and current holders.
 
-      # One that fails and then succeeds, as a retry does, wakes nobody.
+      # Does not fire for a job that has also succeeded in the last hour, for example on a retry.
       - alert: CronlatchJobFailing
         expr: >-
           sum by (job_name) (increase(cronlatch_runs_total{outcome=~"failed|timed_out|missed"}[1h])) > 0
@@ -50,53 +54,65 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.job_name }} fails, and has not succeeded for an hour"
-          description: "`cronlatch logs {{ $labels.job_name }}` shows its output."
+          summary: "Job {{ $labels.job_name }} is failing and has not succeeded in the last hour."
+          description: "Run `cronlatch logs {{ $labels.job_name }}` to see its output."
 
-      # Runs go on while their locks last: with the default timing for 1m 50s.
+      # With the default lock timing, running jobs survive a database outage of up to 1m 50s.
       - alert: CronlatchDatabaseAway
         expr: cronlatch_database_up == 0
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} doesn't reach the database"
-          description: "Nothing new runs there, and what runs is stopped when its lock ends. `cronlatch doctor` says what is wrong."
+          summary: "The database is unreachable from {{ $labels.instance }}."
+          description: >-
+            This host cannot claim new runs, and it stops running jobs before their locks expire. Run
+            `cronlatch doctor` on it to find the cause.
 
       - alert: CronlatchDatabaseBehind
         expr: max(cronlatch_database_behind) == 1
         labels: { severity: page }
         annotations:
-          summary: "the database is older than what was seen of it, and no host runs anything"
-          description: "It was restored from a backup, or a failover lost commits. Run `cronlatch migrate --after-restore --dry-run`, then without."
+          summary: "The database has lost commits, so no host is starting runs."
+          description: >-
+            The database was restored from a backup, or a failover lost commits. Review the output of
+            `cronlatch migrate --after-restore --dry-run`, then run it again without `--dry-run`.
 
-      # 1 is a renewal on time, at 0 the job is stopped.
+      # The ratio is 1 when renewals are on time. At 0, the job is stopped.
       - alert: CronlatchMarginSmall
         expr: cronlatch_lock_least_margin_ratio < 0.5
         labels: { severity: ticket }
         annotations:
-          summary: "jobs on {{ $labels.instance }} were close to being stopped: {{ $value | humanizePercentage }} of the time was left"
-          description: "Renewals come late: the database or this host is slow. See `cronlatch doctor`, or give the jobs a longer `ttl`."
+          summary: >-
+            Jobs on {{ $labels.instance }} came close to being stopped, with {{ $value | humanizePercentage }} of the
+            lock renewal margin left.
+          description: >-
+            Lock renewals are late because the database or this host is slow. Run `cronlatch doctor`, or increase the
+            jobs' `ttl`.
 
       - alert: CronlatchClockSkewed
         expr: abs(cronlatch_clock_offset_seconds) > 1
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off that of the database"
-          description: "Jobs run on time all the same, by the database's clock. Whatever they read of the time is wrong: see `chronyc tracking`."
+          summary: "The clock on {{ $labels.instance }} differs from the database by {{ $value | humanizeDuration }}."
+          description: >-
+            Jobs still start on time by the database clock, but they see a different system time. Check time
+            synchronization, for example with `chronyc tracking`.
 
       - alert: CronlatchConfigInvalid
         expr: cronlatch_config_valid == 0
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the schedule files of {{ $labels.instance }} have problems"
-          description: "After a reload the schedule from before goes on; after a start the jobs of a bad file don't run. See `cronlatch check`."
+          summary: "The cronlatch configuration on {{ $labels.instance }} is invalid."
+          description: >-
+            After a failed reload, the previous configuration stays in use. After a restart, jobs in an invalid file do
+            not run. Run `cronlatch check` for details.
 
       - alert: CronlatchHostFull
         expr: cronlatch_waiting_triggers > 0
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} triggers wait on {{ $labels.instance }} until there is room"
-          description: "Raise `max_running_jobs`, add a host, or see in `cronlatch status` what runs that long."
+          summary: "Triggers are waiting for a run slot on {{ $labels.instance }} ({{ $value }} waiting)."
+          description: "Raise `max_running_jobs`, add a host, or look for long runs in `cronlatch status`."
