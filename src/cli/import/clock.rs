@@ -104,12 +104,12 @@ impl LocalClock {
         let (day, minute_of_day) = (minute.div_euclid(DAY), minute.rem_euclid(DAY));
         let known = self.0.filter(|(known, _)| *known == day);
         let (_, date) = *self.0.insert(known.unwrap_or_else(|| (day, ShownDate::on(instant(day * DAY).date_naive()))));
-        date.at(u32::try_from(minute_of_day).expect("a remainder of 1,440"))
+        date.at(u32::try_from(minute_of_day).expect("the minute of the day is less than 1,440"))
     }
 }
 
 fn instant(minute: i64) -> DateTime<Utc> {
-    DateTime::from_timestamp(minute * 60, 0).expect("a minute of a calendar year")
+    DateTime::from_timestamp(minute * 60, 0).expect("the minute is within the supported date range")
 }
 
 fn local_minute(offsets: &tzdata::Offsets, minute: i64) -> i64 {

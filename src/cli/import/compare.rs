@@ -144,15 +144,15 @@ impl Who {
 /// that differs is a clock change.
 fn cause(job: &Job, host: Tz, olds: usize, news: usize) -> String {
     if job.zone != host {
-        return format!("Debian's cron ignores CRON_TZ and goes by {host}");
+        return format!("Debian's cron ignores `CRON_TZ` and uses the host's time zone ({host}).");
     }
     if job.read.is_misread() {
-        return format!("Debian's cron reads no time from the backward range in {:?}", job.read.typed);
+        return format!("The backward range in {:?} matches nothing in Debian's cron.", job.read.typed);
     }
     let cause = if olds > 0 && news > 0 {
-        "the clocks go forward: cron runs it once for each time that is left out, cronlatch once for all"
+        "When the clocks go forward, cron runs the job once for each skipped time. cronlatch runs it only once."
     } else {
-        "the clocks change by more than three hours, which cron takes for a clock that was set"
+        "The clocks change by more than three hours, which cron treats as a clock correction."
     };
     cause.to_owned()
 }
@@ -201,7 +201,7 @@ mod tests {
         let found = compare("0,20,40 2 * * *", BERLIN, BERLIN, at("2027-03-20T00:00:00Z"), 10);
         let (who, count, cause) = only(&found);
         assert_eq!((who, count, found.differences[0].first[0]), (Who::Cron, 1, (at("2027-03-28T01:00:00Z"), 2)));
-        assert!(cause.contains("once for all"), "{cause}");
+        assert!(cause.contains("runs it only once"), "{cause}");
     }
 
     #[test]
@@ -268,7 +268,7 @@ mod tests {
             let found = compare(&line, zone, zone, at(from), 3);
             for difference in &found.differences {
                 prop_assert_eq!(difference.who, Who::Cron, "{}: {:?}", line, difference);
-                prop_assert!(difference.cause.contains("once for all"), "{}: {:?}", line, difference);
+                prop_assert!(difference.cause.contains("runs it only once"), "{}: {:?}", line, difference);
             }
         }
     }

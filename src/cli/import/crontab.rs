@@ -107,9 +107,10 @@ impl Reading {
         let parts = percent::cut(entry.command);
         let mut notes = hints::of_entry(number, self.form, entry, &parts);
         if entry.command.len() > DEBIANS_LONGEST {
-            let what =
-                format!("Debian's cron refuses a command of more than {DEBIANS_LONGEST} bytes, and with it the file");
-            notes.push(Note::new(number, Kind::Differs, what, "it was carried over"));
+            let what = format!(
+                "Debian's cron rejects commands longer than {DEBIANS_LONGEST} bytes and ignores the whole file."
+            );
+            notes.push(Note::new(number, Kind::Differs, what, "The command was imported in full."));
         }
         self.crontab.entries.push(Entry {
             line: number,
@@ -127,12 +128,12 @@ impl Reading {
 
     fn variable(&mut self, number: usize, text: &str, variable: Variable) {
         if text.len() > DEBIANS_LONGEST {
-            let what = format!("Debian's cron cuts a variable off after {DEBIANS_LONGEST} bytes");
-            self.note(number, Kind::Differs, what, "it was carried over whole");
+            let what = format!("Debian's cron truncates variables after {DEBIANS_LONGEST} bytes.");
+            self.note(number, Kind::Differs, what, "The variable was imported in full.");
         }
         if text.trim_end().ends_with('=') && variable.value.is_empty() {
-            let what = "Debian's cron refuses a variable without a value, and with it the whole file";
-            self.note(number, Kind::Differs, what, format!("read as {}=\"\"", variable.name));
+            let what = "Debian's cron rejects a variable without a value and ignores the whole file.";
+            self.note(number, Kind::Differs, what, format!("It was imported as `{}=\"\"`.", variable.name));
         }
         if variable.name == "CRON_TZ" {
             self.cron_tz(number, &variable.value);
@@ -151,12 +152,13 @@ impl Reading {
         match parse_zone(value) {
             Ok(zone) => {
                 self.zone = Some(zone);
-                let what = format!("cronie reads the entries below in {zone}, Debian's cron ignores CRON_TZ");
+                let what =
+                    format!("Debian's cron ignores `CRON_TZ`, but cronie schedules the entries below in {zone}.");
                 self.note(
                     number,
                     Kind::Differs,
                     what,
-                    "their jobs are in that zone; change timezone if it isn't wanted",
+                    "The imported jobs use that zone. Change their `timezone` if that is wrong.",
                 );
             }
             Err(error) => {
@@ -164,8 +166,8 @@ impl Reading {
                 self.note(
                     number,
                     Kind::Unreadable,
-                    format!("CRON_TZ: {error}"),
-                    "the jobs below are in the zone of all",
+                    format!("Invalid `CRON_TZ`: {error}"),
+                    "The jobs below use the default time zone of the import.",
                 );
             }
         }

@@ -43,9 +43,10 @@ pub(super) fn read(line: &str, form: Form) -> Result<Entry<'_>, String> {
         }
     };
     match command {
-        "" => Err("there is no command; write one behind the fields, or remove the line".to_owned()),
+        "" => Err("The command is missing. Add it after the time fields, or remove the line.".to_owned()),
         command if command.starts_with('*') => {
-            Err("a sixth field stands before the command; a crontab has five, minute first: remove one".to_owned())
+            Err("There is a sixth time field. A crontab has five, starting with the minute. Remove the extra field."
+                .to_owned())
         }
         command => Ok(Entry { when, user, command, is_quiet }),
     }
@@ -74,8 +75,8 @@ fn fields_and_rest(line: &str) -> Result<(When, &str), String> {
     }
     let found = tokens.iter().filter(|token| !token.is_empty()).count();
     if found < tokens.len() {
-        let fields = "minute, hour, day of month, month, day of week";
-        return Err(format!("it has {found} of five fields; write {fields}, then a command"));
+        let fields = "minute, hour, day of month, month and day of week";
+        return Err(format!("The line has only {found} of 5 time fields. Specify {fields}, then a command."));
     }
     Ok((When::Times(Read::fields(tokens)?), rest))
 }
@@ -86,8 +87,8 @@ fn next_word(text: &str) -> (&str, &str) {
     (word, rest.trim_start_matches(BLANKS))
 }
 
-const OF_ANACRON: &str = "an entry of anacron (period, delay, name, command), not of a crontab; \
-                          write a job with schedule = \"@daily\" and the like, cronlatch catches up by itself";
+const OF_ANACRON: &str = "This is an anacron entry (period, delay, name, command), not a crontab entry. \
+                          Define a job with a schedule such as `@daily`; cronlatch catches up on missed runs.";
 
 /// `1 5 cron.daily COMMAND`, `@monthly 45 cron.monthly COMMAND`: the third is a name with a dot.
 fn is_of_anacron(tokens: &[&str]) -> bool {
@@ -101,7 +102,7 @@ fn is_of_anacron(tokens: &[&str]) -> bool {
 /// # Errors
 /// What is wrong with the name.
 pub(super) fn user(name: &str) -> Result<String, String> {
-    if is_user(name) { Ok(name.to_owned()) } else { Err("that can't be a user".to_owned()) }
+    if is_user(name) { Ok(name.to_owned()) } else { Err("not a valid user name".to_owned()) }
 }
 
 fn is_user(name: &str) -> bool {
@@ -113,13 +114,16 @@ fn is_user(name: &str) -> bool {
 /// Whether there is such a user is the host's affair; what can't be one is told.
 fn judge_user(user: &str) -> Result<(), String> {
     if user.is_empty() {
-        return Err("there is no user behind the fields; write one, and then a command".to_owned());
+        return Err("The user is missing. Add a user and a command after the time fields.".to_owned());
     }
     if looks_like_a_field(user) {
-        return Err(format!("{user:?} stands in the user column; a crontab has five fields, minute first: remove one"));
+        return Err(format!(
+            "The user column contains {user:?}, which looks like a sixth time field. \
+             A crontab has five, starting with the minute. Remove the extra field."
+        ));
     }
     if !is_user(user) {
-        return Err(format!("{user:?} can't be a user; write the user before the command, as in a system crontab"));
+        return Err(format!("Invalid user name {user:?}. A system crontab needs a user before the command."));
     }
     Ok(())
 }
@@ -155,22 +159,22 @@ mod tests {
     #[test]
     fn a_line_that_is_no_entry_gets_a_remedy() {
         for (line, form, part) in [
-            ("* * * *", Form::User, "4 of five fields"),
-            ("* * * * *", Form::User, "no command"),
-            ("* * * * *   ", Form::User, "no command"),
-            ("@daily", Form::User, "no command"),
-            ("* * * * * root", Form::System, "no command"),
-            ("* * * * *", Form::System, "no user"),
-            ("0 */5 * * * * x", Form::User, "sixth field"),
-            ("0 */5 * * * * root x", Form::System, "\"*\" stands in the user column"),
-            ("0 0 3 * * 1 root x", Form::System, "\"1\" stands in the user column"),
-            ("*/5 * * * * /usr/bin/x -a", Form::System, "can't be a user"),
-            ("*/5 * * * * (x; y)", Form::System, "can't be a user"),
-            ("1 5 cron.daily nice run-parts /etc/cron.daily", Form::User, "of anacron"),
-            ("@monthly 45 cron.monthly nice run-parts /etc/cron.monthly", Form::User, "of anacron"),
+            ("* * * *", Form::User, "4 of 5 time fields"),
+            ("* * * * *", Form::User, "command is missing"),
+            ("* * * * *   ", Form::User, "command is missing"),
+            ("@daily", Form::User, "command is missing"),
+            ("* * * * * root", Form::System, "command is missing"),
+            ("* * * * *", Form::System, "user is missing"),
+            ("0 */5 * * * * x", Form::User, "sixth time field"),
+            ("0 */5 * * * * root x", Form::System, "user column contains \"*\""),
+            ("0 0 3 * * 1 root x", Form::System, "user column contains \"1\""),
+            ("*/5 * * * * /usr/bin/x -a", Form::System, "Invalid user name"),
+            ("*/5 * * * * (x; y)", Form::System, "Invalid user name"),
+            ("1 5 cron.daily nice run-parts /etc/cron.daily", Form::User, "an anacron entry"),
+            ("@monthly 45 cron.monthly nice run-parts /etc/cron.monthly", Form::User, "an anacron entry"),
             ("@every 5m x", Form::User, "*/5 * * * *"),
             ("0 0 * * FOO x", Form::User, "day of week \"FOO\""),
-            ("every day", Form::User, "2 of five fields"),
+            ("every day", Form::User, "2 of 5 time fields"),
         ] {
             let wrong = read(line, form).unwrap_err();
             assert!(wrong.contains(part), "{line}: {wrong}");

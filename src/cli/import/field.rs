@@ -98,7 +98,7 @@ fn fold_sunday(number: usize, bits: Bits) -> Bits {
 
 fn refusal(field: &Field, token: &str, item: &str, wrong: &str) -> String {
     let shown = if item.is_empty() { token } else { item };
-    format!("{} {shown:?}: {wrong}", field.name)
+    format!("Invalid {} {shown:?}: {wrong}", field.name)
 }
 
 fn span(first: u32, last: u32, step: u32) -> Bits {
@@ -122,10 +122,10 @@ impl Item {
 /// `*`, `*/n`, `a`, `a/n`, `a-b` or `a-b/n`.
 fn read_item(field: &Field, text: &str) -> Result<Item, String> {
     if text.is_empty() {
-        return Err("a list item is empty; remove the stray comma".to_owned());
+        return Err("a list item is empty. Remove the extra comma.".to_owned());
     }
     if text.starts_with('*') && text != "*" && !text.starts_with("*/") {
-        return Err(format!("* stands alone or before a step; {}", debian_takes_it_for("*")));
+        return Err(format!("`*` must be used alone or with a step. {}", debian_takes_it_for("`*`")));
     }
     let (range, step) = match text.split_once('/') {
         None => (text, None),
@@ -140,10 +140,9 @@ fn read_item(field: &Field, text: &str) -> Result<Item, String> {
         let (value, named) = read_value(field, range)?;
         return match step {
             None => Ok(Item::plain(1 << value, text)),
-            Some(step) if named => Err(format!(
-                "a step after a single name is read differently by every cron; write {value}-{}/{step}",
-                field.high
-            )),
+            Some(step) if named => {
+                Err(format!("a step after a single name is ambiguous. Use `{value}-{}/{step}`.", field.high))
+            }
             Some(_) => {
                 let meant = span(value, field.high, width);
                 Ok(Item { meant, debian: Debian::Refuses, text: format!("{value}-{}{shown_step}", field.high) })
@@ -193,16 +192,16 @@ fn read_step(text: &str) -> Result<u32, String> {
     match text[..digits].parse::<u32>() {
         Ok(step) if step > 0 && digits == text.len() => Ok(step),
         Ok(step) if step > 0 => {
-            Err(format!("{text:?} is no step; {}", debian_takes_it_for(&format!("the step {step}"))))
+            Err(format!("{text:?} is not a valid step. {}", debian_takes_it_for(&format!("a step of {step}"))))
         }
-        _ => Err(format!("{text:?} is no step; write a number from 1 on, as in */5")),
+        _ => Err(format!("{text:?} is not a valid step. Use a positive number, as in `*/5`.")),
     }
 }
 
 /// A number, or a name; whether it is a name.
 fn read_value(field: &Field, text: &str) -> Result<(u32, bool), String> {
     if let Some(odd) = text.chars().find(|c| !c.is_ascii()) {
-        return Err(format!("{odd:?} (U+{:04X}) only looks like ASCII; type the line again", odd as u32));
+        return Err(format!("{odd:?} (U+{:04X}) is not an ASCII character. Retype the line.", odd as u32));
     }
     // Debian's cron reads letters and digits, and passes over what follows.
     let (value, rest) = text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(text.len()));
@@ -210,25 +209,25 @@ fn read_value(field: &Field, text: &str) -> Result<(u32, bool), String> {
     let name = field.names.iter().position(|name| name.eq_ignore_ascii_case(value));
     let is_number = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
     let number = match name {
-        Some(place) => field.low + u32::try_from(place).expect("a dozen names at most"),
-        None if !is_number => return Err(format!("{text:?} is no value; allowed are {allowed}")),
+        Some(place) => field.low + u32::try_from(place).expect("a field has at most 12 names"),
+        None if !is_number => return Err(format!("{text:?} is not a valid value. Use {allowed}.")),
         None => match value.parse::<u32>() {
             Ok(number) if (field.low..=field.high).contains(&number) => number,
-            _ => return Err(format!("{value} is out of range; allowed are {allowed}")),
+            _ => return Err(format!("{value} is out of range. Use {allowed}.")),
         },
     };
     if rest.is_empty() {
         return Ok((number, name.is_some()));
     }
-    let misread = debian_takes_it_for(value);
+    let misread = debian_takes_it_for(&format!("`{value}`"));
     Err(match rest.starts_with('~') {
-        true => format!("~ draws another value on each host; {misread}"),
-        false => format!("{text:?} is no value; {misread}"),
+        true => format!("`~` would pick a different random value on each host. {misread}"),
+        false => format!("{text:?} is not a valid value. {misread}"),
     })
 }
 
 fn debian_takes_it_for(what: &str) -> String {
-    format!("Debian's cron takes it for {what}: write that, or what is meant")
+    format!("Debian's cron reads it as {what}. Use that, or correct the field.")
 }
 
 #[cfg(test)]
@@ -291,25 +290,25 @@ mod tests {
     #[test]
     fn a_text_of_unclear_meaning_is_refused_with_what_debians_cron_makes_of_it() {
         for (number, token, part) in [
-            (MINUTE, "*5", "Debian's cron takes it for *"),
-            (MINUTE, "1-5-7", "Debian's cron takes it for 5"),
-            (MINUTE, "*/5/2", "Debian's cron takes it for the step 5"),
-            (MINUTE, "1~10", "~ draws another value on each host; Debian's cron takes it for 1"),
-            (MINUTE, "1.5", "Debian's cron takes it for 1:"),
-            (DAY_OF_WEEK, "5#2", "Debian's cron takes it for 5:"),
-            (MONTH, "feb.5", "Debian's cron takes it for feb:"),
-            (DAY_OF_WEEK, "MON/2", "write 1-7/2"),
-            (MINUTE, "60", "minute \"60\": 60 is out of range; allowed are 0-59"),
+            (MINUTE, "*5", "Debian's cron reads it as `*`"),
+            (MINUTE, "1-5-7", "Debian's cron reads it as `5`"),
+            (MINUTE, "*/5/2", "Debian's cron reads it as a step of 5"),
+            (MINUTE, "1~10", "a different random value on each host. Debian's cron reads it as `1`"),
+            (MINUTE, "1.5", "Debian's cron reads it as `1`"),
+            (DAY_OF_WEEK, "5#2", "Debian's cron reads it as `5`"),
+            (MONTH, "feb.5", "Debian's cron reads it as `feb`"),
+            (DAY_OF_WEEK, "MON/2", "Use `1-7/2`"),
+            (MINUTE, "60", "minute \"60\": 60 is out of range. Use 0-59."),
             (MINUTE, "99999999999", "is out of range"),
             (MINUTE, "1,,2", "minute \"1,,2\": a list item is empty"),
-            (MINUTE, "*/0", "write a number from 1 on"),
-            (MINUTE, "H", "\"H\" is no value"),
-            (HOUR, "?", "\"?\" is no value"),
-            (DAY_OF_MONTH, "L", "\"L\" is no value"),
-            (DAY_OF_MONTH, "15W", "\"15W\" is no value"),
-            (DAY_OF_MONTH, "0", "allowed are 1-31"),
-            (MINUTE, "-5", "\"\" is no value"),
-            (MINUTE, "5-", "\"\" is no value"),
+            (MINUTE, "*/0", "Use a positive number"),
+            (MINUTE, "H", "\"H\" is not a valid value"),
+            (HOUR, "?", "\"?\" is not a valid value"),
+            (DAY_OF_MONTH, "L", "\"L\" is not a valid value"),
+            (DAY_OF_MONTH, "15W", "\"15W\" is not a valid value"),
+            (DAY_OF_MONTH, "0", "Use 1-31"),
+            (MINUTE, "-5", "\"\" is not a valid value"),
+            (MINUTE, "5-", "\"\" is not a valid value"),
             (MINUTE, "\u{665}", "U+0665"),
         ] {
             let wrong = read(number, token).unwrap_err();

@@ -33,25 +33,28 @@ pub(super) fn of_variable(line: usize, variable: &Variable) -> Option<Note> {
     let (kind, what, remedy) = match variable.name.as_str() {
         name if FOR_MAIL.contains(&name) => of_mail(name, value),
         "TZ" => {
-            let what = "TZ changes what commands see, not when they run; it went into env".to_owned();
-            (Kind::Doubtful, what, "change timezone of the jobs below if another time was meant")
+            let what = "`TZ` sets the time zone that commands see, not when they run. It was copied to `env`.";
+            (Kind::Doubtful, what.to_owned(), "To schedule the jobs below in that zone, change their `timezone`.")
         }
         "RANDOM_DELAY" => {
-            let what = format!("cronie delays each job by up to {value} minutes, cronlatch does not");
-            (Kind::Differs, what, "write splay into the jobs")
+            let what =
+                format!("With `RANDOM_DELAY`, cronie delays each job by up to {value} minutes. cronlatch does not.");
+            (Kind::Differs, what, "Set `splay` on the jobs to spread their start times.")
         }
-        "LOGNAME" => (Kind::Dropped, "cron ignores LOGNAME in a crontab".to_owned(), "it was left out"),
+        "LOGNAME" => (Kind::Dropped, "Cron ignores `LOGNAME` in a crontab.".to_owned(), "It was omitted."),
         "SHELL" if is_relative => {
-            let what = format!("SHELL={value:?} is no path, so cron could not start any command below");
-            (Kind::Differs, what, "write its whole path")
+            let what =
+                format!("`SHELL={value:?}` is not an absolute path, so cron could not start the commands below.");
+            (Kind::Differs, what, "Use the full path of the shell.")
         }
         "HOME" if is_relative => {
-            let what = format!("HOME={value:?} is no absolute path, so the jobs below have no directory from it");
-            (Kind::Differs, what, "write directory = \"/...\" into them")
+            let what = format!("`HOME={value:?}` is not an absolute path, so it is not used as the working directory.");
+            (Kind::Differs, what, "Set `directory` to an absolute path on the jobs below.")
         }
-        "" => (Kind::Dropped, "a variable without a name".to_owned(), "it was left out"),
+        "" => (Kind::Dropped, "The variable has no name.".to_owned(), "It was omitted."),
         name if name.starts_with("CRONLATCH_") => {
-            (Kind::Dropped, format!("{name}: such names are set by cronlatch"), "rename it in crontab and commands")
+            let what = format!("Variable {name} uses the reserved prefix `CRONLATCH_`.");
+            (Kind::Dropped, what, "Rename it in the crontab and in the commands.")
         }
         _ => return None,
     };
@@ -61,19 +64,18 @@ pub(super) fn of_variable(line: usize, variable: &Variable) -> Option<Note> {
 fn of_mail(name: &str, value: &str) -> (Kind, String, &'static str) {
     match (name, value) {
         ("MAILTO", "") => {
-            let what = "MAILTO=\"\" threw the output away; cronlatch keeps it in the log, and its end with the run";
-            (Kind::Differs, what.to_owned(), "append >/dev/null to a command whose output nobody wants")
+            let what = "With `MAILTO=\"\"`, cron discarded job output. \
+                        cronlatch logs the output and stores its last part with the run.";
+            (Kind::Differs, what.to_owned(), "To discard a command's output, append `>/dev/null` to it.")
         }
         ("MAILTO", address) => {
             let what =
-                format!("no mail goes to {address}: cronlatch keeps output in the log, and its end with the run");
-            (
-                Kind::Differs,
-                what,
-                "see it with cronlatch runs show JOB; the jobs show an on_failure that mails failures",
-            )
+                format!("Output is not mailed to {address}. cronlatch logs it and stores its last part with the run.");
+            let remedy = "View it with `cronlatch runs show JOB`. \
+                          To mail failures, use the `on_failure` line suggested in each job's comment.";
+            (Kind::Differs, what, remedy)
         }
-        _ => (Kind::Dropped, format!("{name} is for the mails of cron, and there are none"), ""),
+        _ => (Kind::Dropped, format!("`{name}` configures cron's mail, and cronlatch sends no mail."), ""),
     }
 }
 
@@ -82,26 +84,31 @@ pub(super) fn of_entry(line: usize, form: Form, entry: &entry::Entry<'_>, parts:
     let mut notes = Vec::new();
     let mut note = |kind, what: String, remedy: String| notes.push(Note::new(line, kind, what, remedy));
     if entry.is_quiet {
-        let what = "the - before the minute, which Debian's cron refuses, kept it out of cron's log".to_owned();
-        note(Kind::Differs, what, "cronlatch logs each run".to_owned());
+        let what = "A `-` before the minute disables logging in some crons, and Debian's cron rejects it.";
+        note(Kind::Differs, what.to_owned(), "It was ignored because cronlatch logs every run.".to_owned());
     }
     if let When::Times(read) = &entry.when {
         if read.debian.is_none() {
-            let what = format!("Debian's cron refuses {:?}, and with it the whole file", read.typed);
-            note(Kind::Differs, what, format!("read as {:?}", read.text));
+            let what = format!("Debian's cron rejects {:?} and ignores the whole file.", read.typed);
+            note(Kind::Differs, what, format!("It was imported as {:?}.", read.text));
         } else if read.is_misread() {
-            let what = format!("Debian's cron reads no time from the backward range in {:?}", read.typed);
-            note(Kind::Differs, what, format!("read as {:?}; remove the job if it isn't wanted", read.text));
+            let what = format!("The backward range in {:?} matches nothing in Debian's cron.", read.typed);
+            note(
+                Kind::Differs,
+                what,
+                format!("It was imported as {:?}. Remove the job if it should not run.", read.text),
+            );
         }
     }
     let first = parts.command.split_whitespace().next().unwrap_or_default();
     if form == Form::User && USERS.contains(&first) {
-        let what = format!("the command begins with {first:?}, as if there were a user column");
-        note(Kind::Doubtful, what, "read the file with --system if there is one".to_owned());
+        let what = format!("The command starts with {first:?}, which looks like a user name.");
+        note(Kind::Doubtful, what, "If the file has a user column, import it with `--system`.".to_owned());
     }
     if looks_like_a_field(first) {
-        let what = format!("the command begins with {first:?}, as if there were six fields; a crontab has five");
-        note(Kind::Doubtful, what, "remove it from the job if it is a field".to_owned());
+        let what =
+            format!("The command starts with {first:?}, which looks like a sixth time field. A crontab has five.");
+        note(Kind::Doubtful, what, "If it is a time field, remove it from the job's command.".to_owned());
     }
     of_command(parts, entry.command, &mut note);
     notes
@@ -110,26 +117,27 @@ pub(super) fn of_entry(line: usize, form: Form, entry: &entry::Entry<'_>, parts:
 fn of_command(parts: &Parts, typed: &str, note: &mut impl FnMut(Kind, String, String)) {
     let command = &parts.command;
     if is_cut_short(parts) {
-        let what = format!("the first % ends the command, so cron ran {}", shortened(command));
+        let what = format!("An unescaped `%` ends the command, so cron ran only `{}`.", shortened(command));
         let meant = document::string(&shortened(&typed.replace("\\%", "%")));
-        note(Kind::Doubtful, what, format!("if percent signs are meant, write shell = {meant}"));
+        note(Kind::Doubtful, what, format!("If the percent signs are part of the command, set `shell = {meant}`."));
     }
     if parts.halved {
-        let what = r"Debian's cron makes \ of \\ in a command, others don't".to_owned();
-        note(Kind::Doubtful, what, r"the job has \; check it".to_owned());
+        let what = r"Debian's cron replaces `\\` with `\` in a command; other crons do not.".to_owned();
+        note(Kind::Doubtful, what, r"The job uses `\`. Check that this is correct.".to_owned());
     }
     let bare = command.trim_end();
     if bare.ends_with('&') && !bare.ends_with("&&") {
-        let what = "it leaves a process in the background, which cronlatch ends with the job".to_owned();
-        note(Kind::Differs, what, "remove the & at the end".to_owned());
+        let what = "The command starts a background process, which cronlatch stops when the job ends.".to_owned();
+        note(Kind::Differs, what, "Remove the trailing `&`.".to_owned());
     }
     if command.contains("/usr/sbin/anacron") {
-        let what = "on a host with anacron it does nothing, for anacron does it there".to_owned();
-        note(Kind::Doubtful, what, "leave the line to cron, or switch anacron off".to_owned());
+        let what = "This command does nothing on a host with anacron, because anacron does the work there.".to_owned();
+        note(Kind::Doubtful, what, "Keep this line in cron, or disable anacron.".to_owned());
     }
     if command.contains("run-parts") {
-        let what = "it runs a folder of programs, on one host each time".to_owned();
-        note(Kind::Differs, what, "write run_on = \"every\" if each host needs it".to_owned());
+        let what =
+            "The command runs a directory of programs, but cronlatch runs it on only one host each time.".to_owned();
+        note(Kind::Differs, what, "Set `run_on = \"every\"` to run it on every host.".to_owned());
     }
 }
 
@@ -142,8 +150,9 @@ pub(super) fn is_cut_short(parts: &Parts) -> bool {
 pub(super) fn of_owner(source: &Source, crontab: &mut Crontab) {
     let is_unknown = source.form == Form::User && source.owner.is_none();
     if is_unknown && !crontab.entries.is_empty() {
-        let what = "cron ran the entries as the owner of the crontab, whom it does not name, and the jobs have no user";
-        crontab.notes.push(Note::new(None, Kind::Differs, what, "import it with --user NAME, or write user into them"));
+        let what = "The jobs have no `user`. Cron ran them as the crontab's owner, which the file does not name.";
+        let remedy = "Import it with `--user NAME`, or set `user` on each job.";
+        crontab.notes.push(Note::new(None, Kind::Differs, what, remedy));
     }
 }
 
@@ -156,8 +165,8 @@ pub(super) fn duplicates(entries: &mut [Entry]) {
             (&first.when, &first.user, &first.parts, first.zone) == (&entry.when, &entry.user, &entry.parts, entry.zone)
         };
         if let Some(line) = before.iter().find(is_same).map(|first| first.line) {
-            let what = format!("the same as line {line}, so cron runs it twice");
-            entry.notes.push(Note::new(entry.line, Kind::Doubtful, what, "remove one of the two jobs"));
+            let what = format!("This entry duplicates line {line}, so cron runs the command twice.");
+            entry.notes.push(Note::new(entry.line, Kind::Doubtful, what, "Remove one of the two jobs."));
         }
     }
 }
@@ -185,18 +194,18 @@ mod tests {
     #[test]
     fn what_people_trip_over_is_said_of_its_line() {
         for (line, part) in [
-            ("*/5 * * * * root /usr/bin/x", "begins with \"root\""),
-            ("0 0 3 * * 1 /usr/bin/x", "begins with \"1\""),
-            ("0 4 * * * tar czf b-$(date +%F).tgz x", "write shell = \"tar czf b-$(date +%F).tgz x\""),
-            ("0 4 * * * date +%F > x", "cron ran date +;"),
-            (r"0 5 * * * echo a\\b", r"makes \ of \\"),
-            ("@hourly /opt/daemon &", "in the background"),
-            ("@daily cd / && run-parts /etc/cron.daily", "on one host each time"),
-            ("@daily test -x /usr/sbin/anacron || run-parts /etc/cron.daily", "anacron does it there"),
-            ("5/15 * * * * x", "read as \"5-59/15 * * * *\""),
-            ("@Daily x", "Debian's cron refuses \"@Daily\""),
-            ("0 22-2 * * * x", "read as \"0 22-23,0-2 * * *\""),
-            ("-0 5 * * * x", "kept it out of cron's log"),
+            ("*/5 * * * * root /usr/bin/x", "starts with \"root\""),
+            ("0 0 3 * * 1 /usr/bin/x", "starts with \"1\""),
+            ("0 4 * * * tar czf b-$(date +%F).tgz x", "set `shell = \"tar czf b-$(date +%F).tgz x\""),
+            ("0 4 * * * date +%F > x", "cron ran only `date +`."),
+            (r"0 5 * * * echo a\\b", r"replaces `\\` with `\`"),
+            ("@hourly /opt/daemon &", "a background process"),
+            ("@daily cd / && run-parts /etc/cron.daily", "on only one host each time"),
+            ("@daily test -x /usr/sbin/anacron || run-parts /etc/cron.daily", "anacron does the work there"),
+            ("5/15 * * * * x", "imported as \"5-59/15 * * * *\""),
+            ("@Daily x", "Debian's cron rejects \"@Daily\""),
+            ("0 22-2 * * * x", "imported as \"0 22-23,0-2 * * *\""),
+            ("-0 5 * * * x", "disables logging"),
         ] {
             let said = of(line, Form::User);
             assert!(said.contains(part), "{line}: {said}");
@@ -239,15 +248,15 @@ mod tests {
     #[test]
     fn each_variable_with_a_meaning_of_its_own_is_explained() {
         for (name, value, part) in [
-            ("MAILTO", "joe", "no mail goes to joe"),
+            ("MAILTO", "joe", "not mailed to joe"),
             ("MAILTO", "", ">/dev/null"),
-            ("MAILFROM", "joe", "there are none"),
+            ("MAILFROM", "joe", "sends no mail"),
             ("TZ", "Asia/Tokyo", "not when they run"),
             ("RANDOM_DELAY", "45", "up to 45 minutes"),
-            ("SHELL", "bash", "its whole path"),
-            ("HOME", "data", "no absolute path"),
-            ("LOGNAME", "joe", "left out"),
-            ("CRONLATCH_JOB", "x", "rename it"),
+            ("SHELL", "bash", "the full path"),
+            ("HOME", "data", "not an absolute path"),
+            ("LOGNAME", "joe", "omitted"),
+            ("CRONLATCH_JOB", "x", "Rename it"),
         ] {
             let note = of_variable(1, &Variable { name: name.to_owned(), value: value.to_owned() });
             let said = note.map(|note| note.text()).unwrap_or_default();

@@ -55,13 +55,13 @@ impl Making<'_> {
         let read = match &entry.when {
             When::Times(read) => read,
             When::Reboot => {
-                let what = "a boot is no instant that several hosts share, so @reboot is no schedule".to_owned();
-                return dropped(what, "start it from a systemd unit, or leave the line to cron");
+                let what = "`@reboot` is not supported because hosts do not share a boot time.".to_owned();
+                return dropped(what, "Start the command from a systemd unit, or keep this line in cron.");
             }
         };
         if entry.parts.command.trim().is_empty() {
-            let what = "the first % ends the command before it begins, so cron ran nothing".to_owned();
-            return dropped(what, "write \\% where a percent sign is meant");
+            let what = "The command starts with an unescaped `%`, which ends it, so cron ran nothing.".to_owned();
+            return dropped(what, "Use `\\%` for a literal percent sign.");
         }
         if let Err(error) = Schedule::parse(&read.text, zone) {
             return dropped(error.to_string(), "");
@@ -83,7 +83,7 @@ impl Making<'_> {
             |name: &str| entry.variables.iter().find(|known| known.name == name).map(|known| known.value.as_str());
         table.command(&shell::command(value("SHELL"), &entry.parts.command));
         if let Some(uncut) = &entry.uncut {
-            table.remark(&format!("if percent signs are meant: shell = {}", string(uncut)));
+            table.remark(&format!("If the percent signs are part of the command, use: shell = {}", string(uncut)));
         }
         if let Some(input) = &entry.parts.input {
             table.text("stdin", input);
@@ -97,7 +97,8 @@ impl Making<'_> {
         }
         if let Some(address) = value("MAILTO").filter(|address| !address.is_empty()) {
             let words = ["mail", "-s", &format!("{name} failed"), address].map(string);
-            table.remark(&format!("cron mailed all output; for failures: on_failure = [{}]", words.join(", ")));
+            table
+                .remark(&format!("Cron mailed all output. To mail failures, add: on_failure = [{}]", words.join(", ")));
         }
         table.finish()
     }

@@ -64,23 +64,31 @@ use note::{Kind, Note};
 use source::Source;
 
 #[derive(Args, Debug)]
+#[command(after_help = "\
+The jobs are written to standard output as TOML. A report on standard error lists
+skipped lines and compares cron's run times with cronlatch's over 31 days.
+
+Examples:
+  crontab -l | cronlatch import - --user joe > joe.toml
+  cronlatch import /etc/crontab /etc/cron.d/* > system.toml
+  cronlatch import joe.crontab --user joe --timezone Europe/Berlin > joe.toml")]
 pub(super) struct Import {
-    /// The crontabs; - is standard input, as in crontab -l | cronlatch import -
+    /// Crontab files to convert, or `-` for standard input
     #[arg(value_name = "CRONTAB", required = true)]
     files: Vec<String>,
-    /// There is a user column; known by itself of /etc/crontab and of files in /etc/cron.d
+    /// Read the files as system crontabs, which have a user column (automatic for /etc/crontab and /etc/cron.d)
     #[arg(long)]
     system: bool,
-    /// Whose crontabs they are, where they have no user column: their jobs run as this user
+    /// Run the jobs as this user. Applies to crontabs without a user column
     #[arg(long, value_name = "NAME", conflicts_with = "system", value_parser = entry::user)]
     user: Option<String>,
-    /// The time zone of the jobs [default: this host's]
+    /// Time zone of the jobs, such as Europe/Berlin [default: this host's time zone]
     #[arg(long, value_name = "ZONE")]
     timezone: Option<String>,
-    /// Where the comparison of old and new times starts [default: now]
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// Start comparing run times at this time or date [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     from: Option<Typed>,
-    /// One JSON array with an object an entry instead of TOML
+    /// Print a JSON array with one object per entry instead of the TOML and the report
     #[arg(long)]
     json: bool,
 }
@@ -119,8 +127,8 @@ impl Import {
         let all_notes = files.iter().flat_map(|file| &file.notes);
         match all_notes.filter(|note| note.kind == Kind::Unreadable).count() {
             0 => Ok(()),
-            1 => Err(Failure::config("1 line can't be read")),
-            lines => Err(Failure::config(format!("{lines} lines can't be read"))),
+            1 => Err(Failure::config("cannot parse 1 crontab line")),
+            lines => Err(Failure::config(format!("cannot parse {lines} crontab lines"))),
         }
     }
 
@@ -130,7 +138,7 @@ impl Import {
         let from = self.from.as_ref().map_or(Ok(now), |from| from.at(zone, now, Side::Future));
         let from = from.map_err(|error| Failure::usage(format!("--from {error}")))?;
         if !(1970..2100).contains(&from.year()) {
-            return Err(Failure::usage("--from lies outside of the years 1970 to 2099; choose an instant in them"));
+            return Err(Failure::usage("`--from` is out of range; use a time in the years 1970 to 2099"));
         }
         Ok(Span { from, until: from + TimeDelta::days(DAYS) })
     }
@@ -140,14 +148,14 @@ impl Import {
         let name = self.timezone.as_deref().unwrap_or("local");
         let zone = parse_zone(name).and_then(|zone| parse_zone(zone.name()));
         zone.map_err(|error| {
-            let remedy = if self.timezone.is_some() { "" } else { "; write --timezone" };
+            let remedy = if self.timezone.is_some() { "" } else { "; use `--timezone`" };
             Failure::usage(format!("{error}{remedy}"))
         })
     }
 
     fn open(&self) -> Result<Vec<Source>, Failure> {
         if self.files.iter().filter(|name| *name == "-").count() > 1 {
-            return Err(Failure::usage("standard input can be read once only; write - once"));
+            return Err(Failure::usage("cannot read standard input twice; pass `-` only once"));
         }
         let open = |name: &String| Source::open(name, self.system, self.user.as_deref());
         self.files.iter().map(open).collect()

@@ -35,9 +35,9 @@ impl Note {
         Self { line: line.into(), kind, what: what.into(), remedy: remedy.into() }
     }
 
-    /// As one sentence.
+    /// The problem followed by its remedy.
     pub(super) fn text(&self) -> String {
-        if self.remedy.is_empty() { self.what.clone() } else { format!("{}; {}", self.what, self.remedy) }
+        if self.remedy.is_empty() { self.what.clone() } else { format!("{} {}", self.what, self.remedy) }
     }
 }
 
@@ -55,10 +55,10 @@ impl Kind {
     /// The heading of the report.
     pub(super) fn heading(self) -> &'static str {
         match self {
-            Self::Unreadable => "can't be read",
-            Self::Dropped => "not carried over",
-            Self::Differs => "not as in cron",
-            Self::Doubtful => "as in cron, but perhaps not as meant",
+            Self::Unreadable => "Invalid lines",
+            Self::Dropped => "Not imported",
+            Self::Differs => "Differences from cron",
+            Self::Doubtful => "Possible mistakes in the crontab (imported unchanged)",
         }
     }
 }

@@ -7,18 +7,20 @@ use super::compare::{Difference, Span, Starts};
 use super::note::{Kind, Note};
 use super::{Compared, Imported};
 use crate::cli::table::{Column, Fit, table};
+use crate::clock::counted;
 use crate::job::tzdata;
 
 /// What differs for every job, and is no line's fault.
 const FOR_ALL: [&str; 7] = [
-    "each time runs on one host, whichever is first (run_on = \"every\": on each)",
-    "cron starts a second copy of a job that still runs when it is due again; cronlatch leaves that time out \
-     (overlap = \"skip\"), or lets it wait (overlap = \"wait\")",
-    "cron forgets a time at which the host was down; cronlatch runs the newest one late (catch_up = \"none\" doesn't)",
-    "cron mails the output; cronlatch writes it to the log, and keeps its end with the run (cronlatch runs show JOB)",
-    "processes that a job leaves behind are stopped after 5s (linger)",
-    "commands find LANG=C.UTF-8, not what PAM sets for those of cron",
-    "remove the lines from the crontabs of all hosts before the daemons start, or both will run them",
+    "Each trigger runs on one host, the first to claim it. Set `run_on = \"every\"` to run on every host.",
+    "If a job is still running when it is due again, cron starts a second copy. cronlatch skips the new run \
+     (`overlap = \"skip\"`) or makes it wait (`overlap = \"wait\"`).",
+    "Cron drops runs missed during downtime. cronlatch runs the most recent one late, unless you set \
+     `catch_up = \"none\"`.",
+    "Cron mails job output. cronlatch logs it and stores its last part with the run (`cronlatch runs show JOB`).",
+    "Processes that a job leaves behind are stopped after 5s. Set `linger` to change this.",
+    "Commands run with `LANG=C.UTF-8`, not with the environment that PAM sets for cron.",
+    "Remove these entries from the crontabs on all hosts before you start the daemons, or the jobs will run twice.",
 ];
 
 /// The whole report. `width` is the terminal's, if there is one.
@@ -31,13 +33,13 @@ pub(super) fn text(files: &[Imported], span: Span, zone: Tz, width: Option<usize
         files.iter().flat_map(|file| file.entries.iter().map(move |entry| (file, entry))).collect();
     let jobs: Vec<_> = compared.into_iter().filter(|(_, entry)| entry.job.is_some()).collect();
     if jobs.is_empty() {
-        return text + "\nno job was made\n";
+        return text + "\nNo jobs were imported.\n";
     }
     let local = |at: DateTime<Utc>| tzdata::local_time(at, zone).format("%Y-%m-%d %H:%M %:z");
-    text += &format!("\nold and new times from {} to {} ({zone}):\n", local(span.from), local(span.until));
+    text += &format!("\nRun times from {} to {} ({zone}):\n", local(span.from), local(span.until));
     text += &times(&jobs, files.len() > 1, zone, width);
     text += &differences(&jobs);
-    text += "\nfor all jobs:\n";
+    text += "\nNotes for all jobs:\n";
     text += &FOR_ALL.map(|line| format!("- {line}\n")).concat();
     text
 }
@@ -64,11 +66,11 @@ fn said(file: &str, text: &str, places: &[usize]) -> String {
     let clean: String = text.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
     let Some((first, others)) = places.split_first() else { return format!("{file}: {clean}\n") };
     let listed: Vec<String> = others.iter().take(MOST).map(usize::to_string).collect();
-    let more = if others.len() > MOST { " .." } else { "" };
+    let more = if others.len() > MOST { ", ..." } else { "." };
     let also = match others {
         [] => String::new(),
-        [other] => format!(" (line {other} too)"),
-        _ => format!(" (lines {}{more} too)", listed.join(", ")),
+        [other] => format!(" (Also on line {other}.)"),
+        _ => format!(" (Also on lines {}{more})", listed.join(", ")),
     };
     format!("{file}:{first}: {clean}{also}\n")
 }
@@ -77,10 +79,10 @@ fn times(jobs: &[(&Imported, &Compared)], has_files: bool, zone: Tz, width: Opti
     let columns: [Column<'_>; 6] = [
         ("JOB", Fit::Whole),
         ("LINE", Fit::Whole),
-        ("OLD", Fit::Whole),
-        ("NEW", Fit::Whole),
-        ("IN CRON", Fit::Wraps),
-        ("IN CRONLATCH", Fit::Wraps),
+        ("OLD RUNS", Fit::Whole),
+        ("NEW RUNS", Fit::Whole),
+        ("CRON TIMES", Fit::Wraps),
+        ("CRONLATCH TIMES", Fit::Wraps),
     ];
     let row = |(file, entry): &(&Imported, &Compared)| {
         let job = entry.job.as_ref()?;
@@ -92,7 +94,7 @@ fn times(jobs: &[(&Imported, &Compared)], has_files: bool, zone: Tz, width: Opti
             _ => first(starts, job.zone) + &foreign,
         };
         let is_same = comparison.differences.is_empty();
-        let new = if is_same { "the same".to_owned() } else { shown(&comparison.new) };
+        let new = if is_same { "same".to_owned() } else { shown(&comparison.new) };
         let counts = [comparison.old.count.to_string(), comparison.new.count.to_string()];
         Some([vec![job.name.clone(), place], counts.to_vec(), vec![shown(&comparison.old), new]].concat())
     };
@@ -102,7 +104,7 @@ fn times(jobs: &[(&Imported, &Compared)], has_files: bool, zone: Tz, width: Opti
 fn first(starts: &Starts, zone: Tz) -> String {
     let shown: Vec<String> =
         starts.first.iter().map(|at| tzdata::local_time(*at, zone).format("%a %m-%d %H:%M").to_string()).collect();
-    let more = if starts.count > starts.first.len() { ", .." } else { "" };
+    let more = if starts.count > starts.first.len() { ", ..." } else { "" };
     shown.join(", ") + more
 }
 
@@ -114,22 +116,27 @@ fn differences(jobs: &[(&Imported, &Compared)]) -> String {
         for difference in differences {
             if difference.cause != cause {
                 cause = &difference.cause;
-                text += &format!("{}:{}: {}: {cause}\n", file.name, entry.line, job.name);
+                text += &format!("{}:{}: job {}: {cause}\n", file.name, entry.line, job.name);
             }
             text += &format!("    {}\n", instants(difference, job.zone));
         }
     }
-    if text.is_empty() { "\nno time differs\n".to_owned() } else { format!("\ntimes that differ:\n{text}") }
+    if text.is_empty() {
+        "\nAll run times are the same as in cron.\n".to_owned()
+    } else {
+        format!("\nRun times that differ:\n{text}")
+    }
 }
 
 fn instants(difference: &Difference, zone: Tz) -> String {
     let one = |(at, times): &(DateTime<Utc>, usize)| {
         let at = tzdata::local_time(*at, zone).format("%a %Y-%m-%d %H:%M %:z");
-        if *times == 1 { at.to_string() } else { format!("{at} ({times} times)") }
+        if *times == 1 { at.to_string() } else { format!("{at} ({times} extra runs)") }
     };
     let named: Vec<String> = difference.first.iter().map(one).collect();
-    let more = if difference.count > named.len() { ", .." } else { "" };
-    format!("more often in {} ({}): {}{more}", difference.who.as_str(), difference.count, named.join(", "))
+    let more = if difference.count > named.len() { ", ..." } else { "" };
+    let count = counted(difference.count, "scheduled time");
+    format!("Extra runs in {} at {count}: {}{more}", difference.who.as_str(), named.join(", "))
 }
 
 impl Imported {

@@ -44,12 +44,12 @@ impl Source {
         let bytes = if name == "-" {
             limited(io::stdin().lock())
         } else if path.is_dir() {
-            let remedy = format!("name its files, as in {}/*", name.trim_end_matches('/'));
-            return Err(Failure::usage(format!("{name} is a directory; {remedy}")));
+            let remedy = format!("pass the files in it, as in `{}/*`", name.trim_end_matches('/'));
+            return Err(Failure::usage(format!("cannot import {name}: it is a directory; {remedy}")));
         } else {
             File::open(path).and_then(limited)
         };
-        let bytes = bytes.map_err(|error| Failure::io(format!("{name} can't be read: {error}")))?;
+        let bytes = bytes.map_err(|error| Failure::io(format!("cannot read {name}: {error}")))?;
         Ok(Self { name: name.to_owned(), bytes, ..guessed })
     }
 
@@ -57,21 +57,21 @@ impl Source {
         let Some(user) = user.filter(|_| self.form == Form::User) else { return Ok(self) };
         match &self.owner {
             Some(owner) if owner != user => {
-                let wrong = format!("{name} is the crontab of {owner} by its path, and not of {user}");
-                Err(Failure::usage(format!("{wrong}; leave --user out, or import the files one by one")))
+                let wrong = format!("cannot import {name} for user {user}: its path shows that it belongs to {owner}");
+                Err(Failure::usage(format!("{wrong}; omit `--user`, or import the files separately")))
             }
-            _ => Ok(Self { owner: Some(user.to_owned()), by: "--user", ..self }),
+            _ => Ok(Self { owner: Some(user.to_owned()), by: "set by `--user`", ..self }),
         }
     }
 
     fn guessed(path: &Path, is_system: bool) -> Self {
         let is_in = |folder: &str| path.parent().is_some_and(|parent| parent.ends_with(folder));
         let (form, by) = if is_system {
-            (Form::System, "--system")
+            (Form::System, "set by `--system`")
         } else if path.ends_with("etc/crontab") || is_in("etc/cron.d") {
-            (Form::System, "guessed from its path")
+            (Form::System, "detected from its path")
         } else {
-            (Form::User, "write --system if there is one")
+            (Form::User, "use `--system` if it has one")
         };
         let is_spool = form == Form::User && (is_in("cron/crontabs") || is_in("spool/cron"));
         let owner = path.file_name().filter(|_| is_spool).and_then(|name| entry::user(name.to_str()?).ok());
@@ -86,11 +86,11 @@ impl Source {
     /// What it was taken for, in a line.
     pub(super) fn taken_for(&self) -> String {
         let what = match (self.form, &self.owner) {
-            (Form::System, _) => "a system crontab, with a user column".to_owned(),
+            (Form::System, _) => "a system crontab with a user column".to_owned(),
             (Form::User, Some(owner)) => format!("the crontab of {owner}, without a user column"),
-            (Form::User, None) => "a user's crontab, without a user column".to_owned(),
+            (Form::User, None) => "a user crontab without a user column".to_owned(),
         };
-        format!("{}: read as {what} ({})", self.name, self.by)
+        format!("Read {} as {what} ({}).", self.name, self.by)
     }
 
     /// Its lines with their numbers, without line ends; what of a line is no text stands in its place.
@@ -108,19 +108,22 @@ impl Source {
             notes.push(Note::new(line, Kind::Differs, what, remedy));
         };
         if self.bytes.starts_with(b"\xef\xbb\xbf") {
-            note(Some(1), "starts with a byte order mark, which cron takes for a part of the line", "it was left out");
+            let what = "The file starts with a byte order mark, which cron treats as part of the line.";
+            note(Some(1), what, "The mark was ignored.");
         }
         if self.bytes.windows(2).any(|pair| pair == b"\r\n") {
-            let what = "lines end with CR LF: cron hands the CR to the command, and refuses a blank line";
-            note(None, what, "the CRs were left out");
+            let what =
+                "Lines end with CR LF. Cron passes the CR to the command and rejects blank lines that contain one.";
+            note(None, what, "The CR characters were ignored.");
         }
         if !self.bytes.is_empty() && !self.bytes.ends_with(b"\n") {
-            let what = "the last line has no line feed, so Debian's cron never read it";
-            note(Some(self.lines().count()), what, "remove its job if it isn't wanted");
+            let what = "The last line does not end with a newline, so Debian's cron never read it.";
+            note(Some(self.lines().count()), what, "Remove its job if it should not run.");
         }
         if self.is_left_out_by_debian() {
-            let what = "Debian's cron reads no file of cron.d with such a name";
-            note(None, what, "remove its jobs if they aren't wanted");
+            let what =
+                "Debian's cron ignores files in cron.d unless their names contain only letters, digits, `_` and `-`.";
+            note(None, what, "Remove this file's jobs if they should not run.");
         }
         notes
     }
@@ -138,15 +141,17 @@ fn limited(reader: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is larger than 16 MiB, so no crontab"));
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file exceeds the 16 MiB limit for a crontab"));
     }
     Ok(bytes)
 }
 
 fn text(line: &[u8]) -> Result<&str, &'static str> {
     match std::str::from_utf8(line) {
-        Err(_) => Err("not UTF-8; save the file as UTF-8"),
-        Ok(text) if text.contains('\0') => Err("holds a NUL character, at which cron stops; remove it"),
+        Err(_) => Err("The line is not valid UTF-8. Save the file as UTF-8."),
+        Ok(text) if text.contains('\0') => {
+            Err("The line contains a NUL character, where cron stops reading. Remove it.")
+        }
         Ok(text) => Ok(text),
     }
 }

@@ -92,11 +92,11 @@ pub(super) fn shorthand(word: &str) -> Result<Shorthand, String> {
         "@weekly" => ["0", "0", "*", "*", "0"],
         "@monthly" => ["0", "0", "1", "*", "*"],
         "@yearly" | "@annually" => ["0", "0", "1", "1", "*"],
-        "@every" => return Err(format!("{word:?} is no crontab's; write e.g. */5 * * * *")),
-        "@every_minute" => return Err(format!("{word:?} is known to BSD only; write * * * * *")),
+        "@every" => return Err(format!("Crontabs do not support {word:?}. Use time fields, such as `*/5 * * * *`.")),
+        "@every_minute" => return Err(format!("Only BSD cron supports {word:?}. Use `* * * * *`.")),
         _ => {
-            let known = "@hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually and @reboot";
-            return Err(format!("{word:?} is no shorthand; there are {known}"));
+            let known = "@hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually or @reboot";
+            return Err(format!("Unknown shorthand {word:?}. Use {known}."));
         }
     };
     Ok(Shorthand::Fields(fields))
