@@ -69,7 +69,7 @@ impl Patient {
             (
                 text(&object["check"]),
                 text(&object["status"]),
-                format!("{}; {}", text(&object["found"]), text(&object["remedy"])),
+                format!("{} {}", text(&object["found"]), text(&object["remedy"])),
             )
         });
         (answer.code, found.collect())
@@ -98,7 +98,7 @@ fn a_healthy_host_has_a_line_a_check_and_exit_code_0() {
         for check in checks {
             assert!(table.stdout.lines().any(|line| line.contains(&format!("  {check}  "))), "{check}: {table:?}");
         }
-        assert!(table.stdout.contains("no daemon is alive"), "{table:?}");
+        assert!(table.stdout.contains("No daemon is running."), "{table:?}");
         assert_eq!(patient.ask(&["locks"]).stdout, "no lock is held\n", "its own is free again");
     }
 }
@@ -119,7 +119,7 @@ fn a_password_that_everybody_can_read_fails() {
     patient.configure(&text);
     let path = patient.fleet.config_path("a");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-    patient.assert_complaint(78, "permissions", "fail", "holds a password, and everybody can read it (mode 0644)");
+    patient.assert_complaint(78, "permissions", "fail", "contains a password and is world-readable (mode 0644)");
     assert!(!patient.ask(&["doctor"]).stdout.contains("hunter2"));
     fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
     assert_eq!(patient.complaints(), (0, Vec::new()));
@@ -138,14 +138,20 @@ fn what_everybody_can_write_or_read_is_named_with_the_remedy() {
     assert_eq!(patient.complaints(), (0, Vec::new()));
     let config = patient.fleet.config_path("a");
     for (path, open, shut, (code, status), part) in [
-        (config.parent().unwrap(), 0o777, 0o755, (78, "fail"), "and so say what runs here; chmod o-w"),
-        (Path::new(database), 0o602, 0o600, (78, "fail"), "and so take locks away and start jobs; chmod o-w"),
-        (Path::new(database), 0o644, 0o600, (0, "warn"), "and so see the history, with the output of jobs; chmod o-r"),
-        (&run, 0o777, 0o755, (78, "fail"), "and so answer in the daemon's place, and be told tokens; chmod o-w"),
-        (&state, 0o777, 0o755, (78, "fail"), "and so make the daemon take its database for an old one; chmod o-w"),
+        (
+            config.parent().unwrap(),
+            0o777,
+            0o755,
+            (78, "fail"),
+            "can change which jobs run on this host. Run `chmod o-w",
+        ),
+        (Path::new(database), 0o602, 0o600, (78, "fail"), "can release locks and start jobs. Run `chmod o-w"),
+        (Path::new(database), 0o644, 0o600, (0, "warn"), "can read the run history and job output. Run `chmod o-r"),
+        (&run, 0o777, 0o755, (78, "fail"), "can impersonate the daemon and capture API tokens. Run `chmod o-w"),
+        (&state, 0o777, 0o755, (78, "fail"), "treat its database as a restored backup. Run `chmod o-w"),
     ] {
         fs::set_permissions(path, fs::Permissions::from_mode(open)).unwrap();
-        patient.assert_complaint(code, "permissions", status, &format!("{part} {}", path.display()));
+        patient.assert_complaint(code, "permissions", status, &format!("{part} {}`", path.display()));
         fs::set_permissions(path, fs::Permissions::from_mode(shut)).unwrap();
     }
     // The schedule itself puts a daemon of root out of work, and then says more.
@@ -153,7 +159,7 @@ fn what_everybody_can_write_or_read_is_named_with_the_remedy() {
     let (code, found) = patient.complaints();
     assert_eq!(code, 78, "{found:?}");
     assert!(
-        found.iter().any(|(check, _, text)| check == "permissions" && text.contains("say what runs here")),
+        found.iter().any(|(check, _, text)| check == "permissions" && text.contains("change which jobs run")),
         "{found:?}"
     );
 }
@@ -163,7 +169,7 @@ fn a_database_that_is_away_or_has_no_tables_fails_with_69() {
     let mut cluster = Cluster::start();
     let patient = Patient::postgres(&cluster);
     cluster.stop(Shutdown::Fast);
-    patient.assert_complaint(69, "database", "fail", "is it up");
+    patient.assert_complaint(69, "database", "fail", "Check that the database is running");
     cluster.start_again();
     let empty = Database::postgres_in(&cluster);
     patient.configure(&patient.schedule().url(empty.url()).on("a"));
@@ -179,15 +185,15 @@ fn settings_of_the_role_that_hurt_are_named() {
     let patient = Patient::postgres(&cluster);
     let set = |setting: &str| patient.database.query(&format!("ALTER ROLE postgres {setting}"));
     set("SET statement_timeout = '1s'");
-    patient.assert_complaint(0, "statement timeout", "warn", "statement_timeout is 1000 ms");
+    patient.assert_complaint(0, "statement timeout", "warn", "`statement_timeout` is 1000 ms");
     set("RESET statement_timeout");
     set("SET synchronous_commit = off");
-    patient.assert_complaint(0, "durability", "warn", "synchronous_commit is off");
+    patient.assert_complaint(0, "durability", "warn", "`synchronous_commit` is off");
     set("RESET synchronous_commit");
     set("SET default_transaction_read_only = on");
     let (code, found) = patient.complaints();
     assert_eq!(code, 69, "{found:?}");
-    assert!(found[0].2.contains("default_transaction_read_only is on"), "{found:?}");
+    assert!(found[0].2.contains("`default_transaction_read_only` is on"), "{found:?}");
 }
 
 #[test]
@@ -201,7 +207,8 @@ fn rights_that_are_missing_are_named() {
     patient.configure(&patient.schedule().on("a").replace("postgres@127", "weak@127"));
     assert_eq!(patient.complaints(), (0, Vec::new()));
     sql("REVOKE UPDATE ON requests FROM weak");
-    patient.assert_complaint(69, "rights", "fail", "the role has no UPDATE on requests; GRANT");
+    let expected = "lacks these privileges: UPDATE on requests. Connect as the owner of the tables and `GRANT` them.";
+    patient.assert_complaint(69, "rights", "fail", expected);
 }
 
 #[test]
@@ -225,7 +232,7 @@ fn a_pooler_that_takes_all_settings_is_found_by_its_sessions() {
     patient.configure(&patient.schedule().url(pooler.url(patient.database.url(), &cluster)).on("a"));
     let (code, found) = patient.complaints();
     assert_eq!(code, 69, "{found:?}");
-    assert!(found.iter().any(|(check, _, text)| check == "pooler" && text.contains("hands sessions")), "{found:?}");
+    assert!(found.iter().any(|(check, _, text)| check == "pooler" && text.contains("switches sessions")), "{found:?}");
 }
 
 #[test]
@@ -260,5 +267,5 @@ fn a_folder_that_others_can_write_to_is_named() {
     let patient = Patient::sqlite();
     let folder = patient.fleet.folder();
     fs::set_permissions(folder, fs::Permissions::from_mode(0o777)).unwrap();
-    patient.assert_complaint(0, "folder", "warn", "everybody can write to");
+    patient.assert_complaint(0, "folder", "warn", "is world-writable");
 }

@@ -8,12 +8,12 @@ pub(super) fn findings(path: &Path, loaded: &Loaded) -> Vec<Finding> {
     let problems = loaded.problems.iter().map(|problem| Finding::fail("configuration", problem.to_string(), ""));
     let mut findings: Vec<_> = problems.collect();
     if !loaded.warnings.is_empty() {
-        let found = counted(loaded.warnings.len(), "warning");
-        findings.push(Finding::warn("configuration", found, "see `cronlatch check`"));
+        let found = format!("The configuration has {}.", counted(loaded.warnings.len(), "warning"));
+        findings.push(Finding::warn("configuration", found, "Run `cronlatch check` for details."));
     }
     if findings.is_empty() {
-        findings
-            .push(Finding::ok("configuration", format!("{}: {}", path.display(), counted(loaded.jobs.len(), "job"))));
+        let found = format!("File {} is valid ({}).", path.display(), counted(loaded.jobs.len(), "job"));
+        findings.push(Finding::ok("configuration", found));
     }
     findings
 }

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::finding::Finding;
+use super::finding::{Finding, sentence};
 use super::{fleet, postgres, sqlite};
 use crate::clock::{BootInstant, Expected, human};
 use crate::config::Settings;
@@ -28,7 +28,7 @@ pub(super) fn findings(store: &SharedStore, settings: &Settings, timing: LeaseTi
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     match runtime {
         Ok(runtime) => runtime.block_on(ask(store, settings, timing)),
-        Err(error) => vec![Finding::fail("database", format!("can't start the runtime: {error}"), "")],
+        Err(error) => vec![Finding::fail("database", format!("Cannot start the async runtime: {error}."), "")],
     }
 }
 
@@ -45,36 +45,44 @@ async fn ask(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> V
         findings.push(unusable(&error));
         return findings;
     }
-    findings.push(Finding::ok("schema", format!("version {}", crate::store::SCHEMA_VERSION)));
+    findings.push(Finding::ok("schema", format!("The schema is at version {}.", crate::store::SCHEMA_VERSION)));
     match store.cluster().await {
         Ok(found) => findings.extend(cluster(found.as_deref(), settings.database.cluster.as_ref())),
-        Err(error) => findings.push(Finding::fail("cluster", error.to_string(), "")),
+        Err(error) => findings.push(Finding::fail("cluster", sentence(error), "")),
     }
     match trips(store, settings, timing).await {
         Ok(trips) => {
             findings.push(latency(&trips, timing));
             findings.push(offset(trips.offset_ms));
         }
-        Err(error) => findings.push(Finding::fail("latency", error.to_string(), "no lock can be had like this")),
+        Err(error) => {
+            let remedy = "Daemons cannot acquire locks until this is fixed.";
+            findings.push(Finding::fail("latency", sentence(error), remedy));
+        }
     }
     match fleet::findings(store, settings, &examined).await {
         Ok(more) => findings.extend(more),
-        Err(error) => findings.push(Finding::fail("hosts", error.to_string(), "")),
+        Err(error) => findings.push(Finding::fail("hosts", sentence(error), "")),
     }
     findings
 }
 
 fn unreachable(error: &StoreError) -> Finding {
-    let text = error.to_string();
+    let text = sentence(error);
     if text.contains("unsupported startup parameter") {
-        let remedy = "it is a pooler: write pooler = true, and direct_url for migrations, in [database]";
+        let remedy = "The server is a connection pooler. Under [database], set `pooler = true`, \
+                      and set `direct_url` for migrations.";
         return Finding::fail("pooler", text, remedy);
     }
     if matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ") {
         // It says itself what to do.
         return Finding::fail("database", text, "");
     }
-    Finding::fail("database", text, "is it up, and are database.url and the password right?")
+    Finding::fail(
+        "database",
+        text,
+        "Check that the database is running and that `database.url` and the password are correct.",
+    )
 }
 
 /// It says itself what to do.
@@ -83,22 +91,22 @@ fn unusable(error: &StoreError) -> Finding {
         StoreError::Schema(SchemaError::OtherCluster { .. }) => "cluster",
         _ => "schema",
     };
-    Finding::fail(check, error.to_string(), "")
+    Finding::fail(check, sentence(error), "")
 }
 
 /// Whose tables these are. Another cluster's were refused already.
 fn cluster(found: Option<&str>, wanted: Option<&ClusterName>) -> Option<Finding> {
     match (found, wanted) {
         (None, None) => None,
-        (Some(found), Some(_)) => Some(Finding::ok("cluster", format!("the tables are those of {found:?}"))),
+        (Some(found), Some(_)) => Some(Finding::ok("cluster", format!("The database belongs to cluster {found:?}."))),
         (None, Some(wanted)) => Some(Finding::ok(
             "cluster",
-            format!("the tables have no name yet; the next daemon names them \"{wanted}\""),
+            format!("The database has no cluster name yet. The next daemon to start will set it to \"{wanted}\"."),
         )),
         (Some(found), None) => Some(Finding::warn(
             "cluster",
-            format!("the tables are those of {found:?}, and this host would take any"),
-            format!("write cluster = {found:?} in [database]"),
+            format!("The database belongs to cluster {found:?}, but this host does not check the cluster name."),
+            format!("Set `cluster = {found:?}` under [database]."),
         )),
     }
 }
@@ -106,7 +114,7 @@ fn cluster(found: Option<&str>, wanted: Option<&ClusterName>) -> Option<Finding>
 /// Takes a lock and frees it, as a claim and its end do.
 async fn trips(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Result<Trips, StoreError> {
     let host = &settings.daemon.host;
-    let resource = Resource::new(format!("doctor@{host}")).expect("a host's name is short and has no odd characters");
+    let resource = Resource::new(format!("doctor@{host}")).expect("a host name is valid in a lock name");
     let mut took = Vec::new();
     let mut offsets = Vec::new();
     let mut expected_now = None;
@@ -140,17 +148,21 @@ fn off(wall: DateTime<Utc>, trip: Duration, database: DateTime<Utc>) -> i64 {
 fn latency(trips: &Trips, timing: LeaseTiming) -> Finding {
     let bound = timing.call_timeout();
     let found = format!(
-        "a lock takes {} ({} at worst); a renewal is retried after {}, the shortest ttl is {}",
+        "Acquiring a lock takes {} (slowest {}). Renewals are retried after {}, and the shortest `ttl` is {}.",
         human(trips.median),
         human(trips.worst),
         human(bound),
         human(timing.ttl().get())
     );
     if trips.worst >= bound.max(timing.survived_outage() / 8) {
-        return Finding::fail("latency", found, "raise heartbeat and ttl, or move the database closer");
+        return Finding::fail(
+            "latency",
+            found,
+            "Increase `heartbeat` and `ttl`, or use a database with lower latency.",
+        );
     }
     if trips.worst >= bound / 4 {
-        return Finding::warn("latency", found, "leave more room: raise heartbeat and ttl");
+        return Finding::warn("latency", found, "Increase `heartbeat` and `ttl` for a larger safety margin.");
     }
     Finding::ok("latency", found)
 }
@@ -158,9 +170,13 @@ fn latency(trips: &Trips, timing: LeaseTiming) -> Finding {
 fn offset(ms: i64) -> Finding {
     let off = Duration::from_millis(ms.unsigned_abs());
     let found =
-        format!("this host's clock is {} {} the database's", human(off), if ms < 0 { "behind" } else { "ahead of" });
+        format!("This host's clock is {} {} the database's.", human(off), if ms < 0 { "behind" } else { "ahead of" });
     if off >= SKEW {
-        return Finding::warn("clock offset", found, "triggers fire by the database's; synchronise both");
+        return Finding::warn(
+            "clock offset",
+            found,
+            "Jobs are scheduled by the database's clock. Synchronize both clocks.",
+        );
     }
     Finding::ok("clock offset", found)
 }

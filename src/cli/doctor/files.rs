@@ -30,7 +30,7 @@ pub(super) fn findings(path: &Path, loaded: &Loaded) -> Vec<Finding> {
     found.extend(trusted(path, settings).iter().flat_map(Trusted::findings));
     if found.is_empty() {
         let mode = mode(path).unwrap_or_default();
-        found.push(Finding::ok("permissions", format!("{} has mode {mode:04o}", path.display())));
+        found.push(Finding::ok("permissions", format!("File {} has mode {mode:04o}.", path.display())));
     }
     found
 }
@@ -44,13 +44,14 @@ fn password(path: &Path, settings: &Settings) -> Option<Finding> {
     let urls = [Some(&settings.database.url), settings.database.direct_url.as_ref()];
     let has_password = urls.into_iter().flatten().any(DatabaseUrl::has_password);
     let mode = mode(path).filter(|mode| has_password && mode & OTHERS_READ != 0)?;
-    let found = format!("{} holds a password, and everybody can read it (mode {mode:04o})", path.display());
-    Some(Finding::fail("permissions", found, format!("chmod o-rwx {}, or use password_file", path.display())))
+    let found = format!("File {} contains a password and is world-readable (mode {mode:04o}).", path.display());
+    let remedy = format!("Run `chmod o-rwx {}`, or use `password_file`.", path.display());
+    Some(Finding::fail("permissions", found, remedy))
 }
 
 fn trusted(path: &Path, settings: &Settings) -> Vec<Trusted> {
     let only_written = |path: &Path, written| Trusted { path: path.to_owned(), written, read: None };
-    let schedule = |path: &Path| only_written(path, "say what runs here");
+    let schedule = |path: &Path| only_written(path, "change which jobs run on this host");
     let jobs = path.with_file_name("jobs.d");
     let job_files = fs::read_dir(&jobs).into_iter().flatten().flatten().map(|entry| entry.path());
     let job_files = job_files.filter(|file| file.extension().is_some_and(|ending| ending == "toml"));
@@ -58,15 +59,16 @@ fn trusted(path: &Path, settings: &Settings) -> Vec<Trusted> {
     trusted.extend([schedule(path), schedule(&jobs)]);
     trusted.extend(path.parent().map(schedule));
     if let Some(file) = settings.database.url.sqlite_path() {
-        let read = Some("see the history, with the output of jobs");
-        trusted.push(Trusted { path: file.to_owned(), written: "take locks away and start jobs", read });
+        let read = Some("read the run history and job output");
+        trusted.push(Trusted { path: file.to_owned(), written: "release locks and start jobs", read });
     }
     if let Some(Listen::Unix(socket)) = settings.http.as_ref().map(|http| &http.listen) {
         let folder = socket.parent().unwrap_or(Path::new("/"));
-        trusted.push(only_written(folder, "answer in the daemon's place, and be told tokens"));
+        trusted.push(only_written(folder, "impersonate the daemon and capture API tokens"));
     }
     trusted.extend(
-        state_dir(settings).map(|folder| only_written(&folder, "make the daemon take its database for an old one")),
+        state_dir(settings)
+            .map(|folder| only_written(&folder, "make the daemon treat its database as a restored backup")),
     );
     trusted
 }
@@ -77,12 +79,12 @@ impl Trusted {
         let shown = self.path.display();
         let mut findings = Vec::new();
         if mode & OTHERS_WRITE != 0 && mode & STICKY == 0 {
-            let found = format!("everybody can write to {shown} (mode {mode:04o}), and so {}", self.written);
-            findings.push(Finding::fail("permissions", found, format!("chmod o-w {shown}")));
+            let found = format!("Path {shown} is world-writable (mode {mode:04o}), so any user can {}.", self.written);
+            findings.push(Finding::fail("permissions", found, format!("Run `chmod o-w {shown}`.")));
         }
         if let Some(read) = self.read.filter(|_| mode & OTHERS_READ != 0) {
-            let found = format!("everybody can read {shown} (mode {mode:04o}), and so {read}");
-            findings.push(Finding::warn("permissions", found, format!("chmod o-r {shown}")));
+            let found = format!("Path {shown} is world-readable (mode {mode:04o}), so any user can {read}.");
+            findings.push(Finding::warn("permissions", found, format!("Run `chmod o-r {shown}`.")));
         }
         findings
     }

@@ -3,7 +3,8 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::super::when;
-use super::finding::Finding;
+use super::finding::{Finding, sentence};
+use crate::clock::counted;
 use crate::config::Settings;
 use crate::fleet::HostRow;
 use crate::operator::{Roll, restored};
@@ -31,17 +32,17 @@ pub(super) async fn findings(
 
 fn alive(hosts: &[HostRow]) -> Finding {
     if hosts.is_empty() {
-        return Finding::warn("hosts", "no daemon is alive", "start one: systemctl start cronlatch");
+        return Finding::warn("hosts", "No daemon is running.", "Start one with `systemctl start cronlatch`.");
     }
     let names: Vec<_> = hosts.iter().map(|host| host.name.as_str()).collect();
     let versions: std::collections::BTreeSet<_> = hosts.iter().map(|host| host.version.as_str()).collect();
-    let found = format!("{} alive: {}", hosts.len(), names.join(", "));
+    let found = format!("Found {}: {}.", counted(hosts.len(), "live host"), names.join(", "));
     if versions.len() > 1 {
         let versions: Vec<_> = versions.into_iter().collect();
         return Finding::warn(
             "hosts",
-            format!("{found}, of versions {}", versions.join(", ")),
-            "upgrade the others, too",
+            format!("{found} They run different versions: {}.", versions.join(", ")),
+            "Upgrade all hosts to the same version.",
         );
     }
     Finding::ok("hosts", found)
@@ -50,11 +51,13 @@ fn alive(hosts: &[HostRow]) -> Finding {
 /// Daemons that went without a word. Their runs are lost, and taken up by the others; this host is none of them.
 fn dead(gone: &[HostRow], now: DateTime<Utc>) -> Finding {
     if gone.is_empty() {
-        return Finding::ok("dead hosts", "none has gone without a word");
+        return Finding::ok("dead hosts", "No host has stopped unexpectedly.");
     }
-    let told = gone.iter().map(|host| format!("{} (seen {})", host.name, when::relative(host.seen_at.min(now), now)));
-    let found = format!("gone without a word: {}", told.collect::<Vec<_>>().join(", "));
-    Finding::warn("dead hosts", found, "start them, or look why they don't reach the database; forgotten after a day")
+    let told =
+        gone.iter().map(|host| format!("{} (last seen {})", host.name, when::relative(host.seen_at.min(now), now)));
+    let found = format!("These hosts stopped unexpectedly: {}.", told.collect::<Vec<_>>().join(", "));
+    let remedy = "Restart their daemons, or check their database connections. Dead hosts are listed for one day.";
+    Finding::warn("dead hosts", found, remedy)
 }
 
 /// The row of a daemon that crashed stays for three heartbeats.
@@ -62,10 +65,11 @@ fn names(hosts: &[HostRow]) -> Finding {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     hosts.iter().for_each(|host| *counts.entry(host.name.as_str()).or_default() += 1);
     match counts.iter().find(|(_, count)| **count > 1) {
-        None => Finding::ok("host names", "no two daemons have the same"),
+        None => Finding::ok("host names", "No two daemons use the same host name."),
         Some((name, count)) => {
-            let found = format!("{count} daemons call themselves {name}");
-            Finding::warn("host names", found, "unless one has just crashed, set host in [daemon]")
+            let found = format!("Host name {name} is used by {count} daemons.");
+            let remedy = "Unless one of them has just crashed, set a unique `host` under [daemon] for each.";
+            Finding::warn("host names", found, remedy)
         }
     }
 }
@@ -73,46 +77,54 @@ fn names(hosts: &[HostRow]) -> Finding {
 /// A database that came from a backup draws tokens again that were drawn before.
 fn tokens(counter: &Counter) -> Finding {
     match (restored::behind(counter), restored::held_back(counter, Utc::now())) {
-        (Some(behind), _) => Finding::fail("tokens", behind, restored::REMEDY),
-        (None, Some(held_back)) => Finding::warn("tokens", held_back, "wait until then"),
+        (Some(behind), _) => Finding::fail("tokens", sentence(behind), sentence(restored::REMEDY)),
+        (None, Some(held_back)) => Finding::warn("tokens", sentence(held_back), "Wait until then."),
         (None, None) => {
-            Finding::ok("tokens", format!("drawn up to {}, and no daemon has seen a higher one", counter.last))
+            let found = format!("The latest fencing token is {}, and no daemon has seen a higher one.", counter.last);
+            Finding::ok("tokens", found)
         }
     }
 }
 
 fn disagreement(found: &[Disagreement]) -> Finding {
     if found.is_empty() {
-        return Finding::ok("schedules", "the same on all hosts");
+        return Finding::ok("schedules", "Job definitions are the same on all hosts.");
     }
     let jobs: Vec<_> = found.iter().map(|found| found.job.as_str()).collect();
-    let found = format!("hosts disagree about {}", jobs.join(", "));
-    Finding::warn("schedules", found, "copy the files and reload; `cronlatch status` has the hosts")
+    let found = format!("Hosts have different definitions of these jobs: {}.", jobs.join(", "));
+    let remedy = "Copy the same configuration to all hosts and reload. `cronlatch status` shows which hosts differ.";
+    Finding::warn("schedules", found, remedy)
 }
 
 /// Nothing runs if it is all of those that live.
 fn drained(drains: &[HostDrain], hosts: &[HostRow]) -> Finding {
     let is_drained = |host: &HostRow| drains.iter().any(|drain| drain.host == host.name);
-    let found: Vec<_> = drains.iter().map(|drain| format!("{} {}", drain.host, drain.in_words())).collect();
-    let found = found.join("; ");
+    let found: Vec<_> = drains.iter().map(|drain| format!("Host {} was {}.", drain.host, drain.in_words())).collect();
+    let found = found.join(" ");
+    let remedy = "Run `cronlatch hosts undrain HOST` to let a host run jobs again.";
     match drains {
-        [] => Finding::ok("drains", "no host is drained"),
+        [] => Finding::ok("drains", "No host is drained."),
         _ if !hosts.is_empty() && hosts.iter().all(is_drained) => {
-            Finding::fail("drains", format!("every live host is drained: {found}"), "`cronlatch hosts undrain HOST`")
+            Finding::fail("drains", format!("Every live host is drained, so no jobs can run. {found}"), remedy)
         }
-        _ => Finding::warn("drains", found, "`cronlatch hosts undrain HOST` when it is to run jobs again"),
+        _ => Finding::warn("drains", found, remedy),
     }
 }
 
 fn connections(hosts: usize, each: u32, most: i64) -> Finding {
-    let hosts = i64::try_from(hosts.max(1)).unwrap_or(i64::MAX);
-    let all = hosts.saturating_mul(i64::from(each));
-    let found = format!("{hosts} hosts with {each} each are {all}; the server takes {most}");
+    let hosts = hosts.max(1);
+    let all = i64::try_from(hosts).unwrap_or(i64::MAX).saturating_mul(i64::from(each));
+    let hosts = counted(hosts, "host");
+    let found = format!("Daemons use up to {all} of the server's {most} connections ({hosts}, {each} per host).");
     if all > most {
-        return Finding::fail("connections", found, "raise max_connections of the server, or use a pooler");
+        return Finding::fail(
+            "connections",
+            found,
+            "Raise the server's `max_connections`, or use a connection pooler.",
+        );
     }
     if all > most / 2 {
-        return Finding::warn("connections", found, "others need some, too");
+        return Finding::warn("connections", found, "Check that enough connections remain for other clients.");
     }
     Finding::ok("connections", found)
 }

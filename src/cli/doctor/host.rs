@@ -40,26 +40,31 @@ fn users(loaded: &Loaded) -> Finding {
     let user = |job: &crate::job::Job| job.process.user.clone().filter(|user| *user != own);
     let others: std::collections::BTreeSet<_> = loaded.jobs.iter().filter_map(|job| user(job)).collect();
     if others.is_empty() {
-        return Finding::ok("users", format!("all jobs run as {own}"));
+        return Finding::ok("users", format!("All jobs run as {own}."));
     }
     let others = others.into_iter().collect::<Vec<_>>().join(", ");
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("CapEff:")?.trim(), 16).ok());
     let has = |capability: u32| mask.is_some_and(|mask| mask & 1 << capability != 0);
     if has(CAP_SETUID) && has(CAP_SETGID) {
-        return Finding::ok("users", format!("jobs can run as {others}"));
+        return Finding::ok("users", format!("Jobs can run as {others}."));
     }
-    Finding::fail("users", format!("{own} can't run jobs as {others}"), "run the daemon, and this, as root")
+    let remedy = "Run the daemon and `cronlatch doctor` as root.";
+    Finding::fail("users", format!("User {own} cannot run jobs as {others}."), remedy)
 }
 
 /// Of this process: the unit's own may be others.
 fn limits(running: u64, descriptors: Option<u64>, processes: Option<u64>) -> Finding {
     let (files, tasks) = (DESCRIPTORS + DESCRIPTORS_EACH * running, PROCESSES_EACH * running);
     let shown = |limit: Option<u64>| limit.map_or_else(|| "unlimited".to_owned(), |limit| limit.to_string());
-    let found =
-        format!("descriptors {}, processes {}, for max_running_jobs = {running}", shown(descriptors), shown(processes));
+    let found = format!(
+        "Resource limits: {} open files and {} processes, with `max_running_jobs = {running}`.",
+        shown(descriptors),
+        shown(processes)
+    );
     if descriptors.is_some_and(|limit| limit < files) || processes.is_some_and(|limit| limit < tasks) {
-        let remedy = format!("raise LimitNOFILE to {files} and LimitNPROC to {tasks}, or lower max_running_jobs");
+        let remedy =
+            format!("Raise `LimitNOFILE` to {files} and `LimitNPROC` to {tasks}, or lower `max_running_jobs`.");
         return Finding::warn("limits", found, remedy);
     }
     Finding::ok("limits", found)
@@ -67,36 +72,41 @@ fn limits(running: u64, descriptors: Option<u64>, processes: Option<u64>) -> Fin
 
 fn cgroup(unit: &Path) -> Finding {
     match is_cgroup_delegated(unit) {
-        None => Finding::ok("cgroup", "the unit doesn't run here; trees are killed by walking them"),
-        Some(true) => Finding::ok("cgroup", "delegated: the kernel kills each run whole"),
+        None => {
+            Finding::ok("cgroup", "The systemd unit is not running. Jobs are stopped by scanning their process trees.")
+        }
+        Some(true) => {
+            Finding::ok("cgroup", "The cgroup is delegated, so the kernel can kill all of a run's processes.")
+        }
         Some(false) => {
-            let found = "not delegated to the unit: trees are killed by walking them only";
-            Finding::warn("cgroup", found, "write Delegate=yes in the unit; it needs Linux 5.14 and cgroup v2")
+            let found = "The cgroup is not delegated to the systemd unit. \
+                         Jobs are stopped only by scanning their process trees.";
+            Finding::warn("cgroup", found, "Set `Delegate=yes` in the unit. This requires Linux 5.14 and cgroup v2.")
         }
     }
 }
 
 fn clock(synchronised: std::io::Result<bool>) -> Finding {
     match synchronised {
-        Ok(true) => Finding::ok("clock", "synchronised"),
+        Ok(true) => Finding::ok("clock", "The system clock is synchronized."),
         Ok(false) => {
-            let remedy = "run chrony or systemd-timesyncd, on the database's host above all";
-            Finding::warn("clock", "nothing keeps this host's clock right", remedy)
+            let remedy = "Run chrony or systemd-timesyncd, especially on the database host.";
+            Finding::warn("clock", "The system clock is not synchronized.", remedy)
         }
-        Err(error) => Finding::warn("clock", format!("the kernel doesn't say whether it is right: {error}"), ""),
+        Err(error) => Finding::warn("clock", format!("Cannot check whether the clock is synchronized: {error}."), ""),
     }
 }
 
 /// `timezone = "local"` needs the name of the host's zone, and the jobs' own programs need its zone files.
 fn zones() -> Finding {
     if !tzdata::host_data().directory.join("UTC").exists() {
-        return Finding::warn("time zones", "this host has no time zone files for the jobs", "install tzdata");
+        return Finding::warn("time zones", "This host has no time zone files for jobs to use.", "Install tzdata.");
     }
     match iana_time_zone::get_timezone() {
-        Ok(local) => Finding::ok("time zones", format!("this host is in {local}")),
+        Ok(local) => Finding::ok("time zones", format!("This host's time zone is {local}.")),
         Err(_) => {
-            let remedy = "link /etc/localtime, or don't write timezone = \"local\"";
-            Finding::warn("time zones", "the time zone of this host is unknown", remedy)
+            let remedy = "Link /etc/localtime to a time zone file, or do not use `timezone = \"local\"`.";
+            Finding::warn("time zones", "Cannot determine this host's time zone.", remedy)
         }
     }
 }

@@ -19,14 +19,28 @@ use clap::Args;
 use super::store::{Missing, open_store};
 use super::table::{Column, Fit, table, width};
 use super::{Failure, print, print_json};
+use crate::clock::counted;
 use crate::config::{self, Loaded};
-use finding::{Finding, Status};
+use finding::{Finding, Status, sentence};
 
-const COLUMNS: [Column<'static>; 3] = [("STATE", Fit::Whole), ("CHECK", Fit::Whole), ("FOUND", Fit::Wraps)];
+const COLUMNS: [Column<'static>; 3] = [("STATE", Fit::Whole), ("CHECK", Fit::Whole), ("DETAILS", Fit::Wraps)];
 
 #[derive(Args, Debug)]
+#[command(after_help = "\
+Run this command as the user that the daemon runs as.
+
+Exit codes:
+  0   No check failed (there may be warnings)
+  69  A database check failed
+  71  A host check failed
+  78  A configuration check failed
+
+Examples:
+  cronlatch doctor
+  cronlatch doctor --config ./cronlatch.toml
+  cronlatch doctor --json | jq '.[] | select(.status != \"ok\")'")]
 pub(super) struct Doctor {
-    /// One JSON array of checks instead of a table
+    /// Print the checks as a JSON array instead of a table
     #[arg(long)]
     json: bool,
 }
@@ -43,14 +57,7 @@ impl Doctor {
         let failed: Vec<_> = findings.iter().filter(|finding| finding.status == Status::Fail).collect();
         match failed.first() {
             None => Ok(()),
-            Some(first) => {
-                let checks = if failed.len() == 1 {
-                    "1 check fails".to_owned()
-                } else {
-                    format!("{} checks fail", failed.len())
-                };
-                Err(first.area().failure(checks))
-            }
+            Some(first) => Err(first.area().failure(format!("{} failed", counted(failed.len(), "check")))),
         }
     }
 }
@@ -67,7 +74,7 @@ fn check_up(path: &Path, loaded: &Loaded) -> Vec<Finding> {
         match open_store(settings, timing.call_timeout(), Missing::IsRefused) {
             Ok(store) => findings.extend(database::findings(&store, settings, timing)),
             // It says what to do, as for a file on a network file system.
-            Err(failure) => findings.push(Finding::fail("database", failure.message().to_owned(), "")),
+            Err(failure) => findings.push(Finding::fail("database", sentence(failure.message()), "")),
         }
         if findings.iter().any(|finding| finding.check == "schema" && finding.status == Status::Ok) {
             // A store of its own, because connections belong to the runtime that opened them.

@@ -20,40 +20,41 @@ pub(super) fn findings(facts: &PostgresFacts) -> Vec<Finding> {
 }
 
 fn version(facts: &PostgresFacts) -> Finding {
-    let found = format!("PostgreSQL {}", facts.version);
+    let found = format!("Connected to PostgreSQL {}.", facts.version);
     if facts.version_number < OLDEST {
-        return Finding::fail("database", found, "use 13 or later");
+        return Finding::fail("database", found, "Upgrade to PostgreSQL 13 or later.");
     }
     Finding::ok("database", found)
 }
 
 fn pooler(facts: &PostgresFacts) -> Finding {
     if facts.keeps_sessions {
-        return Finding::ok("pooler", "none that changes sessions without being told of");
+        return Finding::ok("pooler", "No undeclared transaction pooler detected.");
     }
-    let found = "a pooler hands sessions from one transaction to the next";
-    Finding::fail("pooler", found, "write pooler = true, and direct_url for migrations, in [database]")
+    let found = "Detected a transaction pooler, which switches sessions between transactions.";
+    Finding::fail("pooler", found, "Under [database], set `pooler = true`, and set `direct_url` for migrations.")
 }
 
 fn writes(facts: &PostgresFacts) -> Finding {
     if facts.is_standby {
         return Finding::fail(
             "writes",
-            "the server is a hot standby, and takes none",
-            "name the primary in database.url",
+            "The server is a hot standby and does not accept writes.",
+            "Point `database.url` at the primary.",
         );
     }
     if facts.is_read_only {
-        let remedy = "ALTER ROLE or DATABASE .. RESET default_transaction_read_only";
-        return Finding::fail("writes", "default_transaction_read_only is on", remedy);
+        let remedy = "Run `ALTER ROLE ... RESET default_transaction_read_only`, or the same with `ALTER DATABASE`.";
+        return Finding::fail("writes", "`default_transaction_read_only` is on.", remedy);
     }
-    Finding::ok("writes", "a primary that takes them")
+    Finding::ok("writes", "The server is a primary and accepts writes.")
 }
 
 fn isolation(facts: &PostgresFacts) -> Finding {
-    let found = format!("transactions are {}", facts.isolation);
+    let found = format!("The transaction isolation level is {}.", facts.isolation);
     if facts.isolation != "read committed" {
-        let remedy = "lost races become errors that are tried again: RESET default_transaction_isolation";
+        let remedy = "At this level, concurrent claims cause errors and retries. \
+                      Reset `default_transaction_isolation` for the role or the database.";
         return Finding::warn("isolation", found, remedy);
     }
     Finding::ok("isolation", found)
@@ -61,19 +62,19 @@ fn isolation(facts: &PostgresFacts) -> Finding {
 
 fn timeout(facts: &PostgresFacts) -> Finding {
     match facts.statement_timeout_ms {
-        0 => Finding::ok("statement timeout", "none"),
+        0 => Finding::ok("statement timeout", "No statement timeout is set."),
         ms if ms < SHORTEST_STATEMENT_MS => {
-            let found = format!("statement_timeout is {ms} ms, less than calls may take");
-            Finding::warn("statement timeout", found, "ALTER ROLE .. SET statement_timeout = 0")
+            let found = format!("`statement_timeout` is {ms} ms, but some of cronlatch's queries can take longer.");
+            Finding::warn("statement timeout", found, "Run `ALTER ROLE ... SET statement_timeout = 0`.")
         }
-        ms => Finding::ok("statement timeout", format!("{ms} ms")),
+        ms => Finding::ok("statement timeout", format!("`statement_timeout` is {ms} ms.")),
     }
 }
 
 fn durability(facts: &PostgresFacts) -> Finding {
-    let found = format!("synchronous_commit is {}", facts.synchronous_commit);
+    let found = format!("`synchronous_commit` is {}.", facts.synchronous_commit);
     if facts.synchronous_commit == "off" {
-        let remedy = "a crash of the server forgets the last claims: ALTER ROLE .. SET synchronous_commit = on";
+        let remedy = "A server crash can lose the latest claims. Run `ALTER ROLE ... SET synchronous_commit = on`.";
         return Finding::warn("durability", found, remedy);
     }
     Finding::ok("durability", found)
@@ -81,10 +82,11 @@ fn durability(facts: &PostgresFacts) -> Finding {
 
 fn rights(facts: &PostgresFacts) -> Finding {
     if facts.missing_rights.is_empty() {
-        return Finding::ok("rights", "all that a daemon needs");
+        return Finding::ok("rights", "The database role has all required privileges.");
     }
     let missing = facts.missing_rights.join(", ");
-    Finding::fail("rights", format!("the role has no {missing}"), "GRANT them, as the tables' owner")
+    let found = format!("The database role lacks these privileges: {missing}.");
+    Finding::fail("rights", found, "Connect as the owner of the tables and `GRANT` them.")
 }
 
 #[cfg(test)]

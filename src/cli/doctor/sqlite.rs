@@ -19,12 +19,17 @@ pub(super) fn place(file: &Path) -> Vec<Finding> {
 
 pub(super) fn findings(facts: &SqliteFacts) -> Vec<Finding> {
     let journal = if facts.journal_mode == "wal" {
-        Finding::ok("journal", "WAL")
+        Finding::ok("journal", "The database is in WAL mode.")
     } else {
-        let found = format!("journal_mode is {}, not wal", facts.journal_mode);
-        Finding::fail("journal", found, "is the file system one with shared memory, and the folder writable?")
+        let found = format!("The SQLite `journal_mode` is {}, but must be wal.", facts.journal_mode);
+        Finding::fail(
+            "journal",
+            found,
+            "Check that the file system supports shared memory and that the directory is writable.",
+        )
     };
-    vec![Finding::ok("database", format!("SQLite {}, for the daemons of this machine", facts.version)), journal]
+    let found = format!("Using SQLite {}, which only daemons on this machine can share.", facts.version);
+    vec![Finding::ok("database", found), journal]
 }
 
 /// SQLite and the gate make files beside the database.
@@ -35,18 +40,18 @@ fn folder_finding(folder: &Path) -> Option<Finding> {
     if access(folder, Access::WRITE_OK | Access::EXEC_OK).is_err() {
         return Some(Finding::fail(
             "folder",
-            format!("{shown} is not writable for this user"),
-            format!("chown it, or run cronlatch as user {}", found.uid()),
+            format!("Directory {shown} is not writable by the current user."),
+            format!("Change its owner with `chown`, or run cronlatch as the user with ID {}.", found.uid()),
         ));
     }
     if mode & 0o002 != 0 && mode & 0o1000 == 0 {
         return Some(Finding::warn(
             "folder",
-            format!("everybody can write to {shown} (mode {mode:04o})"),
-            format!("chmod o-w {shown}"),
+            format!("Directory {shown} is world-writable (mode {mode:04o})."),
+            format!("Run `chmod o-w {shown}`."),
         ));
     }
-    Some(Finding::ok("folder", format!("{shown} is writable (mode {mode:04o})")))
+    Some(Finding::ok("folder", format!("Directory {shown} is writable (mode {mode:04o}).")))
 }
 
 fn space(folder: &Path) -> Option<Finding> {
@@ -55,10 +60,10 @@ fn space(folder: &Path) -> Option<Finding> {
 }
 
 fn judge_space(free: u64) -> Finding {
-    let found = format!("{} MiB free", free / 1024 / 1024);
+    let found = format!("The database's file system has {} MiB free.", free / 1024 / 1024);
     match free {
-        free if free < NONE => Finding::fail("space", found, "make room: commits fail"),
-        free if free < LITTLE => Finding::warn("space", found, "make room"),
+        free if free < NONE => Finding::fail("space", found, "Free some disk space now, or commits will fail."),
+        free if free < LITTLE => Finding::warn("space", found, "Free some disk space."),
         _ => Finding::ok("space", found),
     }
 }

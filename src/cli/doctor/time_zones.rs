@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::finding::Finding;
+use super::finding::{Finding, sentence};
 use crate::config::Loaded;
 use crate::job::tzdata::{self, Version};
 use crate::operator::time_zones::TzdataReport;
@@ -14,22 +14,27 @@ pub(super) fn installed(loaded: &Loaded) -> Finding {
     let (host, bundled) = (tzdata::host_data(), Version::bundled());
     let directory = host.directory.display();
     let Some(version) = &host.version else {
-        let found = format!("using the bundled {bundled}: {directory} is missing or has no version");
-        return Finding::warn(CHECK, found, "install tzdata, with tzdata.zi or +VERSION, to receive rule updates");
+        let found = format!("Using the bundled tzdata {bundled} because {directory} is missing or has no version.");
+        return Finding::warn(
+            CHECK,
+            found,
+            "To receive rule updates, install a tzdata package that includes `tzdata.zi` or `+VERSION`.",
+        );
     };
     if host.preferred_version().is_none() {
-        return Finding::ok(CHECK, format!("using the bundled {bundled}; {directory} has the older {version}"));
+        let found = format!("Using the bundled tzdata {bundled} because {directory} has the older {version}.");
+        return Finding::ok(CHECK, found);
     }
     let zones =
         loaded.jobs.iter().map(|job| job.schedule.zone()).chain(loaded.settings.iter().map(|it| it.daemon.timezone));
     let zones: BTreeMap<_, _> = zones.filter(|zone| !tzdata::is_fixed(*zone)).map(|zone| (zone.name(), zone)).collect();
     let errors: Vec<_> = zones.into_values().filter_map(|zone| host.offsets(zone).err()).collect();
-    let found = format!("using {version} from {directory}");
+    let found = format!("Using tzdata {version} from {directory}");
     if errors.is_empty() {
-        return Finding::ok(CHECK, format!("{found}; {bundled} is bundled"));
+        return Finding::ok(CHECK, format!("{found} (the bundled version is {bundled})."));
     }
     let found = format!("{found}, but the bundled {bundled} for some zones: {}", errors.join("; "));
-    Finding::warn(CHECK, found, "reinstall tzdata")
+    Finding::warn(CHECK, sentence(found), "Reinstall tzdata.")
 }
 
 /// The cluster's rules and the versions of its hosts.
@@ -38,23 +43,23 @@ pub(super) fn shared(store: &SharedStore, loaded: &Loaded) -> Option<Finding> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     let report = match runtime.block_on(TzdataReport::read(store, &loaded.jobs)) {
         Ok(report) => report,
-        Err(error) => return Some(Finding::fail(CHECK, error.to_string(), "")),
+        Err(error) => return Some(Finding::fail(CHECK, sentence(error), "")),
     };
     if !report.mismatches.is_empty() {
-        let found: Vec<_> = report.mismatches.iter().map(ToString::to_string).collect();
-        return Some(Finding::warn(CHECK, found.join(". "), "upgrade cronlatch on those hosts"));
+        let found: Vec<_> = report.mismatches.iter().map(sentence).collect();
+        return Some(Finding::warn(CHECK, found.join(" "), "Upgrade cronlatch on those hosts."));
     }
     let zones = report.zones.iter().map(|history| format!("{} for {}", history.latest().rules.version, history.zone()));
     let in_use = match zones.collect::<Vec<_>>().join(", ") {
-        zones if zones.is_empty() => "the cluster has no rules for the jobs of this host".to_owned(),
-        zones => format!("the cluster uses {zones}"),
+        zones if zones.is_empty() => "The cluster has no stored time zone rules for this host's jobs.".to_owned(),
+        zones => format!("The cluster uses tzdata {zones}."),
     };
     let outdated = report.outdated_hosts().join(", ");
     Some(match report.newest_version().filter(|_| !outdated.is_empty()) {
         None => Finding::ok(CHECK, in_use),
         Some(newest) => {
-            let found = format!("{in_use}; tzdata is older than {newest} on {outdated}");
-            Finding::warn(CHECK, found, "update tzdata or cronlatch on those hosts")
+            let found = format!("{in_use} These hosts have tzdata older than {newest}: {outdated}.");
+            Finding::warn(CHECK, found, "Update tzdata or cronlatch on them.")
         }
     })
 }
