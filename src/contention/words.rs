@@ -16,7 +16,7 @@ pub fn who(what: Option<&str>, host: Option<&str>) -> String {
     match (what, host) {
         (Some(what), Some(host)) => format!("{what} on {host}"),
         (Some(one), None) | (None, Some(one)) => one.to_owned(),
-        (None, None) => "somebody".to_owned(),
+        (None, None) => "an unknown holder".to_owned(),
     }
 }
 

@@ -98,8 +98,8 @@ fn a_command_that_held_a_trigger_off_is_named(database: &Database, fleet: &mut F
     let show = ask(&config, &["runs", "show", &skipped.id]).stdout;
     assert!(show.lines().any(|line| line.starts_with("blocked by") && line.contains(&who)), "{show}");
     let text = ask(&config, &["contention", "shared"]).stdout;
-    assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by pid {pid}")), "{text}");
-    assert!(text.contains(&format!(": sleep on web-1 (pid {pid}) since ")), "{text}");
+    assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by PID {pid}")), "{text}");
+    assert!(text.contains(&format!(": sleep on web-1 (PID {pid}) since ")), "{text}");
     let reports = [
         ask(&config, &["contention", "shared", "--json"]).objects()[0]["held_off_triggers"][0].clone(),
         ask(&config, &["why", "report", &shown, "--json"]).objects()[0].clone(),

@@ -51,15 +51,15 @@ pub(super) fn read_files(paths: &[PathBuf]) -> Result<Read, Failure> {
             continue;
         }
         let name = path.display().to_string();
-        let file = File::open(path).map_err(|error| Failure::usage(format!("{name} can't be read: {error}")))?;
+        let file = File::open(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
         let mut file = BufReader::new(file);
         refuse_packed(path, &mut file)?;
         read.lines(&name, &mut file)?;
     }
     if read.events == 0 {
         return Err(Failure::usage(
-            "no event of cronlatch in these logs: hosts write such with `format = \"json\"` under [log], and with \
-             `journalctl -o json -u cronlatch` those in a journal can be had",
+            "no cronlatch JSON events found in these logs; set `format = \"json\"` under [log], or export the journal \
+             with `journalctl -o json -u cronlatch`",
         ));
     }
     Ok(read)
@@ -83,16 +83,16 @@ fn journal(since: DateTime<Utc>, matches: &[String]) -> Result<Read, Failure> {
     arguments.push(format!("--since=@{}", since.timestamp()));
     arguments.extend_from_slice(matches);
     let unavailable = |what: String| {
-        Failure::unavailable(format!("journalctl {what}; with the logs in files, name them after --from-log"))
+        Failure::unavailable(format!("cannot read the journal: {what}; use `--from-log` to read log files instead"))
     };
-    let mut reader =
-        Reader::start("journalctl", &arguments).map_err(|error| unavailable(format!("can't be run: {error}")))?;
+    let mut reader = Reader::start("journalctl", &arguments)
+        .map_err(|error| unavailable(format!("cannot run `journalctl`: {error}")))?;
     let mut read = Read::default();
     read.lines("the journal", reader.output())?;
     match reader.finish() {
         Ok(status) if status.success() => Ok(read),
-        Ok(status) => Err(unavailable(format!("ended with {status}"))),
-        Err(error) => Err(unavailable(format!("can't be waited for: {error}"))),
+        Ok(status) => Err(unavailable(format!("`journalctl` failed ({status})"))),
+        Err(error) => Err(unavailable(format!("cannot wait for `journalctl`: {error}"))),
     }
 }
 
@@ -101,10 +101,10 @@ fn refuse_packed(path: &Path, file: &mut impl BufRead) -> Result<(), Failure> {
     const PACKED: [(&[u8], &str); 4] =
         [(b"\x1f\x8b", "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ", "xzcat"), (b"BZh", "bzcat")];
     let name = path.display();
-    let begin = file.fill_buf().map_err(|error| Failure::usage(format!("{name} can't be read: {error}")))?;
+    let begin = file.fill_buf().map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
     match PACKED.iter().find(|(magic, _)| begin.starts_with(magic)) {
         Some((_, unpack)) => Err(Failure::usage(format!(
-            "{name} is packed: unpack it first, as in `{unpack} {name} | cronlatch contention --from-log - FILE..`"
+            "cannot read {name}: the file is compressed; use `{unpack} {name} | cronlatch contention --from-log -`"
         ))),
         None => Ok(()),
     }
@@ -118,7 +118,7 @@ impl Read {
         loop {
             line.clear();
             let length = input.read_until(b'\n', &mut line);
-            if length.map_err(|error| Failure::usage(format!("{name} can't be read: {error}")))? == 0 {
+            if length.map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))? == 0 {
                 break;
             }
             count += 1;
@@ -130,7 +130,9 @@ impl Read {
             }
         }
         if broken > 0 {
-            say(&format!("{name}: {broken} of {count} lines are no JSON and were left out, line {first_broken} first"));
+            say(&format!(
+                "{name}: skipped {broken} of {count} lines that are not valid JSON events, first at line {first_broken}"
+            ));
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use super::instant::{Side, Typed, typed};
 use super::names::require_lock;
 use super::store::Opened;
 use super::table::width;
-use super::{Failure, print, print_json};
+use super::{Failure, print, print_json, when};
 use crate::config;
 use crate::contention::{LockReport, Tally, Window};
 use crate::lock::Resource;
@@ -26,23 +26,32 @@ use crate::store;
 const PARTS: u32 = 24;
 
 #[derive(Args, Debug)]
+#[command(after_help = "\
+Use this command to find which job blocked another. Locks that blocked the most
+triggers are listed first. A job's default lock is named job:NAME.
+
+Examples:
+  cronlatch contention
+  cronlatch contention job:backup --since 7d
+  cronlatch contention --from-log web-1.log web-2.log
+  cronlatch contention --from-journal --since 2h --json")]
 pub(super) struct Contention {
-    /// Only this lock
+    /// Show only this lock [default: all locks]
     #[arg(conflicts_with = "lock")]
     resource: Option<String>,
-    /// Only this lock
+    /// Show only this lock (same as the RESOURCE argument)
     #[arg(long, value_name = "RESOURCE")]
     lock: Option<String>,
-    /// What happened from this instant or day on, or from so long ago on [default: 24h; all that the logs hold]
-    #[arg(long, value_name = "INSTANT", value_parser = typed)]
+    /// Show activity since a time, a date or a duration ago, such as 2h [default: 24h, or all with `--from-log`]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
     since: Option<Typed>,
-    /// Read JSON logs of any hosts instead of the database; - for standard input
+    /// Read JSON log files from one or more hosts instead of the database. Use `-` for standard input
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "from_journal")]
     from_log: Vec<PathBuf>,
-    /// Read this host's journal instead of the database
+    /// Read this host's systemd journal instead of the database
     #[arg(long)]
     from_journal: bool,
-    /// One JSON array instead of text
+    /// Print a JSON array with one object per lock instead of text
     #[arg(long)]
     json: bool,
 }
@@ -57,6 +66,20 @@ struct Found {
 }
 
 impl Found {
+    /// The first line of the report: its period and source.
+    fn heading(&self) -> String {
+        let (Window { from, to, .. }, source) = (self.window, self.source);
+        let since = when::people(from);
+        if self.opened.is_some() {
+            return format!("Lock activity in {source} since {since} ({}).\n", when::relative(from, to));
+        }
+        let until = when::people(to);
+        format!(
+            "Lock activity in {source} from {since} to {until}.\n\
+             Times marked \"ago\" count back from the end of this period.\n"
+        )
+    }
+
     /// Refuses a lock that is not known where this was found.
     fn require(&self, lock: &Resource, path: &Path) -> Result<(), Failure> {
         if let Some(opened) = &self.opened {
@@ -67,7 +90,7 @@ impl Found {
             return Ok(());
         }
         let (source, meant) = (self.source, did_you_mean(lock.as_str(), known));
-        Err(Failure::usage(format!("{source} say nothing of a lock {:?}{meant}", lock.as_str())))
+        Err(Failure::usage(format!("no lock {:?} in {source}{meant}", lock.as_str())))
     }
 }
 
@@ -91,7 +114,7 @@ impl Contention {
         if self.json {
             return print_json(&reports.iter().map(|report| objects::object(report, found.window)).collect::<Vec<_>>());
         }
-        print(&text::text(&reports, found.window, found.source, width()))
+        print(&text::text(&reports, found.window, &found.heading(), width()))
     }
 
     fn of_tables(&self, path: &Path, lock: Option<&Resource>) -> Result<Found, Failure> {

@@ -13,11 +13,11 @@ use crate::contention::{Blocker, HeldOffTrigger, LockReport, Spread, Window, bar
 /// Locks that held nothing off, a line each.
 const QUIET: [Column<'static>; 6] = [
     ("LOCK", Fit::Wraps),
-    ("GOT", Fit::Whole),
+    ("ACQUIRED", Fit::Whole),
     ("MEDIAN", Fit::Whole),
-    ("99 %", Fit::Whole),
-    ("LONGEST", Fit::Whole),
-    ("HELD WHEN", Fit::Whole),
+    ("P99", Fit::Whole),
+    ("MAX", Fit::Whole),
+    ("USAGE", Fit::Whole),
 ];
 
 /// So many groups of triggers, losses and hosts are told of a lock; `--json` has all.
@@ -25,11 +25,10 @@ const MOST: usize = 5;
 
 const BAR: usize = 20;
 
-pub(super) fn text(reports: &[LockReport], window: Window, source: &str, width: Option<usize>) -> String {
-    let from = format!("{} ({})", when::people(window.from), when::relative(window.from, window.to));
-    let mut text = format!("since {from}, by {source}\n");
+pub(super) fn text(reports: &[LockReport], window: Window, heading: &str, width: Option<usize>) -> String {
+    let mut text = heading.to_owned();
     if reports.is_empty() {
-        return text + "\nno lock was held, and no trigger held off\n";
+        return text + "\nNo lock was held and no trigger was blocked.\n";
     }
     let (told, quiet): (Vec<_>, Vec<_>) = reports.iter().partition(|report| is_told(report));
     for report in told {
@@ -38,7 +37,8 @@ pub(super) fn text(reports: &[LockReport], window: Window, source: &str, width: 
     }
     if !quiet.is_empty() {
         let rows: Vec<_> = quiet.into_iter().map(cells).collect();
-        text.push_str(&format!("\nlocks that held nothing off:\n{}", table(&QUIET, &rows, width)));
+        text.push_str("\nLocks that blocked no triggers (MEDIAN, P99 and MAX are hold times):\n");
+        text.push_str(&table(&QUIET, &rows, width));
     }
     text
 }
@@ -60,74 +60,65 @@ fn cells(report: &LockReport) -> Vec<String> {
     ]
 }
 
-fn triggers(count: usize) -> String {
-    if count == 1 { "1 trigger".to_owned() } else { format!("{count} triggers") }
-}
-
+/// The report on one lock. Blocked jobs come first because they are what most readers are looking for.
 fn one(report: &LockReport, window: Window, width: Option<usize>) -> String {
     let now = window.to;
+    let blocked = counted(report.held_off.len(), "trigger");
+    let head = format!("Lock {}: acquired {}, {blocked} blocked", report.lock, times(report.grants));
+    let mut lines: Vec<Named> = vec![(None, head)];
+    lines.extend(held_off(&report.held_off, now));
+    lines.extend(spread("  wait time", report.waits, &format!(" ({} waited)", counted(report.waits.count, "trigger"))));
+    if let Some(holder) = &report.holder {
+        let pid = holder.command.as_ref().and_then(|command| command.pid).map(in_brackets).unwrap_or_default();
+        let who = who(holder.what().as_deref(), holder.host.as_deref());
+        lines.push((Some("  held by"), format!("{who}{pid} since {}", at(holder.since, now))));
+    }
+    lines.extend(spread("  hold time", report.held, ""));
     let percent = (report.share * 100.0).round();
-    let sign = (window.to - window.from).to_std().unwrap_or_default() / window.parts.max(1);
-    let head = format!("{}: got {}, {} held off", report.lock, times(report.grants), triggers(report.held_off.len()));
-    let mut lines: Vec<Named> = vec![
-        (None, head),
-        (
-            Some("  held when"),
-            format!("{}  {percent} % of the time; a sign is {}", spark_line(&report.parts), human(sign)),
-        ),
-    ];
-    lines.extend(spread("  held for", report.held, ""));
+    let interval = human((window.to - window.from).to_std().unwrap_or_default() / window.parts.max(1));
+    lines.push((Some("  usage"), spark_line(&report.parts)));
+    lines.push((Some(""), format!("Held {percent}% of the time. Each bar covers {interval}.")));
     let most = report.hosts.first().map_or(1, |host| host.grants);
     let hosts = report.hosts.iter().take(MOST).enumerate().map(|(place, host)| {
         let bar = bar(host.grants, most, BAR);
         (
-            Some(if place == 0 { "  got by" } else { "" }),
-            format!("{bar:<BAR$}  {} {}, for {}", host.host, times(host.grants), human(host.held)),
+            Some(if place == 0 { "  hosts" } else { "" }),
+            format!("{bar:<BAR$}  {}: {}, {} in total", host.host, times(host.grants), human(host.held)),
         )
     });
     lines.extend(hosts);
     lines.extend(rest(report.hosts.len(), "host"));
-    if let Some(holder) = &report.holder {
-        let pid = holder.command.as_ref().and_then(|command| command.pid).map(in_brackets).unwrap_or_default();
-        let who = who(holder.what().as_deref(), holder.host.as_deref());
-        lines.push((Some("  now"), format!("{who}{pid} since {}", at(holder.since, now))));
-    }
-    lines.extend(held_off(&report.held_off, now));
-    lines.extend(spread("  waited", report.waits, &format!("{}: ", triggers(report.waits.count))));
     if report.expired + report.taken_over > 0 {
         lines.push((
             Some("  expired"),
-            format!("{}; taken over {}", times(report.expired), times_or_never(report.taken_over)),
+            format!("{}, {}", counted(report.expired, "lease"), counted(report.taken_over, "takeover")),
         ));
     }
     lines.extend(report.lost.iter().rev().take(MOST).map(|loss| {
         let who = who(Some(&loss.job), loss.host.as_deref());
-        (Some("  lost"), format!("{who} at {}: {}, run {}", at(loss.at, now), loss.reason, loss.run))
+        (Some("  lost run"), format!("{who} at {}: {}, run {}", at(loss.at, now), loss.reason, loss.run))
     }));
     lines.extend(rest(report.lost.len(), "lost run"));
     lines.iter().map(|line| paragraph(line, width)).collect()
-}
-
-fn times_or_never(count: usize) -> String {
-    if count == 0 { "never".to_owned() } else { times(count) }
 }
 
 fn at(at: DateTime<Utc>, now: DateTime<Utc>) -> String {
     format!("{} ({})", when::people(at), when::relative(at, now))
 }
 
-fn spread(name: &'static str, spread: Spread, head: &str) -> Option<Named> {
+fn spread(name: &'static str, spread: Spread, suffix: &str) -> Option<Named> {
     let Spread { count, median, p99, longest, .. } = spread;
     let [median, p99, longest] = [median, p99, longest].map(human);
-    (count > 0).then(|| (Some(name), format!("{head}median {median}, 99 % {p99}, longest {longest}")))
+    (count > 0).then(|| (Some(name), format!("median {median}, p99 {p99}, max {longest}{suffix}")))
 }
 
 fn rest(count: usize, what: &str) -> Option<Named> {
-    (count > MOST).then(|| (Some(""), format!("and {}: see --json", counted(count - MOST, &format!("more {what}")))))
+    let more = || counted(count - MOST, &format!("more {what}"));
+    (count > MOST).then(|| (Some(""), format!("... and {}. Use `--json` to see all.", more())))
 }
 
 fn in_brackets(pid: i32) -> String {
-    format!(" (pid {pid})")
+    format!(" (PID {pid})")
 }
 
 /// Which jobs' triggers were held off by whom: each pair with the last of them.
@@ -140,17 +131,17 @@ fn held_off(all: &[HeldOffTrigger], now: DateTime<Utc>) -> Vec<Named> {
     groups.sort_by_key(|(_, triggers)| std::cmp::Reverse(triggers.len()));
     let count = groups.len();
     let told = groups.into_iter().take(MOST).flat_map(|((job, by), triggers)| {
-        let head = format!("{job} {} by {by}: {}", times(triggers.len()), fates(triggers.iter().copied()));
-        [(Some("  held off"), head)].into_iter().chain(triggers.last().map(|last| (Some(""), newest(last, now))))
+        let head = format!("{job} was blocked {} by {by}: {}", times(triggers.len()), fates(triggers.iter().copied()));
+        [(Some("  blocked"), head)].into_iter().chain(triggers.last().map(|last| (Some(""), newest(last, now))))
     });
-    told.chain(rest(count, "such pair")).collect()
+    told.chain(rest(count, "job/holder pair")).collect()
 }
 
 fn newest(last: &HeldOffTrigger, now: DateTime<Utc>) -> String {
     let Blocker { run, held, left, command, .. } = &last.by;
-    let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
+    let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by PID {pid}"));
     let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
-    let held = held.map(|held| format!(", held for {}", human(held))).unwrap_or_default();
-    let left = left.map(|left| format!(", {} left", human(left))).unwrap_or_default();
-    format!("the last {}{run}{held}{left}", at(last.at, now))
+    let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
+    let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
+    format!("most recently at {}{run}{held}{left}", at(last.at, now))
 }
