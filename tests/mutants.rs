@@ -30,14 +30,14 @@ const MUTANTS: [Mutant; 8] = [
         file: "migrations/postgres/0001_initial.sql",
         rule: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
         instead: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    UPDATE distributed_locks SET expires_at = expires_at - interval '2 seconds' WHERE resource = p_resource AND released_at IS NULL AND expires_at < cronlatch_now_v1() + interval '2 seconds';\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
-        promise: "no lock of a dead host is taken before its TTL is over",
+        promise: "a dead host's lock is not taken over before it expires",
     },
     Mutant {
         name: "the end of a run frees its lock, whoever has that by now",
         file: "migrations/postgres/0004_operators.sql",
         rule: "    SELECT * INTO l FROM distributed_locks\n    WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL FOR UPDATE;\n    IF FOUND THEN\n        lock := CASE",
         instead: "    SELECT * INTO l FROM distributed_locks\n    WHERE resource = p_resource AND released_at IS NULL FOR UPDATE;\n    IF FOUND THEN\n        lock := CASE",
-        promise: "nothing runs beside another under one lock",
+        promise: "runs that share a lock never overlap",
     },
     Mutant {
         name: "a claim takes the lock, but not the trigger",
@@ -51,35 +51,35 @@ const MUTANTS: [Mutant; 8] = [
         file: "src/run/attempt.rs",
         rule: "OnLeaseLost::Kill => deadline.kill_at,",
         instead: "OnLeaseLost::Kill => BootInstant::NEVER,",
-        promise: "nothing runs beside another under one lock",
+        promise: "runs that share a lock never overlap",
     },
     Mutant {
         name: "a run is over when its own process is",
         file: "src/shim/guard/watch/mod.rs",
         rule: "if reaping.is_alone && self.exit.is_some() {",
         instead: "if self.exit.is_some() {",
-        promise: "nothing runs beside another under one lock",
+        promise: "runs that share a lock never overlap",
     },
     Mutant {
         name: "nobody looks for runs of dead hosts",
         file: "src/daemon/recovery.rs",
         rule: "if shared.clock.is_doubted() || shared.tokens.is_behind() {",
         instead: "if shared.clock.is_doubted() || !shared.tokens.is_behind() {",
-        promise: "in the end nothing is open or locked",
+        promise: "no runs, locks or daemons remain active at the end",
     },
     Mutant {
         name: "nobody looks for triggers that have no row",
         file: "src/daemon/catch_up.rs",
         rule: "    while shared.clock.is_doubted() || !shared.is_firm() {",
         instead: "    if !names.is_empty() {\n        return BTreeSet::new();\n    }\n    while shared.clock.is_doubted() || !shared.is_firm() {",
-        promise: "each trigger has a run, or is said to be missed",
+        promise: "every trigger has a run or is recorded as missed",
     },
     Mutant {
         name: "whoever fails is said to have done its work",
         file: "src/run/ending.rs",
         rule: "(None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Failed, None),",
         instead: "(None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Succeeded, None),",
-        promise: "the history says what really happened",
+        promise: "the run history matches what the jobs did",
     },
 ];
 
@@ -120,7 +120,7 @@ fn survives(mutant: &Mutant) -> Option<String> {
         command.args(["selftest", "--chaos", "--for", "2m", "--seed", seed, "--config"]).arg(config);
         let output = command.env("TMPDIR", scratch.path()).stdin(Stdio::null()).output().unwrap();
         said += &String::from_utf8_lossy(&output.stdout);
-        if said.contains(&format!("broken: {}", mutant.promise)) {
+        if said.contains(&format!("Violated: {}", mutant.promise)) {
             eprintln!("found with seed {seed}: {}", mutant.name);
             return None;
         }

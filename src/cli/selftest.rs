@@ -38,31 +38,41 @@ const GRACE: Duration = Duration::from_secs(5);
 const TOLD: usize = 20;
 
 #[derive(Args, Debug)]
-#[command(
-    after_help = "It uses a schema of its own, or a file of SQLite beside yours, and removes it. Ctrl-C ends it early. Exit codes: 0 all promises \
-                        were kept; 1 one was broken, and everything is left for a look; 69 the database is away"
-)]
+#[command(after_help = "\
+The test starts its own daemons on this machine. It uses a temporary PostgreSQL
+schema, or a temporary SQLite file next to yours, and removes it afterwards.
+Press Ctrl-C to stop early and check the results so far.
+
+Exit codes:
+  0   All guarantees held
+  1   A guarantee was violated; the test data and logs are kept for inspection
+  69  The database is unreachable
+
+Examples:
+  cronlatch selftest
+  cronlatch selftest --chaos --for 10m --hosts 5
+  cronlatch selftest --chaos --seed 42 --keep")]
 pub(super) struct Selftest {
-    /// Break things on purpose: kill, stop, cut off; without it the hosts are left in peace
+    /// Inject faults: kill and suspend processes, and disrupt database connections
     #[arg(long)]
     chaos: bool,
-    /// For how long; a minute more to put everything in order
+    /// How long to run the test. Final recovery can take another minute
     #[arg(long = "for", value_name = "DURATION", value_parser = duration, default_value = "1m")]
     lasts: Duration,
-    /// How many hosts
+    /// Number of simulated hosts, from 2 to 20
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(2..=20), default_value_t = 3)]
     hosts: u8,
-    /// Which faults come in which order [default: drawn]
+    /// Seed that selects the faults and their order. Reuse it to repeat a test [default: random]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
-    /// Leave tables, logs and what the jobs wrote
+    /// Keep the temporary schema or SQLite file, the daemon logs and the files that the test jobs wrote
     #[arg(long)]
     keep: bool,
-    /// One JSON object instead of tables
+    /// Print the result as JSON instead of tables
     #[arg(long)]
     json: bool,
-    /// The folder of the first process
-    #[arg(long, hide = true, value_name = "FOLDER")]
+    /// Internal: run the test in this directory, which the parent process created
+    #[arg(long, hide = true, value_name = "DIRECTORY")]
     within: Option<PathBuf>,
 }
 
@@ -75,7 +85,7 @@ impl Selftest {
             let password_file = settings.database.password_file.clone();
             return in_runtime(self.play(folder, password_file, options));
         }
-        let caller = Caller::take().map_err(|error| Failure::bug(format!("can't block signals: {error}")))?;
+        let caller = Caller::take().map_err(|error| Failure::bug(format!("cannot block signals: {error}")))?;
         let name = format!("cronlatch_selftest_{}", std::process::id());
         let (folder, sandbox) = (std::env::temp_dir().join(&name), Sandbox::new(&options.location, &name)?);
         // The second process works elsewhere.
@@ -86,10 +96,7 @@ impl Selftest {
     /// Makes room, lets the second process play, and clears away.
     async fn stage(&self, path: &Path, folder: &Path, sandbox: &Sandbox, caller: &Caller) -> Result<Done, Failure> {
         DirBuilder::new().mode(0o700).create(folder).map_err(|error| {
-            Failure::host(format!(
-                "can't make {}: {error}; set TMPDIR to a folder that can be written",
-                folder.display()
-            ))
+            Failure::host(format!("cannot create {}: {error}; set `TMPDIR` to a writable directory", folder.display()))
         })?;
         if let Err(error) = sandbox.make().await {
             // Empty by now, and nobody asks a database twice that doesn't answer.
@@ -98,20 +105,24 @@ impl Selftest {
         }
         let played = self.play_within(path, folder, caller).await;
         if self.keep || matches!(played, Ok(Done::Code(1))) {
-            say(&format!("{} and {} are left for a look; remove them yourself", folder.display(), sandbox.in_words()));
+            say(&format!(
+                "kept {} and {} for inspection; remove them when you are done",
+                folder.display(),
+                sandbox.in_words()
+            ));
             return played;
         }
         if let Err(error) = sandbox.remove().await {
-            say(&format!("{} could not be removed: {error}", sandbox.in_words()));
+            say(&format!("cannot remove {}: {error}", sandbox.in_words()));
         }
         if let Err(error) = remove_dir_all(folder) {
-            say(&format!("{} could not be removed: {error}", folder.display()));
+            say(&format!("cannot remove {}: {error}", folder.display()));
         }
         played
     }
 
     async fn play_within(&self, path: &Path, folder: &Path, caller: &Caller) -> Result<Done, Failure> {
-        let cannot = |error: std::io::Error| Failure::bug(format!("can't start a process: {error}"));
+        let cannot = |error: std::io::Error| Failure::bug(format!("cannot start the self-test process: {error}"));
         let seed = self.seed.unwrap_or_else(|| fastrand::u64(0..1_000_000));
         let mut argv = vec!["/proc/self/exe".into(), "selftest".into(), "--config".into(), path.as_os_str().to_owned()];
         argv.extend(["--within".into(), folder.as_os_str().to_owned()]);
@@ -137,7 +148,7 @@ impl Selftest {
         let end = tokio::select! {
             // What is left behind are daemons that did not stop, which was told.
             end = run_unlocked(&spawner, &request, streams, None, &mut handed_on, drop) => end,
-            () = hand_on(&mut signals, &to, false, &mut ended_by) => unreachable!("it waits for ever"),
+            () = hand_on(&mut signals, &to, false, &mut ended_by) => unreachable!("signal forwarding never returns"),
         };
         Ok(Done::of(end, ended_by))
     }
@@ -172,9 +183,9 @@ impl Selftest {
 /// Hears an interrupt, by which it is enough; comes back at the second.
 async fn interrupted(enough: &CancellationToken) -> Result<Done, Failure> {
     let signals = Signals::new([SIGINT]);
-    let mut signals = signals.map_err(|error| Failure::bug(format!("can't listen for signals: {error}")))?;
+    let mut signals = signals.map_err(|error| Failure::bug(format!("cannot listen for signals: {error}")))?;
     signals.next().await;
-    say("it is enough: what there is by now is judged; interrupt once more to break it off");
+    say("stopping early and checking the results so far; press Ctrl-C again to abort");
     enough.cancel();
     signals.next().await;
     Ok(Done::Interrupt)
@@ -186,23 +197,22 @@ fn in_words(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
     if !outcome.faults.is_empty() {
         let row = |(fault, count): (&Fault, &usize)| vec![fault.in_words().to_owned(), count.to_string()];
         let rows: Vec<_> = outcome.faults.iter().map(row).collect();
-        text += &table(&[("FAULT", Fit::Wraps), ("TIMES", Fit::Whole)], &rows, width());
+        text += &table(&[("FAULT", Fit::Wraps), ("COUNT", Fit::Whole)], &rows, width());
         text += "\n";
     }
     let broken = |rule| verdict.violations.iter().filter(|violation| violation.rule == rule).count();
     let kept = |rule| match broken(rule) {
-        0 => "kept".to_owned(),
-        times => format!("BROKEN {}", counted(times, "time")),
+        0 => "passed".to_owned(),
+        times => format!("FAILED ({})", counted(times, "violation")),
     };
     let rows: Vec<_> = Rule::ALL.into_iter().map(|rule| vec![rule.in_words().to_owned(), kept(rule)]).collect();
-    text += &table(&[("PROMISE", Fit::Wraps), ("", Fit::Whole)], &rows, width());
+    text += &table(&[("GUARANTEE", Fit::Wraps), ("RESULT", Fit::Whole)], &rows, width());
+    let (location, duration) = (sandbox.in_words(), human(plan.lasts));
+    text +=
+        &format!("\nTested {} hosts in {location} (planned duration {duration}, seed {}).\n", plan.hosts, plan.seed);
     text += &format!(
-        "\n{} hosts, {}, seed {}, {}.\n{} triggers: {} ran, {} were held off, {} came while nobody could take them and are said to be missed.\n",
-        plan.hosts,
-        human(plan.lasts),
-        plan.seed,
-        sandbox.in_words(),
-        verdict.triggers,
+        "Checked {}: {} ran, {} blocked, {} recorded as missed because no host was available.\n",
+        counted(verdict.triggers, "trigger"),
         verdict.ran,
         verdict.held_off,
         verdict.missed,
@@ -210,18 +220,18 @@ fn in_words(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
     let ttl = human(lease_timing().ttl().get());
     match verdict.takeovers.as_slice() {
         [] => {}
-        [one] => text += &format!("1 lock of a dead host was taken over after {}; the TTL is {ttl}.\n", human(*one)),
+        [one] => text += &format!("A dead host's lock was taken over after {}. The TTL is {ttl}.\n", human(*one)),
         [first, .., last] => {
             let (count, first, last) = (verdict.takeovers.len(), human(*first), human(*last));
             text +=
-                &format!("{count} locks of dead hosts were taken over after {first} to {last}; the TTL is {ttl}.\n");
+                &format!("{count} locks of dead hosts were taken over after {first} to {last}. The TTL is {ttl}.\n");
         }
     }
     for violation in verdict.violations.iter().take(TOLD) {
-        text += &format!("\nbroken: {}\n    {}\n", violation.rule.in_words(), violation.what);
+        text += &format!("\nViolated: {}\n    {}\n", violation.rule.in_words(), violation.what);
     }
     if verdict.violations.len() > TOLD {
-        text += &format!("\nand {} more\n", verdict.violations.len() - TOLD);
+        text += &format!("\n... and {}.\n", counted(verdict.violations.len() - TOLD, "more violation"));
     }
     text
 }
@@ -229,9 +239,9 @@ fn in_words(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
 fn object(plan: &Plan, outcome: &Outcome) -> serde_json::Value {
     let verdict = &outcome.verdict;
     let faults: serde_json::Map<_, _> =
-        outcome.faults.iter().map(|(fault, count)| (fault.in_words().to_owned(), json!(count))).collect();
+        outcome.faults.iter().map(|(fault, count)| (fault.json_id().to_owned(), json!(count))).collect();
     let violation =
-        |violation: &crate::selftest::Violation| json!({"promise": violation.rule.in_words(), "what": violation.what});
+        |violation: &crate::selftest::Violation| json!({"promise": violation.rule.json_id(), "what": violation.what});
     json!({
         "hosts": plan.hosts,
         "seconds": plan.lasts.as_secs_f64(),

@@ -54,7 +54,7 @@ impl Part {
 
     /// Its instants from one to before another.
     pub(super) fn instants(&self, from: DateTime<Utc>, to: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-        let schedule = Schedule::parse(&self.schedule(), chrono_tz::UTC).expect("it is one");
+        let schedule = Schedule::parse(&self.schedule(), chrono_tz::UTC).expect("the built-in schedule is valid");
         let next = |at: &DateTime<Utc>| schedule.next_after(*at);
         let all = std::iter::successors(next(&(from - TimeDelta::nanoseconds(1))), next);
         all.take_while(|at| *at < to).collect()
@@ -68,7 +68,7 @@ impl Part {
 /// Short, and still long enough for a busy machine.
 pub(super) fn timing() -> LeaseTiming {
     let [ttl, heartbeat, kill_grace] = [4_000, 800, 500].map(Duration::from_millis);
-    LeaseTiming::new(ttl, heartbeat, kill_grace).expect("it meets the rule")
+    LeaseTiming::new(ttl, heartbeat, kill_grace).expect("the built-in lease timing is valid")
 }
 
 /// How long after a fault nothing of it is to be felt any more: a lease.

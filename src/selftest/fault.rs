@@ -68,8 +68,30 @@ impl Fault {
         Self::SessionsEnded,
     ];
 
-    /// For people.
+    /// A description for reports and progress messages.
     pub fn in_words(self) -> &'static str {
+        match self {
+            Self::DaemonKilled => "daemon killed (SIGKILL)",
+            Self::DaemonStopped => "daemon suspended (SIGSTOP)",
+            Self::DaemonRestarted => "daemon restarted",
+            Self::DaemonUpgraded => "daemon upgraded in place",
+            Self::ForkServerKilled => "fork server killed (SIGKILL)",
+            Self::ShimKilled => "job's shim killed (SIGKILL)",
+            Self::ShimStopped => "job's shim suspended (SIGSTOP)",
+            Self::JobKilled => "job killed (SIGKILL)",
+            Self::JobStopped => "job suspended (SIGSTOP)",
+            Self::ConnectionsReset => "database connections reset",
+            Self::NetworkCut => "network traffic silently dropped",
+            Self::AnswersLost => "database responses dropped",
+            Self::NetworkSlow => "network traffic delayed",
+            Self::ConnectionBroken => "connection closed during a statement",
+            Self::RowsHeld => "lock table blocked by another session",
+            Self::SessionsEnded => "test hosts' database sessions terminated",
+        }
+    }
+
+    /// The key under `faults` in `selftest --json`. Scripts depend on these strings, so they must not be reworded.
+    pub(crate) fn json_id(self) -> &'static str {
         match self {
             Self::DaemonKilled => "daemon killed (-9)",
             Self::DaemonStopped => "daemon stopped (SIGSTOP) for a while",

@@ -170,7 +170,8 @@ impl Entries {
             if superseded.contains(&(lock, run)) {
                 // Once a run is enough: a survivor beats fifty times a second.
                 if told.insert((lock, run)) {
-                    let text = format!("{} was alive after {} had started", entry.words(), current.words());
+                    let text =
+                        format!("Run {} was still alive after run {} had started.", entry.words(), current.words());
                     overlaps.entry(entry.lock.clone()).or_default().push(text);
                 }
             } else if current.run != entry.run {
@@ -190,7 +191,11 @@ impl Entries {
             if let Some(before) = last.insert(&entry.lock, entry) {
                 let retried = entry.token == before.token && entry.trigger() == before.trigger();
                 if entry.token <= before.token && !retried {
-                    wrong.push(format!("{} started after {}", entry.words(), before.words()));
+                    wrong.push(format!(
+                        "Run {} started after run {} but does not have a higher fencing token.",
+                        entry.words(),
+                        before.words()
+                    ));
                 }
             }
         }
@@ -219,7 +224,7 @@ impl Entry {
     }
 
     fn words(&self) -> String {
-        format!("run {} ({} at {}, token {}, {})", self.run, self.job, self.scheduled_at, self.token, self.host)
+        format!("{} ({} at {}, token {}, host {})", self.run, self.job, self.scheduled_at, self.token, self.host)
     }
 }
 
@@ -246,23 +251,23 @@ impl FromStr for Entry {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let no = |what: &str| format!("{what} in the ledger's line {line:?}");
+        let no = |what: &str| format!("cannot parse ledger line {line:?}: {what}");
         let fields: Vec<&str> = line.split('\t').collect();
         let [mark, lock, token, job, scheduled_at, attempt, run, host, up, pid, ""] = fields[..] else {
-            return Err(no("not ten fields that each end with a tab"));
+            return Err(no("expected ten tab-terminated fields"));
         };
-        let up: f64 = up.parse().map_err(|_| no("no time since boot"))?;
+        let up: f64 = up.parse().map_err(|_| no("invalid uptime"))?;
         Ok(Self {
-            mark: mark.parse().map_err(|()| no("an unknown mark"))?,
+            mark: mark.parse().map_err(|()| no("unknown mark"))?,
             lock: lock.to_owned(),
-            token: token.parse().map_err(|_| no("no token"))?,
+            token: token.parse().map_err(|_| no("invalid fencing token"))?,
             job: job.to_owned(),
             scheduled_at: scheduled_at.to_owned(),
             attempt: attempt.to_owned(),
             run: run.to_owned(),
             host: host.to_owned(),
-            at: Duration::try_from_secs_f64(up).map_err(|_| no("no time since boot"))?,
-            pid: pid.parse().map_err(|_| no("no process id"))?,
+            at: Duration::try_from_secs_f64(up).map_err(|_| no("invalid uptime"))?,
+            pid: pid.parse().map_err(|_| no("invalid process ID"))?,
         })
     }
 }

@@ -82,7 +82,7 @@ pub enum Unfinished {
     #[error("{0}")]
     Io(#[from] io::Error),
     /// No daemon comes up.
-    #[error("the hosts have not come up within a minute; the last words of one:\n{0}")]
+    #[error("the test hosts did not start within a minute; the log of the first host ends with:\n{0}")]
     NotUp(String),
 }
 
@@ -136,7 +136,7 @@ pub async fn play(
         stage.start_all()?;
     }
     let to = stage.now();
-    tell("all is well again: the hosts come to rest, and the last one puts everything in order");
+    tell("test period finished; stopping the hosts and recovering unfinished runs");
     stage.wait_until_up().await?;
     let observed = monitor.observations();
     let disturbances = [storm.disturbances, observed.outages].concat();

@@ -46,8 +46,22 @@ impl Rule {
         Self::AllIsClosed,
     ];
 
-    /// For people.
+    /// A description for reports.
     pub fn in_words(self) -> &'static str {
+        match self {
+            Self::NoOverlap => "runs that share a lock never overlap",
+            Self::TokensRise => "fencing tokens increase in start order",
+            Self::StartedOnce => "no attempt is started twice",
+            Self::NothingLost => "every trigger has a run or is recorded as missed",
+            Self::RowsAreTrue => "the run history matches what the jobs did",
+            Self::NotTooEarly => "a dead host's lock is not taken over before it expires",
+            Self::NotTooLate => "a dead host's lock is taken over soon after it expires",
+            Self::AllIsClosed => "no runs, locks or daemons remain active at the end",
+        }
+    }
+
+    /// The value of `promise` in `selftest --json`. Scripts depend on these strings, so they must not be reworded.
+    pub(crate) fn json_id(self) -> &'static str {
         match self {
             Self::NoOverlap => "nothing runs beside another under one lock",
             Self::TokensRise => "who starts later has the greater fencing token",
@@ -135,7 +149,7 @@ impl Evidence {
             verdict.broke(Rule::TokensRise, wrong);
         }
         for lock in &self.held {
-            verdict.broke(Rule::AllIsClosed, format!("{lock} is still held"));
+            verdict.broke(Rule::AllIsClosed, format!("Lock {lock} is still held."));
         }
     }
 
@@ -145,7 +159,8 @@ impl Evidence {
             *starts.entry((&start.job, &start.scheduled_at, &start.attempt)).or_default() += 1;
         }
         for ((job, at, attempt), count) in starts.into_iter().filter(|(_, count)| *count > 1) {
-            verdict.broke(Rule::StartedOnce, format!("attempt {attempt} of {job} at {at} was started {count} times"));
+            let what = format!("Attempt {attempt} of job {job}, scheduled at {at}, was started {count} times.");
+            verdict.broke(Rule::StartedOnce, what);
         }
         let mut rows: HashMap<(&str, DateTime<Utc>), Vec<&RunRow>> = HashMap::new();
         self.runs.iter().for_each(|run| rows.entry((&run.job, run.scheduled_at)).or_default().push(run));
@@ -155,7 +170,8 @@ impl Evidence {
             let is_said = |range: &MissedRow| range.job == job && range.from <= at && at <= range.to;
             let last = runs.iter().max_by_key(|run| run.attempt);
             if job == AT_LEAST_ONCE && last.is_some_and(|run| run.reason.as_deref() == Some("drained")) {
-                verdict.broke(Rule::NothingLost, format!("{job} at {at} was stopped by a shutdown and not rerun"));
+                let what = format!("Job {job}, scheduled at {at}, was stopped by a shutdown and not rerun.");
+                verdict.broke(Rule::NothingLost, what);
             }
             if runs.iter().any(|run| run.started_at.is_some()) {
                 verdict.ran += 1;
@@ -164,7 +180,8 @@ impl Evidence {
             } else if !runs.is_empty() || self.missed.iter().any(is_said) {
                 verdict.missed += 1;
             } else {
-                verdict.broke(Rule::NothingLost, format!("{job} at {at} has no row, and is not said to be missed"));
+                let what = format!("Job {job}, scheduled at {at}, has no run and is not recorded as missed.");
+                verdict.broke(Rule::NothingLost, what);
             }
         }
     }
@@ -176,16 +193,17 @@ impl Evidence {
         for run in &self.runs {
             let name = run.run.to_string();
             unknown.remove(&name);
-            let what =
-                |said: &str| format!("run {name} ({} at {}) is {}, and {said}", run.job, run.scheduled_at, run.state);
+            let what = |said: &str| {
+                format!("Run {name} ({} at {}) is recorded as {}, but {said}.", run.job, run.scheduled_at, run.state)
+            };
             let has_ended = ended.contains(&name);
             match run.state {
                 state if !state.is_final() && run.scheduled_at >= self.to => {}
-                state if !state.is_final() => verdict.broke(Rule::AllIsClosed, what("nobody will end it")),
-                RunState::Succeeded if !has_ended => verdict.broke(Rule::RowsAreTrue, what("its job did not end")),
+                state if !state.is_final() => verdict.broke(Rule::AllIsClosed, what("no host will finish it")),
+                RunState::Succeeded if !has_ended => verdict.broke(Rule::RowsAreTrue, what("its job did not complete")),
                 // Killed between its last act and its end.
                 RunState::Failed if has_ended && run.signal.is_none() && run.reason.is_none() => {
-                    verdict.broke(Rule::RowsAreTrue, what("its job came to its end"));
+                    verdict.broke(Rule::RowsAreTrue, what("its job completed"));
                 }
                 RunState::Skipped | RunState::Missed if started.contains(&name) => {
                     verdict.broke(Rule::RowsAreTrue, what("it was started"));
@@ -194,7 +212,7 @@ impl Evidence {
             }
         }
         for run in unknown {
-            verdict.broke(Rule::RowsAreTrue, format!("run {run} was started, and has no row"));
+            verdict.broke(Rule::RowsAreTrue, format!("Run {run} was started but is missing from the history."));
         }
     }
 
@@ -217,7 +235,8 @@ impl Evidence {
                 let remaining = renewed_at.map(|at| *at + timing().ttl().get() - death.from);
                 let earliest = remaining.map_or(bounds.start, |remaining| remaining.min(bounds.start));
                 let what = format!(
-                    "{} died at {}, and {lock} of its run {} was taken {} ms later; allowed are {} to {} ms",
+                    "Host {} died at {}, and lock {lock} of its run {} was taken over {} ms later. \
+                     The allowed range is {} to {} ms.",
                     death.host.as_deref().unwrap_or_default(),
                     death.from,
                     row.run,
@@ -259,7 +278,7 @@ impl Verdict {
     }
 
     pub(super) fn did_not_stop(&mut self, hosts: &[String]) {
-        hosts.iter().for_each(|host| self.broke(Rule::AllIsClosed, format!("the daemon of {host} did not stop")));
+        hosts.iter().for_each(|host| self.broke(Rule::AllIsClosed, format!("The daemon on {host} did not stop.")));
     }
 
     fn broke(&mut self, rule: Rule, what: String) {

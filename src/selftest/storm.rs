@@ -46,13 +46,13 @@ impl Storm {
             let mut chance = self.chance.fork();
             if fault.is_of_database() {
                 if database.is_none() {
-                    tell(fault.in_words());
+                    tell(&format!("injecting a database fault: {}", fault.in_words()));
                     database = Some((fault, chance));
                 }
                 stage.hosts.push(host);
                 continue;
             }
-            tell(&format!("{}: {}", host.letter(), fault.in_words()));
+            tell(&format!("injecting a fault on host {}: {}", host.letter(), fault.in_words()));
             let from = stage.now();
             befallen.spawn(async move {
                 let came = fault.befall(&mut host, &mut chance).await;
@@ -81,7 +81,11 @@ impl Storm {
         let chosen = self.chance.usize(0..stage.hosts.len());
         let from = stage.now();
         let host = &mut stage.hosts[chosen];
-        tell(&format!("{}: {}, and nothing else", host.letter(), Fault::DaemonKilled.in_words()));
+        tell(&format!(
+            "injecting a single fault on host {} to time the takeover: {}",
+            host.letter(),
+            Fault::DaemonKilled.in_words()
+        ));
         host.kill();
         let name = host.name.clone();
         tokio::time::sleep(takeover(1).end.to_std().unwrap_or_default()).await;
