@@ -191,14 +191,18 @@ pub fn run_timed_out(label: RunLabel<'_>, ended: &RunEnded<'_>) {
 /// It was stopped on purpose.
 pub fn run_cancelled(label: RunLabel<'_>, ended: &RunEnded<'_>) {
     label.count(Outcome::Cancelled, ended.took());
+    // For a running job, `drained` means a shutdown: draining a host lets its jobs finish.
+    let why = match ended.reason {
+        Some("drained") => "the daemon is shutting down.".to_owned(),
+        reason => because(reason.unwrap_or("cancelled")),
+    };
     run_event!(
         warn, "run.cancelled", label,
         {
             duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
             reason = ended.reason,
         },
-        "Job {} was stopped after {}: {}",
-        label.trigger.job, human(ended.duration), because(ended.reason.unwrap_or("cancelled"))
+        "Job {} was stopped after {}: {why}", label.trigger.job, human(ended.duration)
     );
 }
 

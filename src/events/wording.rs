@@ -45,7 +45,7 @@ fn meaning(identifier: &str) -> Option<&'static str> {
         "already_waiting" => "an earlier trigger of the job is already waiting",
         "blackout" => "a blackout period was in effect",
         "database_behind" => "the database is missing recent commits",
-        "drained" => "the host was drained or its daemon was shutting down",
+        "drained" => "the host was drained",
         "draining" => "the daemon is shutting down",
         "edited" => "the job's definition changed",
         "lease_expired" => "the lease expired because the host crashed or lost its database connection",

@@ -94,7 +94,7 @@ fn they_run_once_for_each_trigger_and_the_tables_know_it_when_they_are_back() {
     let next = database.wait_for_run("rotate", "runs as before", |run| run.scheduled_at > last && run.is_final());
     wait_until_accounted(&database, "rotate", next.scheduled_at);
     let why = || ask(&fleet.config_path("a"), &["why", "rotate", &alone[1].scheduled_at]);
-    eventually("the outage is told", PATIENCE, || why().stdout.contains("did not reach"));
+    eventually("the outage is told", PATIENCE, || why().stdout.contains("while the database was unreachable"));
     wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
     assert_told(&fleet, &database);

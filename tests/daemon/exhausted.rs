@@ -89,7 +89,9 @@ fn a_run_for_which_no_descriptor_is_left_waits_for_one() {
     let pid = stage.daemon.pid();
     let is_free = |number: &u64| !Path::new(&format!("/proc/{pid}/fd/{number}")).exists();
     limit(pid, Resource::Nofile, (0..).find(is_free));
-    stage.gives_back("Too many open files (os error 24): this is the daemon's own limit; raise LimitNOFILE");
+    stage.gives_back(
+        "Too many open files (os error 24); the daemon reached its open file limit, so raise `LimitNOFILE`",
+    );
     limit(pid, Resource::Nofile, None);
     stage.all_ran_once();
 }
@@ -100,12 +102,12 @@ fn a_run_for_which_no_process_is_left_waits_for_one() {
     let server = children_of(stage.daemon.pid())[0];
     limit(server, Resource::Nproc, Some(1));
     children_of(server).into_iter().for_each(|shim| limit(shim, Resource::Nproc, Some(1)));
-    stage.gives_back("can't start a process: Resource temporarily unavailable");
+    stage.gives_back("cannot start a process: Resource temporarily unavailable");
     for shim in children_of(server) {
         kill_process(Pid::from_raw(shim).unwrap(), Signal::KILL).unwrap();
     }
     // Now it lacks the process that would guard the job's.
-    stage.gives_back("can't start a process: Resource temporarily unavailable");
+    stage.gives_back("cannot start a process: Resource temporarily unavailable");
     limit(server, Resource::Nproc, None);
     stage.all_ran_once();
 }

@@ -27,6 +27,7 @@ mod in_the_terminal;
 pub mod jobs;
 mod last_words;
 mod lease;
+mod left_behind;
 mod listening;
 mod logging;
 mod logs;

@@ -201,7 +201,7 @@ fn that_output_is_lost_is_said_while_the_job_still_writes() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, line, &[&output]);
     fleet.start(&["a"], |host| schedule.on(host));
     let said = fleet["a"].wait_for_event("run.output_unwritten", |_| true);
-    assert!(said["reason"].as_str().unwrap().contains("output is being lost: Not a directory"), "{said}");
+    assert!(said["reason"].as_str().unwrap().contains("it is being discarded: Not a directory"), "{said}");
     let is_over = |run: &Run| said["run"] == run.id.as_str() && run.is_final();
     assert!(!database.runs_of("job").iter().any(is_over), "it is said when it can still be mended");
     fs::write(fleet.folder().join("go"), "").unwrap();

@@ -134,7 +134,7 @@ fn a_retry_that_waits_can_be_cancelled() {
     let config = fleet.config_path("a");
     for word in [&["status"][..], &["runs"], &["runs", "show", "job"]] {
         let said = cronlatch(&config, word);
-        assert!(said.stdout.contains("pauses for another "), "{said:?}");
+        assert!(said.stdout.contains("retry starts in "), "{said:?}");
     }
     let cancel = cronlatch(&config, &["cancel", &waiting.id, "--reason", "enough"]);
     assert_eq!(cancel.code, 0, "{cancel:?}");
@@ -180,13 +180,8 @@ fn a_job_that_goes_on_without_its_lease_is_not_killed_and_its_result_is_recorded
     assert!(is_alive(held.pid), "it was killed");
     cluster.start_again();
     let lost = fleet["a"].wait_for_event("lock.lost", |_| true);
-    assert!(
-        lost["message"]
-            .as_str()
-            .unwrap()
-            .ends_with("Its job continues without the lock, as `on_lease_lost` specifies."),
-        "{lost:#}"
-    );
+    let message = lost["message"].as_str().unwrap();
+    assert!(message.ends_with("Its job continues without the lock, as `on_lease_lost` specifies."), "{lost:#}");
     assert!(is_alive(held.pid), "it was killed");
     let_go(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == held.run && run.state == "succeeded");

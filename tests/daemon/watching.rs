@@ -75,7 +75,7 @@ fn status_is_shown_again_and_again_while_the_database_comes_and_goes() {
 
     // A shell that stood between would end by the Ctrl-C itself.
     let mut terminal = Terminal::open(&format!("exec {BINARY} status --watch --config {}", config.display()));
-    terminal.wait_for("Ctrl-C ends");
+    terminal.wait_for("Press Ctrl-C to exit");
     terminal.wait_for("HOST");
     assert_eq!(cronlatch(&config, &["pause", "tick", "--reason", "a try"]).code, 0);
     terminal.wait_for("a try");
@@ -84,11 +84,11 @@ fn status_is_shown_again_and_again_while_the_database_comes_and_goes() {
     assert_eq!((paused.len(), &paused[0]["job"], &paused[0]["reason"]), (1, &"tick".into(), &"a try".into()));
 
     cluster.stop(Shutdown::Fast);
-    terminal.wait_for("the database is away since ");
-    terminal.wait_for("what follows is of ");
+    terminal.wait_for("The database has been unreachable since ");
+    terminal.wait_for("Showing the status as of ");
     terminal.wait_for("a try");
     cluster.start_again();
-    terminal.wait_for("Ctrl-C ends");
+    terminal.wait_for("Press Ctrl-C to exit");
     terminal.press(b"\x03");
     let ended = || terminal.child.try_wait().unwrap();
     let status = eventually_some("it ends", PATIENCE, ended);

@@ -42,7 +42,7 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
     host.must("systemctl start cronlatch");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
     eventually("the status is shown", PATIENCE, || {
-        host.property(UNIT, "StatusText") == "1 job, 0 runs here, 1 daemon live"
+        host.property(UNIT, "StatusText") == "1 job, 0 running on this host, 1 live daemon"
     });
     let ended = &host.wait_for(&["CRONLATCH_JOB=tick", "CRONLATCH_EVENT=run.succeeded"])[0];
     let known = ["PRIORITY", "SYSLOG_IDENTIFIER", "CRONLATCH_HOST", "CRONLATCH_LOCK", "_SYSTEMD_UNIT", "_TRANSPORT"];
