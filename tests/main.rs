@@ -9,6 +9,7 @@ mod cli;
 mod compat;
 mod config;
 mod daemon;
+mod demo;
 mod docs;
 mod doctor;
 mod fleet;

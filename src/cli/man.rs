@@ -8,8 +8,8 @@ use super::{Arguments, Failure};
 /// Writes the manual, a page a command.
 #[derive(Args, Debug)]
 pub(super) struct Man {
-    /// The folder for the pages, made if it is not there
-    #[arg(value_name = "FOLDER")]
+    /// Directory for the pages; created if it does not exist
+    #[arg(value_name = "DIRECTORY")]
     folder: PathBuf,
 }
 
@@ -17,6 +17,6 @@ impl Man {
     pub(super) fn run(&self) -> Result<(), Failure> {
         let command = Arguments::command().disable_help_subcommand(true);
         let written = fs::create_dir_all(&self.folder).and_then(|()| clap_mangen::generate_to(command, &self.folder));
-        written.map_err(|error| Failure::io(format!("{} can't be written: {error}", self.folder.display())))
+        written.map_err(|error| Failure::io(format!("cannot write to {}: {error}", self.folder.display())))
     }
 }

@@ -9,12 +9,14 @@ mod check_handover;
 mod completions;
 mod contention;
 mod daemon;
+mod demo;
 mod doctor;
 mod drained;
 mod entry;
 mod env;
 mod failure;
 mod following;
+mod help;
 mod history;
 mod hosts;
 mod import;
@@ -46,7 +48,7 @@ mod why;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{FromArgMatches, Parser, Subcommand};
 
 pub use failure::Failure;
 pub use import::import;
@@ -54,67 +56,92 @@ pub use import::import;
 use crate::job::instant;
 use crate::operator::when;
 
-/// cron for several hosts: every trigger runs once, under a lock that lives by heartbeats.
+const EXAMPLES: &str = "\
+Examples:
+  cronlatch demo                   Try cronlatch without any setup
+  cronlatch check                  Validate the configuration
+  cronlatch status                 See what is running and what is wrong
+  cronlatch why backup 02:15       Find out why a run did not start
+  cronlatch contention --since 1h  Find out which job blocked another
+
+Run `cronlatch help COMMAND` for the options and examples of a command.";
+
+const DAEMON_HELP: &str = "\
+Signals:
+  TERM, INT  Start no new runs, wait up to [daemon] drain for running jobs, then exit
+  HUP        Reload the jobs from the configuration files
+  USR1       Log the daemon's current state
+  USR2       Switch to the binary on disk without stopping jobs
+
+Examples:
+  cronlatch daemon
+  cronlatch daemon --config ./cronlatch.toml";
+
+/// Distributed cron: each scheduled run starts on one host, under a shared lock
 #[derive(Debug, Parser)]
-#[command(version, max_term_width = 100)]
+#[command(version, max_term_width = 100, after_help = EXAMPLES)]
 struct Arguments {
-    /// The schedule file [env: CRONLATCH_CONFIG] [default: /etc/cronlatch/cronlatch.toml]
+    /// Configuration file [env: CRONLATCH_CONFIG] [default: /etc/cronlatch/cronlatch.toml]
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(subcommand)]
     command: Command,
 }
 
+/// Each visible command also needs a place in `help::GROUPS`.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the daemon in the foreground
-    Daemon,
-    /// Read everything and report all problems; exit 78 if there are any
+    /// Run a three-host demo on a temporary database
+    Demo(demo::Demo),
+    /// Validate the configuration and describe each job
     Check(check::Check),
-    /// Show coming instants
+    /// Show upcoming run times
     Next(next::Next),
-    /// Show who is alive, what runs, waits and is overdue; or check it, for a monitoring system
-    Status(status::Status),
-    /// Show the hosts, or drain one: it takes nothing more, others do
-    Hosts(hosts::Hosts),
-    /// Show who holds which lock, or take one away
-    Locks(locks::Locks),
-    /// Run a command under a lock of the cluster
+    /// Convert crontabs to jobs and compare the run times
+    Import(import::Import),
+    /// Check this host's configuration, database and system requirements
+    Doctor(doctor::Doctor),
+    /// Test scheduling, locking and failover in a temporary schema
+    Selftest(selftest::Selftest),
+    /// Run the daemon in the foreground
+    #[command(after_help = DAEMON_HELP)]
+    Daemon,
+    /// Run any command while holding a cluster-wide lock
     Lock(lock::Lock),
-    /// Run a job once, in this terminal, as a daemon here would
+    /// Run a job once in this terminal, as the daemon would
     Run(run::Run),
-    /// Show the environment that a job would have here
+    /// Show the environment that a job would have on this host
     Env(env::Env),
-    /// Show the history, newest first
+    /// Show hosts, running and waiting jobs, and problems
+    Status(status::Status),
+    /// Show the run history, newest first
     Runs(runs::Runs),
     /// Show the output of a run
     Logs(logs::Logs),
-    /// Explain what became of one trigger of a job
+    /// Explain why a job did or did not run at a given time
     Why(why::Why),
-    /// Show who had which lock, whom that held off, what waited, expired and was lost
+    /// Show the current lock holders, or force-release a lock
+    Locks(locks::Locks),
+    /// Show lock holders, blocked runs, wait times and expired locks
     Contention(contention::Contention),
-    /// Stop a run, wherever it is under way
-    Cancel(cancel::Cancel),
-    /// Run a job now, on whichever host takes it
+    /// Request a run of a job on any eligible host
     #[command(visible_alias = "start")]
     Trigger(trigger::Trigger),
-    /// Run again what a run that is over was to do
+    /// Rerun a finished run with the same scheduled time and parameters
     Rerun(rerun::Rerun),
-    /// Let nothing of a job start; what runs goes on
+    /// Cancel a running or waiting run on any host
+    Cancel(cancel::Cancel),
+    /// Pause a job. Runs in progress continue
     Pause(pause::Pause),
-    /// End a pause; nothing of its time runs
+    /// Resume a job. Runs due during the pause are not made up
     Resume(pause::Resume),
-    /// Check everything that a daemon on this host stands on
-    Doctor(doctor::Doctor),
-    /// Try everything out in a corner of the database: hosts, locks, and what befalls them
-    Selftest(selftest::Selftest),
-    /// Bring the tables to this version, or put right what a restored backup left
+    /// List the hosts, or drain one so that it starts no new runs
+    Hosts(hosts::Hosts),
+    /// Upgrade the database schema, or recover after a restore
     Migrate(migrate::Migrate),
-    /// Make jobs of crontabs, and compare old and new times
-    Import(import::Import),
-    /// Print the completions for a shell
+    /// Print a shell completion script
     Completions(completions::Completions),
-    /// Say whether this binary could go on in the place of a running daemon
+    /// Check whether this binary can take over from a running daemon
     #[command(hide = true)]
     CheckHandover(check_handover::CheckHandover),
     /// Write the manual pages
@@ -127,12 +154,13 @@ pub fn main() -> ExitCode {
     if let Some(code) = crate::shim::enter() {
         return code;
     }
-    let arguments = match Arguments::try_parse() {
+    let arguments = match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => return failure::refused(&error),
     };
     let path = crate::config::locate(arguments.config);
     let done = match arguments.command {
+        Command::Demo(demo) => demo.run(&path),
         Command::Daemon => daemon::run(&path),
         Command::Check(check) => check.run(&path),
         Command::CheckHandover(check) => check.run(&path),
@@ -186,7 +214,7 @@ fn print(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
-            Err(Failure::io(format!("standard output can't be written: {error}")))
+            Err(Failure::io(format!("cannot write to standard output: {error}")))
         }
         _ => Ok(()),
     }

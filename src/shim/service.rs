@@ -1,4 +1,3 @@
-use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -34,8 +33,19 @@ impl Service {
     /// # Errors
     /// It can't be executed.
     pub fn start(executable: &Executable, config: &Path, state: &Path, log: &File) -> io::Result<Self> {
+        Self::start_with(executable, &["daemon"], config, state, log)
+    }
+
+    /// Like [`Self::start`], with `arguments` in place of the `daemon` command.
+    pub(crate) fn start_with(
+        executable: &Executable,
+        arguments: &[&str],
+        config: &Path,
+        state: &Path,
+        log: &File,
+    ) -> io::Result<Self> {
         let mut command = Command::new(executable.path());
-        command.arg0("cronlatch").args([OsStr::new("daemon"), "--config".as_ref(), config.as_ref()]);
+        command.arg0("cronlatch").args(arguments).arg("--config").arg(config);
         command.env("STATE_DIRECTORY", state).env("CRONLATCH_LOG_FORMAT", "json").process_group(0);
         command.env_remove("NOTIFY_SOCKET").env_remove("WATCHDOG_USEC");
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);

@@ -1,0 +1,60 @@
+//! The top-level `--help`, which lists the commands by task. clap can only list them under one heading.
+
+use clap::builder::Styles;
+use clap::{Command, CommandFactory};
+
+use super::Arguments;
+
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Set up", &["demo", "check", "next", "import", "doctor", "selftest"]),
+    ("Run", &["daemon", "lock", "run", "env"]),
+    ("Inspect", &["status", "runs", "logs", "why", "locks", "contention"]),
+    ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts"]),
+    ("Maintain", &["migrate", "completions"]),
+];
+
+/// Returns the command line parser with the grouped help.
+pub(super) fn parser() -> Command {
+    let parser = Arguments::command();
+    let heading = *Styles::default().get_header();
+    let groups: String = GROUPS
+        .iter()
+        .map(|(title, names)| {
+            let lines: String = names.iter().filter_map(|name| parser.find_subcommand(name)).map(line).collect();
+            format!("{heading}{title}:{heading:#}\n{lines}\n")
+        })
+        .collect();
+    parser.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+    ))
+}
+
+fn line(command: &Command) -> String {
+    let literal = *Styles::default().get_literal();
+    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    let aliases: String = command.get_visible_aliases().map(|alias| format!(" [alias: {alias}]")).collect();
+    format!("  {literal}{:<11}{literal:#}  {about}{aliases}\n", command.get_name())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_visible_command_is_in_exactly_one_group() {
+        let parser = Arguments::command();
+        let visible = parser.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut visible: Vec<_> = visible.map(Command::get_name).collect();
+        let mut grouped: Vec<_> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        visible.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, visible);
+    }
+
+    #[test]
+    fn the_help_fits_a_terminal_of_80_columns() {
+        let help = parser().term_width(10_000).render_help().to_string();
+        let (commands, _) = help.split_once("Options:").unwrap();
+        assert_eq!(commands.lines().filter(|line| line.len() > 80).collect::<Vec<_>>(), [""; 0]);
+    }
+}
