@@ -44,23 +44,28 @@ impl AfterRestore {
     }
 
     fn in_words(&self, restored: &Restored) -> String {
-        let newest =
-            restored.newest_run.map(|at| format!("the newest run that it knows was made {}\n", when::people(at)));
+        let newest = restored
+            .newest_run
+            .map(|at| format!("The newest run in the database was created at {}.\n", when::people(at)));
         let held = (restored.held_until - restored.at).to_std().unwrap_or_default();
         let until = when::people(restored.held_until);
         let parts = [
-            if self.dry_run { "nothing was written; this would be done:\n".to_owned() } else { String::new() },
-            newest.unwrap_or_else(|| "it knows no run\n".to_owned()),
-            format!("tokens: drawn up to {}, they go on from {}\n", restored.tokens.0, restored.tokens.1),
+            if self.dry_run {
+                "Dry run: nothing was changed. The result would be:\n".to_owned()
+            } else {
+                String::new()
+            },
+            newest.unwrap_or_else(|| "The database contains no runs.\n".to_owned()),
+            format!("Fencing tokens jump from {} to {}.\n", restored.tokens.0, restored.tokens.1),
             unknown_in_words(&restored.unknown),
             lost_in_words(restored),
             starts_in_words(restored.starts),
             hosts_in_words(restored.hosts),
             if held.is_zero() {
-                "triggers are claimed at once\n".to_owned()
+                "Jobs can start immediately.\n".to_owned()
             } else {
                 format!(
-                    "nothing is claimed before {until} (for {}): every lock from before is over then\n",
+                    "No jobs start before {until} (in {}), when all earlier locks will have expired.\n",
                     human(held)
                 )
             },
@@ -87,7 +92,7 @@ fn judge(unknown: &Unknown, jobs: &BTreeMap<&JobName, &Job>) -> Option<TriggerRa
 
 fn unknown_in_words(unknown: &[(String, Target, TriggerRange)]) -> String {
     if unknown.is_empty() {
-        return "no trigger came since the backup\n".to_owned();
+        return "No triggers are unaccounted for.\n".to_owned();
     }
     let line = |(job, target, range): &(String, Target, TriggerRange)| {
         let host = match target.as_str() {
@@ -96,48 +101,48 @@ fn unknown_in_words(unknown: &[(String, Target, TriggerRange)]) -> String {
         };
         let (from, to) = (when::people(range.from), when::people(range.to));
         let count = match range.count {
-            0 => "how many is not known here, for this host's schedule doesn't have it".to_owned(),
+            0 => "unknown number of triggers (the job is not configured on this host)".to_owned(),
             count => counted(usize::try_from(count).unwrap_or(usize::MAX), "trigger"),
         };
         format!("  {job}{host}: {count}, {from} to {to}\n")
     };
     let listed: String = unknown.iter().take(MOST).map(line).collect();
     format!(
-        "nobody knows whether these ran; they are recorded as missed, and don't run late:\n{listed}{}",
+        "These triggers may or may not have run. They are recorded as missed and will not be run late:\n{listed}{}",
         more(unknown.len(), "job")
     )
 }
 
 fn lost_in_words(restored: &Restored) -> String {
     if restored.lost.is_empty() {
-        return "no run was open\n".to_owned();
+        return "There were no unfinished runs.\n".to_owned();
     }
     let line = |(run, job, at): &(crate::trigger::RunId, String, _)| {
         format!("  {job}, due {}, run {}\n", when::people(*at), run.short())
     };
     let listed: String = restored.lost.iter().take(MOST).map(line).collect();
-    format!("these runs were open, and are lost now:\n{listed}{}", more(restored.lost.len(), "run"))
+    format!("These runs were unfinished and are marked as lost:\n{listed}{}", more(restored.lost.len(), "run"))
 }
 
 fn more(all: usize, what: &str) -> String {
     match all.saturating_sub(MOST) {
         0 => String::new(),
-        more => format!("  and {} more\n", counted(more, what)),
+        more => format!("  and {}\n", counted(more, &format!("more {what}"))),
     }
 }
 
 fn starts_in_words(starts: u64) -> String {
     match starts {
         0 => String::new(),
-        1 => "a trigger by hand that was open is taken back\n".to_owned(),
-        many => format!("{many} triggers by hand that were open are taken back\n"),
+        1 => "1 pending manual trigger is cancelled.\n".to_owned(),
+        many => format!("{many} pending manual triggers are cancelled.\n"),
     }
 }
 
 fn hosts_in_words(hosts: u64) -> String {
     match hosts {
         0 => String::new(),
-        1 => "a daemon that is not alive is forgotten\n".to_owned(),
-        many => format!("{many} daemons that are not alive are forgotten\n"),
+        1 => "1 daemon that is no longer running is removed from the host list.\n".to_owned(),
+        many => format!("{many} daemons that are no longer running are removed from the host list.\n"),
     }
 }

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::ffi::OsString;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,10 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
         return Err(refusal(&loaded));
     };
+    // After an upgrade the daemon has running jobs, and offline jobs do not need the database.
+    if legacy.is_none() && !loaded.jobs.iter().any(|job| job.runs_alone()) {
+        require_access(&settings.database.url)?;
+    }
     let log = telemetry::start(log_format(&settings)?, settings.log.level.as_str());
     let log = log.map_err(|error| Failure::config(error.to_string()))?;
     log_panics();
@@ -62,6 +67,15 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         say(&format!("dropped {lines} because the log destination was too slow or not writable"));
     }
     done
+}
+
+/// Refuses a SQLite database that this user may not use. Other failures, such as a directory that is not mounted yet,
+/// can pass by themselves, so the daemon waits for those.
+fn require_access(url: &DatabaseUrl) -> Result<(), Failure> {
+    match url.sqlite_path().map(store::check_sqlite_access) {
+        Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => Err(Failure::config(error.to_string())),
+        _ => Ok(()),
+    }
 }
 
 /// Becomes the next version. If that can't be, this one goes on with what it would have left.

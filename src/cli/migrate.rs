@@ -9,18 +9,23 @@ use super::{Failure, print};
 use crate::operator::time_zones::load_shared_rules;
 
 #[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  cronlatch migrate
+  cronlatch migrate --after-restore --dry-run
+  cronlatch migrate --after-restore")]
 pub(super) struct Migrate {
-    /// Put tables right that came from a backup, or lost commits in a failover: tokens jump, what was open is lost,
-    /// nothing from before runs late
+    /// Repair a database that was restored from a backup, was deleted, or lost commits in a failover. Raises the
+    /// fencing tokens, marks unfinished runs as lost, and records the triggers in the gap as missed
     #[arg(long)]
     after_restore: bool,
-    /// Draw tokens above this one, too: the highest that anybody has seen, say a system that refuses lower ones
+    /// Start fencing tokens above this value. Use the highest token any external system has seen
     #[arg(long, value_name = "TOKEN", requires = "after_restore", value_parser = clap::value_parser!(i64).range(1..))]
     above: Option<i64>,
-    /// Grant nothing for so long, like 3m or 0s [default: the longest `ttl`: by then every lock from before is over]
+    /// Grant no locks for this long, such as 3m or 0s [default: the longest `ttl`, so that all earlier locks expire]
     #[arg(long, value_name = "DURATION", requires = "after_restore", value_parser = how_long)]
     hold: Option<Duration>,
-    /// Say what would be done, and do nothing
+    /// Show what would be done without changing anything
     #[arg(long, requires = "after_restore")]
     dry_run: bool,
 }
@@ -39,9 +44,11 @@ impl Migrate {
             Ok(migrated)
         })?;
         if migrated.from == migrated.to {
-            print(&format!("the tables have version {} already\n", migrated.to))?;
+            print(&format!("The schema is up to date (version {}).\n", migrated.to))?;
+        } else if migrated.from == 0 {
+            print(&format!("Created the schema (version {}).\n", migrated.to))?;
         } else {
-            print(&format!("the tables were brought from version {} to {}\n", migrated.from, migrated.to))?;
+            print(&format!("Upgraded the schema from version {} to {}.\n", migrated.from, migrated.to))?;
         }
         opened.ask(async |store| store.index_history().await)?;
         if self.after_restore { self.after_restore(&opened) } else { Ok(()) }
@@ -54,5 +61,5 @@ impl Migrate {
 }
 
 fn how_long(text: &str) -> Result<Duration, String> {
-    humantime::parse_duration(text).map_err(|_| "write a duration like 3m or 0s".to_owned())
+    humantime::parse_duration(text).map_err(|_| "use a duration such as 3m or 0s".to_owned())
 }

@@ -12,7 +12,7 @@ use crate::store::Counter;
 pub(super) fn in_words(counter: &Counter, now: DateTime<Utc>) -> String {
     match (behind(counter), held_back(counter, now)) {
         (Some(behind), _) => format!("BEHIND: {behind}; {REMEDY}\n\n"),
-        (None, Some(held_back)) => format!("{held_back}\n\n"),
+        (None, Some(held_back)) => format!("WAITING: {held_back}\n\n"),
         (None, None) => String::new(),
     }
 }

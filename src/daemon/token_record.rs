@@ -99,7 +99,7 @@ impl TokenRecord {
         let (place, identity) = (self.place.clone(), identity.to_owned());
         let folder = self.folder.clone();
         let opening = tokio::task::spawn_blocking(move || {
-            let folder = folder.ok_or_else(|| io::Error::other("there is no state directory"))?;
+            let folder = folder.ok_or_else(|| io::Error::other("no state directory is configured"))?;
             open(&folder, &place, &identity).map(|(file, token, receipts)| (identity, file, token, receipts))
         });
         let opened = match timeout(PATIENCE, opening).await {

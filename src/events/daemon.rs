@@ -247,9 +247,22 @@ pub fn database_recovered(away: Duration) {
 pub fn database_behind(last: FencingToken, highest: FencingToken) {
     event!(error, "database.behind", {
         token = last.get(), highest_token = highest.get(),
-    }, "The database is missing lock grants: its latest fencing token is {last}, and a daemon has already seen \
-        tokens up to {highest}. It was restored from a backup or lost commits in a failover. No jobs start until you \
-        run `cronlatch migrate --after-restore`.");
+    }, "No jobs can start because {}. Run `cronlatch migrate --after-restore` to resume.", why_behind(last, highest));
+}
+
+/// Explains, as a clause, why a database whose latest token is `last` lacks grants up to `highest`.
+pub(crate) fn why_behind(last: FencingToken, highest: FencingToken) -> String {
+    if last.get() == 0 {
+        format!(
+            "the database was deleted or replaced with an empty one: it has never granted a lock, but a daemon has \
+             already seen fencing token {highest}"
+        )
+    } else {
+        format!(
+            "the database was restored from a backup, was replaced, or lost commits in a failover: it lacks grants that a \
+             daemon has seen (its latest fencing token is {last}; the highest seen is {highest})"
+        )
+    }
 }
 
 /// The database was put right after it had been restored from a backup.
@@ -261,7 +274,7 @@ pub fn database_restored(last: FencingToken, held_until: Option<DateTime<Utc>>) 
     };
     event!(info, "database.restored", {
         token = last.get(), held_until = held,
-    }, "The database was repaired after a restore; fencing tokens continue from {last}. {then}.");
+    }, "The database was repaired; fencing tokens continue from {last}. {then}.");
 }
 
 /// The state directory can't be written.

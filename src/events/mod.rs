@@ -30,7 +30,6 @@ use crate::job::JobName;
 use crate::metrics;
 
 pub use crate::metrics::{DatabaseFailure, Margin};
-pub(crate) use daemon::trigger_dropped;
 pub use daemon::{
     clock_skewed, clock_stepped, daemon_draining, daemon_hurried, daemon_overstayed, daemon_panicked,
     daemon_ping_failed, daemon_ping_recovered, daemon_ping_withheld, daemon_reload_ignored, daemon_reload_refused,
@@ -40,6 +39,7 @@ pub use daemon::{
     http_listening, http_not_listening, http_refused, http_tokens_refused, job_placed, job_stranded, log_dropped,
     orphans_killed, schedule_disagreement, schedule_problem, state_unwritable,
 };
+pub(crate) use daemon::{trigger_dropped, why_behind};
 pub use folding::{folded_failures, last_folded_failures};
 pub use lock::{
     Contention, Evicted, LeaseLabel, Takeover, hold_acquired, hold_contended, lock_acquired, lock_contended,

@@ -3,6 +3,7 @@
 use chrono::{DateTime, Utc};
 
 use super::when;
+use crate::events::why_behind;
 use crate::lock::FencingToken;
 use crate::store::Counter;
 
@@ -16,18 +17,14 @@ pub fn highest(counter: &Counter) -> Option<FencingToken> {
 
 /// What is wrong, if it is.
 pub fn behind(counter: &Counter) -> Option<String> {
-    let (last, highest) = (counter.last, highest(counter)?);
-    Some(format!(
-        "the database has drawn tokens up to {last}, but lacks grants that a daemon has seen (tokens up to {highest}): it \
-         was restored from a backup or lost commits in a failover, and nothing is claimed"
-    ))
+    Some(format!("no jobs can start because {}", why_behind(counter.last, highest(counter)?)))
 }
 
 /// What is yet to be waited for, if it is.
 pub fn held_back(counter: &Counter, now: DateTime<Utc>) -> Option<String> {
     let until = counter.held_until?;
     Some(format!(
-        "the database was put right after a backup: nothing is claimed before {} ({}), when every lock from before is over",
+        "the database was repaired; no jobs start before {} ({}), when all earlier locks will have expired",
         when::people(until),
         when::relative(until, now)
     ))

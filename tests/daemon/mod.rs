@@ -53,6 +53,7 @@ mod revalidation;
 mod shell;
 mod silence;
 mod splay;
+mod sqlite_files;
 mod start;
 mod steps;
 mod stop;

@@ -82,7 +82,7 @@ fn a_restored_server_runs_nothing_until_it_is_put_right_and_then_nothing_twice()
 
     let config = fleet.config_path("a");
     let dry = cronlatch(&config, &["migrate", "--after-restore", "--dry-run"]);
-    assert!(dry.code == 0 && dry.stdout.contains("nothing was written"), "{dry:?}");
+    assert!(dry.code == 0 && dry.stdout.contains("nothing was changed"), "{dry:?}");
     assert_eq!(starts(&fleet), before);
     let asked_at = Utc::now();
     let put_right = cronlatch(&config, &["migrate", "--after-restore"]);
@@ -111,7 +111,10 @@ fn a_restored_server_runs_nothing_until_it_is_put_right_and_then_nothing_twice()
 fn told_to_operators(fleet: &Fleet, seen: i64) {
     let config = fleet.config_path("a");
     let status = cronlatch(&config, &["status"]);
-    assert!(status.code == 0 && status.stdout.starts_with("BEHIND: the database has drawn"), "{status:?}");
+    assert!(
+        status.code == 0 && status.stdout.starts_with("BEHIND: no jobs can start because the database was restored"),
+        "{status:?}"
+    );
     let status = cronlatch(&config, &["status", "--json"]).objects();
     let told = status.iter().find(|object| object["kind"] == "database").unwrap_or_else(|| panic!("{status:#?}"));
     assert!(told["is_behind"] == true && told["highest_token"].as_i64() >= Some(seen), "{told}");
@@ -153,7 +156,7 @@ fn a_daemon_that_starts_on_an_older_file_knows_it_by_what_it_wrote_down() {
     stays("nothing starts", WHILE, || starts(&fleet) == before);
     assert!(fleet["a"].log().events("daemon.started").is_empty());
     let put_right = cronlatch(&fleet.config_path("a"), &["migrate", "--after-restore", "--hold", "0s"]);
-    assert!(put_right.code == 0 && put_right.stdout.contains("triggers are claimed at once"), "{put_right:?}");
+    assert!(put_right.code == 0 && put_right.stdout.contains("Jobs can start immediately"), "{put_right:?}");
     fleet["a"].wait_for_event("daemon.started", |_| true);
     fleet["a"].wait_for_event("database.restored", |_| true);
     let put_right_at = Utc::now();

@@ -9,7 +9,11 @@ use rustix::fs::{FlockOperation, flock};
 use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::{Instant, timeout_at};
 
+use super::access;
 use crate::store::{BetweenWrites, StoreError};
+
+/// Appended to the path of the database.
+pub(super) const SUFFIX: &str = "-gate";
 
 /// A file beside the database that all writers pass one at a time.
 ///
@@ -42,9 +46,7 @@ struct Passed(File);
 
 impl Gate {
     pub(super) fn of(database: &Path) -> Self {
-        let mut path = database.as_os_str().to_owned();
-        path.push("-gate");
-        Self { path: path.into(), line: Mutex::new(()), waiter: OnceLock::new() }
+        Self { path: access::companion(database, SUFFIX), line: Mutex::new(()), waiter: OnceLock::new() }
     }
 
     /// Waits for a turn, at most until `deadline`.
@@ -53,10 +55,11 @@ impl Gate {
             operation,
             source: Box::new(io::Error::new(io::ErrorKind::TimedOut, by).into()),
         };
-        let failed = |error: io::Error| StoreError::Unavailable { operation, source: Box::new(error.into()) };
-        let line =
-            timeout_at(deadline, self.line.lock()).await.map_err(|_| busy("too many writers before".to_owned()))?;
-        let gate = open(&self.path).map_err(failed)?;
+        let failed = |error: io::Error| StoreError::NotSent { operation, source: Box::new(error.into()) };
+        let line = timeout_at(deadline, self.line.lock())
+            .await
+            .map_err(|_| busy("too many writes are queued in this process".to_owned()))?;
+        let gate = open(&self.path).map_err(|error| failed(access::explain(&self.path, &error)))?;
         let passed = match flock(&gate, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Passed(gate),
             Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => {
@@ -97,14 +100,16 @@ impl Gate {
         });
         let path = self.path.display();
         match holder {
-            Some(pid) => format!("process {pid} holds {path}; if it was stopped, let it go on or kill it"),
+            Some(pid) => {
+                format!("process {pid} holds {path}; if it is suspended, resume it with `kill -CONT {pid}` or kill it")
+            }
             None => format!("another process holds {path}"),
         }
     }
 }
 
 /// Opened anew for each turn: each has a lock of its own then. Closed in every job.
-fn open(path: &Path) -> io::Result<File> {
+pub(super) fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path)
 }
 

@@ -7,6 +7,7 @@
 //! their deadlines come and their jobs are stopped. The clock is the host's wall clock. WAL, `synchronous =
 //! FULL`: with NORMAL a power failure may lose the last commits, and with them a token.
 
+pub(super) mod access;
 mod adopting;
 mod checkup;
 mod claims;
@@ -107,7 +108,7 @@ impl SqliteStore {
         let Some(path) = self.to_make.as_deref().filter(|path| matches!(path.try_exists(), Ok(false))) else { return };
         if let Err(error) = FileOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path) {
             // The call that follows fails by it, and says so.
-            tracing::debug!(path = %path.display(), "not made: {error}");
+            tracing::debug!(path = %path.display(), "Cannot create the database file: {error}");
         }
     }
 }

@@ -1,0 +1,98 @@
+//! Explains why the files of a SQLite database cannot be opened. SQLite itself reports neither the file nor the cause.
+
+use std::ffi::OsString;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{Uid, User, geteuid};
+use rustix::fs::{Access, AtFlags, CWD, accessat};
+
+use super::gate;
+
+/// Returns the path of a file that accompanies the database, such as `-wal`.
+pub(super) fn companion(database: &Path, suffix: &str) -> PathBuf {
+    let mut path = OsString::from(database);
+    path.push(suffix);
+    path.into()
+}
+
+/// Checks that this process may read and write the database's files, and create the ones that are missing.
+///
+/// # Errors
+/// The error names the first unusable file or directory, the cause and the fix.
+pub(crate) fn check(database: &Path) -> io::Result<()> {
+    // Never opens the database: closing any descriptor of it would release this process's SQLite locks.
+    let access = |path: &Path, mode| accessat(CWD, path, mode, AtFlags::EACCESS).map_err(io::Error::from);
+    let directory = database.parent().unwrap_or(Path::new("/"));
+    access(directory, Access::EXEC_OK).map_err(|error| explain(directory, &error))?;
+    for suffix in ["", gate::SUFFIX, "-wal", "-shm"] {
+        let file = companion(database, suffix);
+        match access(&file, Access::READ_OK | Access::WRITE_OK) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                access(directory, Access::WRITE_OK).map_err(|error| explain(directory, &error))?;
+            }
+            Err(error) => return Err(explain(&file, &error)),
+            // With `fs.protected_regular`, even root cannot open another user's gate in a directory like /tmp.
+            Ok(()) if suffix == gate::SUFFIX => drop(gate::open(&file).map_err(|error| explain(&file, &error))?),
+            Ok(()) => {}
+        }
+    }
+    Ok(())
+}
+
+/// Finds the cause of a failure to connect, if the file system shows one.
+pub(in crate::store) fn diagnose(database: &Path) -> Option<io::Error> {
+    check(database).err().or_else(|| {
+        let missing = format!("{} does not exist; if it was deleted, restart the daemons", database.display());
+        matches!(database.try_exists(), Ok(false)).then(|| io::Error::new(ErrorKind::NotFound, missing))
+    })
+}
+
+/// Adds the path and the fix to an error. Keeps its kind.
+pub(super) fn explain(path: &Path, error: &io::Error) -> io::Error {
+    let advice = match (error.kind(), path.metadata()) {
+        (ErrorKind::PermissionDenied, Ok(found)) => {
+            let (owner, user) = (user_name(found.uid().into()), user_name(geteuid()));
+            let mode = found.mode() & 0o7777;
+            if owner == user {
+                format!("; its mode is {mode:04o}, so give its owner access with chmod")
+            } else {
+                format!(
+                    "; it belongs to {owner} (mode {mode:04o}) and cronlatch runs as {user}; run cronlatch as the owner, \
+                     change the owner with chown, or set `database.url` to another path"
+                )
+            }
+        }
+        (ErrorKind::PermissionDenied, Err(_)) => {
+            format!("; give {} access to the directories above it, or change `database.url`", user_name(geteuid()))
+        }
+        (ErrorKind::NotFound, _) => "; create the directory or correct `database.url`".to_owned(),
+        _ => String::new(),
+    };
+    io::Error::new(error.kind(), format!("cannot open {}: {error}{advice}", path.display()))
+}
+
+fn user_name(uid: Uid) -> String {
+    User::from_uid(uid).ok().flatten().map_or_else(|| format!("user ID {uid}"), |user| user.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_directory_and_a_missing_file_have_different_advice() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = directory.path().join("cronlatch.db");
+        check(&database).unwrap();
+        assert!(diagnose(&database).unwrap().to_string().contains("cronlatch.db does not exist; if it was deleted"));
+        assert_eq!(directory.path().read_dir().unwrap().count(), 0, "checking must create no file");
+
+        let error = diagnose(&directory.path().join("missing/cronlatch.db")).unwrap().to_string();
+        assert!(error.contains("/missing: No such file") && error.contains("create the directory"), "{error}");
+
+        std::fs::write(&database, "").unwrap();
+        assert!(diagnose(&database).is_none());
+    }
+}

@@ -1,0 +1,109 @@
+//! A SQLite database whose files belong to another user, or were deleted.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::process::Command;
+
+use rustix::process::Signal;
+
+use crate::support::answer::Answer;
+use crate::support::asking::ask;
+use crate::support::daemon::{BINARY, Daemon};
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::tables::Database;
+use crate::support::wait::{PATIENCE, eventually};
+
+const OTHER_USER: u32 = 54321;
+
+/// Returns a fleet whose database root has created in a directory that is shared like /tmp.
+fn created_by_root(job_keys: &[&str]) -> Fleet {
+    let fleet = Fleet::new();
+    fs::set_permissions(fleet.folder(), fs::Permissions::from_mode(0o1777)).unwrap();
+    let database = Database::sqlite_in(fleet.folder());
+    fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", job_keys).on("a"));
+    fleet.install("a", BINARY.as_ref());
+    assert_eq!(ask(&fleet.config_path("a"), &["migrate"]).code, 0);
+    fleet
+}
+
+fn as_other_user(fleet: &Fleet, subcommand: &str) -> Command {
+    let mut command = Command::new("setpriv");
+    command.args([format!("--reuid={OTHER_USER}"), format!("--regid={OTHER_USER}")]).arg("--clear-groups");
+    command.arg(fleet.program("a")).args([subcommand, "--config"]).arg(fleet.config_path("a"));
+    command.current_dir(fleet.folder());
+    command
+}
+
+fn give_away(fleet: &Fleet, names: &[&str]) {
+    for file in names.iter().map(|name| fleet.folder().join(name)).filter(|file| file.exists()) {
+        chown(file, Some(OTHER_USER), None).unwrap();
+    }
+}
+
+#[track_caller]
+fn assert_explains(fleet: &Fleet, name: &str, text: &str) {
+    let file = format!("{}: Permission denied", fleet.folder().join(name).display());
+    for part in [&file, "belongs to root", "runs as user ID 54321", "`database.url`"] {
+        assert!(text.contains(part), "{part} is missing in: {text}");
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_daemon_refuses_to_start_on_files_of_another_user_and_names_the_file() {
+    let fleet = created_by_root(&[]);
+    let status = Answer::from(as_other_user(&fleet, "status").output().unwrap());
+    assert_eq!(status.code, 69, "{status:?}");
+    assert_explains(&fleet, "cronlatch.db", &status.stderr);
+
+    for name in ["cronlatch.db", "cronlatch.db-gate"] {
+        let mut daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
+        assert_eq!(daemon.wait_exit(PATIENCE).code(), Some(78));
+        assert_explains(&fleet, name, &daemon.log().stray_lines().join("\n"));
+        give_away(&fleet, &[name, "cronlatch.db-wal", "cronlatch.db-shm"]);
+    }
+    Daemon::from_command("a", &as_other_user(&fleet, "daemon")).wait_for_event("run.succeeded", |_| true);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_daemon_with_offline_jobs_runs_them_and_logs_which_file_it_cannot_open() {
+    let fleet = created_by_root(&["run_on = \"every\"", "when_unreachable = \"run\""]);
+    let daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
+    let event = daemon.wait_for_event("database.not_reached", |_| true);
+    assert_explains(&fleet, "cronlatch.db-gate", event["message"].as_str().unwrap());
+    daemon.wait_for_event("run.succeeded", |_| true);
+
+    give_away(&fleet, &["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal", "cronlatch.db-shm"]);
+    daemon.wait_for_event("daemon.started", |_| true);
+}
+
+#[test]
+fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet["a"].wait_for_event("run.succeeded", |_| true);
+    fleet["a"].signal(Signal::TERM);
+    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    let last_token = fleet["a"].log().events("run.started").last().unwrap()["token"].as_i64().unwrap();
+    drop(database);
+    for suffix in ["", "-wal", "-shm"] {
+        fs::remove_file(fleet.folder().join(format!("cronlatch.db{suffix}"))).ok();
+    }
+
+    let config = fleet.config_path("a");
+    let daemon = Daemon::start("a", &config);
+    let logged = daemon.wait_for_event("database.behind", |_| true)["message"].as_str().unwrap().to_owned();
+    eventually("status reports it", PATIENCE, || ask(&config, &["status"]).stdout.starts_with("BEHIND"));
+    for text in [logged, ask(&config, &["status"]).stdout, ask(&config, &["doctor"]).stdout] {
+        assert!(text.contains("deleted") && text.contains("cronlatch migrate --after-restore"), "{text}");
+        assert!(!text.contains("backup"), "{text}");
+    }
+
+    let repaired = ask(&config, &["migrate", "--after-restore", "--hold", "0s"]);
+    assert!(repaired.code == 0 && !repaired.stdout.contains("backup"), "{repaired:?}");
+    assert!(daemon.wait_for_event("run.started", |_| true)["token"].as_i64().unwrap() > last_token);
+}
