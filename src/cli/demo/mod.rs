@@ -164,7 +164,7 @@ fn introduction(address: &str, config: &Path) -> String {
         "Started three daemons ({}) on a temporary SQLite database.\n\
          The jobs backup, report and vacuum share one lock. The host that runs {JOB} will crash.\n\n  \
          Web UI:         http://{address}/\n  \
-         Lock timeline:  http://{address}/timeline\n\n\
+         Lock timeline:  http://{address}/timeline?since=2m\n\n\
          In another terminal, try:\n\n  \
          {alias}export CRONLATCH_CONFIG={config}\n  \
          cronlatch status\n  \
