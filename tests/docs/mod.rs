@@ -2,6 +2,7 @@
 
 mod commands;
 mod examples;
+mod links;
 mod played;
 
 use std::path::Path;
