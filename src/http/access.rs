@@ -176,7 +176,7 @@ fn changed(path: &std::path::Path) -> Option<SystemTime> {
 }
 
 fn said(path: &std::path::Path, unfit: &UnfitTokenFile) -> String {
-    format!("http.token_file = {:?}: {unfit}; {}", path.display().to_string(), unfit.remedy(path))
+    format!("http.token_file = {:?}: {unfit} {}", path.display().to_string(), unfit.remedy(path))
 }
 
 /// The response to a request that needs a token and has none.

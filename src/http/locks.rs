@@ -174,7 +174,7 @@ fn answered(body: &impl Serialize) -> Response {
 
 fn named(resource: PathName) -> Result<Resource, Problem> {
     let Path(name) = resource.map_err(|_| Problem::unprocessable("The lock name must be percent-encoded UTF-8."))?;
-    Resource::new(name).map_err(|error| Problem::unprocessable(format!("Invalid lock name: {error}")))
+    Resource::new(name).map_err(|error| Problem::unprocessable(error.to_string()))
 }
 
 /// A name that callers may lock.
@@ -190,7 +190,7 @@ fn of_callers(resource: PathName) -> Result<Resource, Problem> {
 }
 
 fn owner(owner: String) -> Result<Owner, Problem> {
-    let owner = Owner::new(owner).map_err(|error| Problem::unprocessable(format!("Invalid `owner`: {error}")))?;
+    let owner = Owner::new(owner).map_err(|error| Problem::unprocessable(error.to_string()))?;
     if owner.public().as_str() != owner.reveal() {
         return Err(Problem::unprocessable(
             "Owners of the form HOST/UUID/UUID are reserved for daemons. Choose another `owner`.",
@@ -203,8 +203,7 @@ fn ttl(Whole(seconds): Whole) -> Result<Ttl, Problem> {
     let Some(seconds) = u64::try_from(seconds).ok().filter(|seconds| *seconds > 0) else {
         return Err(Problem::unprocessable(format!("The value of `ttl_seconds` must be at least 1, not {seconds}.")));
     };
-    Ttl::new(Duration::from_secs(seconds))
-        .map_err(|error| Problem::unprocessable(format!("Invalid `ttl_seconds`: {error}")))
+    Ttl::new(Duration::from_secs(seconds)).map_err(|error| Problem::unprocessable(error.to_string()))
 }
 
 fn token(Whole(token): Whole) -> Result<FencingToken, Problem> {

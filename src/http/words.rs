@@ -112,7 +112,8 @@ pub struct ReleaseBody {
 pub struct Lock {
     /// The lock name.
     resource: String,
-    /// The lock holder. For a daemon or `cronlatch lock`, the secret part of the owner is omitted.
+    /// The lock holder. For a daemon or `cronlatch lock`, the secret part of the owner is omitted. After a forced
+    /// release, this is a placeholder that starts with `released by force by`.
     owner: String,
     /// The fencing token, which increases with every new holder.
     #[schema(minimum = 1)]

@@ -171,14 +171,14 @@ fn what_would_be_open_to_all_or_to_nobody_is_refused_before_it_starts() {
     };
     let said = refused("check", "listen = \"0.0.0.0:8470\"");
     assert!(
-        said.contains("http.listen") && said.contains("without a token") && said.contains("token_file ="),
+        said.contains("http.listen") && said.contains("without authentication") && said.contains("token_file ="),
         "{said}"
     );
     assert!(refused("check", "listen = \"8470\"").contains("127.0.0.1:8470"));
-    assert!(refused("check", "listen = \"unix:http.sock\"").contains("not absolute"));
+    assert!(refused("check", "listen = \"unix:http.sock\"").contains("must be absolute"));
     assert!(refused("check", "listen = \"127.0.0.1:1\"\nwriters = [\"app\"]").contains("http.writers"));
     let said = refused("check", &format!("listen = \"127.0.0.1:0\"\ntoken_file = {missing:?}"));
-    assert!(said.contains("http.token_file") && said.contains("create it"), "{said}");
+    assert!(said.contains("http.token_file") && said.contains("Create it"), "{said}");
     let tokens = format!("listen = \"127.0.0.1:0\"\ntoken_file = {missing:?}");
     let said = refused("daemon", &tokens);
     assert!(said.contains("http.token_file") && said.contains("openssl rand"), "{said}");

@@ -15,17 +15,17 @@ fn a_pause_is_made_and_ended(stage: &Stage) {
     let over = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
     over.has("note refused").has("the pause would end in the past");
     let odd = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
-    odd.has("note refused").has("soon&quot; is no instant");
+    odd.has("note refused").has("soon&quot; is not a valid time");
     assert_eq!(stage.database.rows("pauses").len(), 0);
     browser
         .act("/jobs/idle", "pause", &[("until", "8h"), ("reason", "new disks")])
-        .has("idle is paused since")
+        .has("Job idle is paused from")
         .has("(in ");
     let paused = stage.database.rows("jobs").into_iter().find(|job| job["name"] == "idle").unwrap();
     assert_eq!(paused["paused_reason"], "new disks");
     let by = paused["paused_by"].as_str().unwrap();
     assert!(by.ends_with("@web-1") && !by.starts_with("http"), "{by}");
-    browser.act("/jobs/idle", "resume", &[]).has("idle is resumed").lacks("data-state=\"paused\"");
+    browser.act("/jobs/idle", "resume", &[]).has("Resumed job idle").lacks("data-state=\"paused\"");
     browser.read("/").lacks("data-paused=");
 }
 
@@ -34,7 +34,7 @@ fn a_lock_is_taken_away_with_a_reason(stage: &Stage) {
     let mut browser = Browser::new(&stage.door);
     browser.act("/", "release", &[]).has("the reason field is required");
     assert!(stage.database.rows("forced_releases").is_empty());
-    browser.act("/", "release", &[("reason", "it hangs")]).has("report is taken away from deploy-42");
+    browser.act("/", "release", &[("reason", "it hangs")]).has("Force-released lock report, held by deploy-42");
     let forced = stage.database.rows("forced_releases").remove(0);
     assert_eq!((&forced["resource"], &forced["reason"]), (&json!("report"), &json!("it hangs")));
     let by = forced["made_by"].as_str().unwrap();
@@ -63,7 +63,7 @@ fn a_job_is_run_and_its_run_is_cancelled_by_somebody_with_a_token() {
         browser.read(&path).text.contains("today full\n</pre>")
     });
     browser.read(&path).has("Requested by").has("anna@127.0.0.1: the table was empty").has("mode=full");
-    browser.act(&path, "cancel", &[("reason", "a mistake")]).has("is to stop");
+    browser.act(&path, "cancel", &[("reason", "a mistake")]).has("Requested cancellation of run");
     let run = stage.database.wait_for_run("long", "is over", |run| run.state == "cancelled");
     assert_eq!(run.reason.as_deref(), Some("cancelled by anna@127.0.0.1: a mistake"));
     let hidden = [("run", run.id.as_str()), ("back", "/")];
@@ -72,7 +72,7 @@ fn a_job_is_run_and_its_run_is_cancelled_by_somebody_with_a_token() {
     let again = Browser::new(&stage.door).send_from("/actions/cancel", &hidden, &[("authorization", &token)]);
     assert_eq!(again.reply.status, 303, "{}", again.text);
     let said = again.reply.header("location").unwrap().to_owned();
-    browser.read(&said).has("note refused").has("is over: cancelled");
+    browser.read(&said).has("note refused").has("already ended (cancelled)");
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn what_no_host_can_do_is_refused_with_the_reason() {
     let stage =
         Stage::with(fleet, database, |schedule| schedule.job("elsewhere", NEVER, "true", &["hosts = [\"db-1\"]"]));
     let mut browser = Browser::new(&stage.door);
-    browser.act("/jobs/elsewhere", "trigger", &[]).has("note refused").has("it asks for hosts db-1");
+    browser.act("/jobs/elsewhere", "trigger", &[]).has("note refused").has("the job requires hosts db-1");
     browser.act("/jobs/idle", "trigger", &[("host", "web-9")]).has("note refused").has("no host &quot;web-9&quot;");
     assert!(stage.database.rows("requests").is_empty());
     let refused = browser.send("/actions/reboot", &[]);

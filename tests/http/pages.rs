@@ -97,7 +97,7 @@ fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
     let mut browser = Browser::new(&stage.door);
     stage.database.wait_for_run("long", "is held off", |run| run.state == "skipped");
     let run = stage.database.wait_for_run("long", "is under way", |run| run.state == "running");
-    browser.act("/jobs/paused", "pause", &[("reason", "new disks")]).has("paused is paused since");
+    browser.act("/jobs/paused", "pause", &[("reason", "new disks")]).has("Job paused is paused from");
     browser.act("/jobs/broken", "trigger", &[]);
     let failed = stage.database.wait_for_run("broken", "has failed", |run| run.state == "failed");
     let page = || Browser::new(&stage.door).read("/");
@@ -228,7 +228,7 @@ fn what_was_refused_is_still_in_its_form_and_in_no_other() {
     let mut browser = Browser::new(&stage.door);
     let typed = [("param.day", "tomorrow"), ("reason", "it was <empty>")];
     let refused = browser.act("/jobs/report", "trigger", &typed);
-    refused.has("parameter day: &quot;tomorrow&quot; doesn't match").has("<details class=\"act\" open>");
+    refused.has("parameter day: &quot;tomorrow&quot; does not match").has("<details class=\"act\" open>");
     refused.has("name=\"param.day\" value=\"tomorrow\"").has("name=\"reason\" value=\"it was &lt;empty&gt;\"");
     assert_eq!(refused.text.matches("it was &lt;empty&gt;").count(), 1, "the pause has a reason of its own");
     let refused = browser.act("/jobs/report", "pause", &[("until", "noon"), ("reason", "a rest")]);

@@ -147,9 +147,9 @@ fn a_lock_that_a_request_holds_is_there_until_it_is_released_and_its_time_stays(
 fn what_can_not_be_read_is_told_with_what_was_typed() {
     let stage = Stage::sqlite();
     for (query, said) in [
-        ("since=noon", "&quot;noon&quot; is no instant"),
+        ("since=noon", "&quot;noon&quot; is not a valid time"),
         ("since=1h&until=2h", "before the To time"),
-        ("lock=%00", "Invalid lock name: "),
+        ("lock=%00", "Invalid lock name. "),
     ] {
         let reply = stage.door.ask("GET", &format!("/timeline?{query}"), None);
         assert_eq!(reply.status, 422, "{query}");

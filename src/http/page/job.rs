@@ -38,7 +38,7 @@ pub async fn page(
 ) -> Result<Response, Problem> {
     let unknown = |said: String| Problem::new(StatusCode::NOT_FOUND, said);
     let Path(name) = name.map_err(|error| unknown(error.body_text()))?;
-    let name = JobName::new(name).map_err(|error| unknown(format!("Invalid job name: {error}")))?;
+    let name = JobName::new(name).map_err(|error| unknown(error.to_string()))?;
     let seen = app.pages.fresh().await;
     let (now, plan, look) = (app.clock.now(), app.pages.plan(), seen.look.as_deref());
     let roster = Roster::new(&plan, look);

@@ -39,7 +39,7 @@ impl Fares {
         (Self::Waiting, "waiting", "waiting"),
         (Self::Paused, "paused", "paused"),
         (Self::Well, "well", "succeeded"),
-        (Self::New, "new", "not run yet"),
+        (Self::New, "new", "no result yet"),
     ];
 }
 

@@ -89,7 +89,7 @@ fn row(known: &Known<'_>, strip: Option<&Vec<&RunRow>>, now: DateTime<Utc>) -> M
                     a href=(run_path(run.run)) { (state(run.state)) }
                     " "
                     small.soft { (when(run.finished_at.unwrap_or(run.scheduled_at).min(now), now)) }
-                } @else { span.soft { "not run yet" } }
+                } @else { span.soft { "no result yet" } }
                 @if known.is_overdue { " " span.state data-state="overdue" { "overdue" } }
             }
             td.next {

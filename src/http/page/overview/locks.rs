@@ -35,8 +35,12 @@ fn item(sight: &Sight<'_>, held: &Held) -> Markup {
                     None => (what),
                 }
                 @if let Some(place) = held.place() { " on " (place) }
-                " for " (since(holder.acquired_at.min(sight.now), sight.now))
-                @if holder.owner.forced_by().is_some() { ", free " (when(holder.expires_at, sight.now)) " at the latest" }
+                @if holder.owner.forced_by().is_some() {
+                    "; acquired " (when(holder.acquired_at.min(sight.now), sight.now))
+                    ", free " (when(holder.expires_at, sight.now)) " at the latest"
+                } @else {
+                    " for " (since(holder.acquired_at.min(sight.now), sight.now))
+                }
             }
             @if holder.owner.forced_by().is_none() { (forms::release(sight.viewer, holder, "/")) }
         }

@@ -65,7 +65,7 @@ impl Typed {
         // Only a length goes on with the time; an instant stays where it is.
         let length = humantime::parse_duration(since).is_ok().then(|| since.to_owned()).filter(|_| until.is_none());
         let lock = Some(self.lock.as_str()).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
-        let lock = lock.map_err(|error| format!("Invalid lock name: {error}"))?;
+        let lock = lock.map_err(|error| format!("Invalid lock name. {error}"))?;
         let locks = self.locks.parse().unwrap_or(LOCKS).clamp(1, MOST_LOCKS);
         Ok(Asked { span, is_live: until.is_none(), length, lock, locks })
     }
@@ -143,7 +143,7 @@ mod tests {
             ("since=noon", "Invalid From time: "),
             ("until=x", "Invalid To time: "),
             ("since=1h&until=2h", "before"),
-            ("lock=%00", "Invalid lock name: "),
+            ("lock=%00", "Invalid lock name. "),
         ] {
             assert!(asked(query).is_err_and(|error| error.contains(said)), "{query}");
         }
