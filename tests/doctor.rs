@@ -99,7 +99,7 @@ fn a_healthy_host_has_a_line_a_check_and_exit_code_0() {
             assert!(table.stdout.lines().any(|line| line.contains(&format!("  {check}  "))), "{check}: {table:?}");
         }
         assert!(table.stdout.contains("No daemon is running."), "{table:?}");
-        assert_eq!(patient.ask(&["locks"]).stdout, "no lock is held\n", "its own is free again");
+        assert_eq!(patient.ask(&["locks"]).stdout, "No locks are held.\n", "its own is free again");
     }
 }
 
@@ -176,7 +176,7 @@ fn a_database_that_is_away_or_has_no_tables_fails_with_69() {
     patient.assert_complaint(69, "schema", "fail", "run `cronlatch migrate`");
     let sqlite = Database::sqlite_in(patient.fleet.folder());
     patient.configure(&patient.schedule().url(sqlite.url()).on("a"));
-    patient.assert_complaint(69, "database", "fail", "doesn't exist");
+    patient.assert_complaint(69, "database", "fail", "does not exist");
 }
 
 #[test]

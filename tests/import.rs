@@ -173,7 +173,7 @@ fn every_line_of_an_odd_crontab_is_carried_over_or_told_and_the_jobs_pass_check(
     assert_eq!(jobs["once-an-hour"]["schedule"].as_str(), Some("*/9999 * * * *"));
     for part in [
         "joe:47: Invalid minute \"*5\":",
-        "joe:46: \"0 0 31 4,6,9,11 *\" never fires",
+        "joe:46: The expression \"0 0 31 4,6,9,11 *\" never matches",
         "joe:49: Invalid day of week \"nothing\"",
     ] {
         assert!(said.stderr.contains(part), "{part} is missing in:\n{}", said.stderr);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::fact::{Blocker, Command};
 use super::report::{HeldOffTrigger, Holder};
-use crate::lock::PublicOwner;
 
 /// `once`, `3 times`.
 pub fn times(count: usize) -> String {
@@ -39,7 +38,7 @@ impl Blocker {
     /// Who held the lock.
     pub fn in_words(&self) -> String {
         match &self.forced_by {
-            Some(forced_by) => PublicOwner::nobody(forced_by),
+            Some(forced_by) => format!("{forced_by}'s force-release"),
             None => who(what(self.job.as_ref(), self.command.as_ref()).as_deref(), self.host.as_deref()),
         }
     }

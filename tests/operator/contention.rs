@@ -94,12 +94,13 @@ fn a_command_that_held_a_trigger_off_is_named(database: &Database, fleet: &mut F
     let who = format!(": sleep, pid {pid} on web-1");
     let shown = skipped.scheduled_at.format("%Y-%m-%d %H:%M:%SZ").to_string();
     let why = ask(&config, &["why", "report", &shown]).stdout;
-    assert!(why.contains(&format!("{who} held the lock shared")), "{why}");
+    let named = why.split_once("lock shared was held by ").map(|(_, rest)| rest.split(" since ").next().unwrap());
+    assert!(named.is_some_and(|named| named.ends_with(&who)), "{why}");
     let show = ask(&config, &["runs", "show", &skipped.id]).stdout;
     assert!(show.lines().any(|line| line.starts_with("blocked by") && line.contains(&who)), "{show}");
     let text = ask(&config, &["contention", "shared"]).stdout;
-    assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by PID {pid}")), "{text}");
-    assert!(text.contains(&format!(": sleep on web-1 (PID {pid}) since ")), "{text}");
+    assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by pid {pid}")), "{text}");
+    assert!(text.contains(&format!(": sleep on web-1 (pid {pid}) since ")), "{text}");
     let reports = [
         ask(&config, &["contention", "shared", "--json"]).objects()[0]["held_off_triggers"][0].clone(),
         ask(&config, &["why", "report", &shown, "--json"]).objects()[0].clone(),
@@ -145,11 +146,11 @@ fn a_lock_that_was_taken_away_has_no_host_and_no_owner_but_names_who_took_it() {
     assert_eq!((&lock["state"], &lock["owner"], &lock["host"]), (&"forced".into(), &Value::Null, &Value::Null));
     assert!(lock["forced_by"].as_str().unwrap().contains('@'), "{lock}");
     let table = ask(&config, &["locks"]).stdout;
-    assert!(!table.contains("by force") && table.contains("taken away by "), "{table}");
+    assert!(!table.contains("by force") && table.contains("force-released by "), "{table}");
     let mut refused = Command::new(BINARY);
     let refused = refused.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output();
     let refused = Answer::from(refused.unwrap());
-    assert!(refused.code == 75 && refused.stderr.contains("nobody ("), "{refused:?}");
+    assert!(refused.code == 75 && refused.stderr.contains("no host (force-released by "), "{refused:?}");
     assert!(refused.stderr.lines().all(|line| line.chars().count() <= 80), "{refused:?}");
     fleet["a"].signal(Signal::CONT);
 }

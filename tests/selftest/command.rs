@@ -79,6 +79,6 @@ fn a_database_that_is_away_is_named() {
     corner.lead_to("postgres://nobody@127.0.0.1:1/none");
     let output = corner.start(&[], &[]).wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!((output.status.code(), said.contains("use a sandbox")), (Some(69), true), "{said}");
+    assert_eq!((output.status.code(), said.contains("cannot use the temporary schema")), (Some(69), true), "{said}");
     assert_eq!(corner.left(), Vec::<String>::new());
 }

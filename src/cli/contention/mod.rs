@@ -129,7 +129,7 @@ impl Contention {
 
     fn since(&self, zone: Tz) -> Result<Option<DateTime<Utc>>, Failure> {
         let since = self.since.as_ref().map(|since| since.at(zone, Utc::now(), Side::Past)).transpose();
-        since.map_err(|error| Failure::usage(format!("--since {error}")))
+        since.map_err(|error| Failure::usage(format!("invalid `--since` value {error}")))
     }
 }
 

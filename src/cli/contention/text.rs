@@ -118,7 +118,7 @@ fn rest(count: usize, what: &str) -> Option<Named> {
 }
 
 fn in_brackets(pid: i32) -> String {
-    format!(" (PID {pid})")
+    format!(" (pid {pid})")
 }
 
 /// Which jobs' triggers were held off by whom: each pair with the last of them.
@@ -139,7 +139,7 @@ fn held_off(all: &[HeldOffTrigger], now: DateTime<Utc>) -> Vec<Named> {
 
 fn newest(last: &HeldOffTrigger, now: DateTime<Utc>) -> String {
     let Blocker { run, held, left, command, .. } = &last.by;
-    let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by PID {pid}"));
+    let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
     let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
     let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
     let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();

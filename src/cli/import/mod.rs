@@ -136,7 +136,7 @@ impl Import {
     fn span(&self, zone: Tz) -> Result<Span, Failure> {
         let now = Utc::now();
         let from = self.from.as_ref().map_or(Ok(now), |from| from.at(zone, now, Side::Future));
-        let from = from.map_err(|error| Failure::usage(format!("--from {error}")))?;
+        let from = from.map_err(|error| Failure::usage(format!("invalid `--from` value {error}")))?;
         if !(1970..2100).contains(&from.year()) {
             return Err(Failure::usage("`--from` is out of range; use a time in the years 1970 to 2099"));
         }
@@ -147,9 +147,9 @@ impl Import {
     fn zone(&self) -> Result<Tz, Failure> {
         let name = self.timezone.as_deref().unwrap_or("local");
         let zone = parse_zone(name).and_then(|zone| parse_zone(zone.name()));
-        zone.map_err(|error| {
-            let remedy = if self.timezone.is_some() { "" } else { "; use `--timezone`" };
-            Failure::usage(format!("{error}{remedy}"))
+        zone.map_err(|error| match self.timezone {
+            Some(_) => Failure::usage(format!("invalid `--timezone` value: {error}")),
+            None => Failure::usage(format!("cannot use this host's time zone, so `--timezone` is required: {error}")),
         })
     }
 
