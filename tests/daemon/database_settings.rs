@@ -101,5 +101,7 @@ fn sessions_that_the_server_closes_for_being_idle_are_replaced_silently() {
     database.wait_for_run("job", "ends", |run| run.state == "succeeded");
     let log = fleet["a"].log();
     assert_eq!(log.events("database.lost"), Vec::<serde_json::Value>::new());
-    assert!(log.events("lock.renew_late").iter().all(|event| !event.to_string().contains("broke off")));
+    assert!(
+        log.events("lock.renew_late").iter().all(|event| !event.to_string().contains("lost the database connection"))
+    );
 }

@@ -92,7 +92,7 @@ fn an_exit_code_other_than_zero_and_a_signal_of_somebody_else_have_failed() {
         assert_eq!((failed.state.as_str(), failed.exit_code, failed.signal), ("failed", code, signal), "{failed:#?}");
         let said = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
         let named =
-            ["exit code 3", "signal 10 (SIGUSR1)"].iter().any(|how| said["message"].as_str().unwrap().ends_with(how));
+            ["exit code 3.", "signal 10 (SIGUSR1)."].iter().any(|how| said["message"].as_str().unwrap().ends_with(how));
         assert!(named && said["signal"].as_i64() == signal, "{said}");
         let table = cronlatch(&fleet.config_path("a"), &["runs", "signal"]).stdout;
         assert!(signal.is_none() || table.contains("signal 10 (SIGUSR1)"), "{table}");

@@ -16,9 +16,9 @@ fn a_second_command_is_told_who_has_the_lock_and_exits_with_75(stage: &Stage) {
     for options in [&[][..], &["--wait", "0"], &["--wait", "300ms"]] {
         let second = stage.lock(options, "touch happened");
         assert_eq!((second.code, second.stdout.as_str()), (75, ""), "{second:?}");
-        let start = "cronlatch: shared is held by web-1 (";
+        let start = "cronlatch: lock shared is held by web-1 (";
         assert!(second.stderr.starts_with(start), "{second:?}");
-        for part in [by.as_str(), " since 20", " ago; ", " left unless renewed"] {
+        for part in [by.as_str(), " since 20", " ago; expires in ", " unless renewed"] {
             assert!(second.stderr.contains(part), "{part} is missing in {second:?}");
         }
     }
@@ -46,7 +46,7 @@ fn whoever_waits_has_it_next_with_a_higher_token(stage: &Stage) {
     let token = |text: &str| -> i64 { text.strip_suffix(" shared\n").unwrap().parse().unwrap() };
     assert!(token(&second.stdout) > token(&first_token), "{second:?}, {first_token}");
     stage.wait_until_free();
-    assert_eq!(stage.ask(&["locks"]).stdout, "no lock is held\n");
+    assert_eq!(stage.ask(&["locks"]).stdout, "No locks are held.\n");
     let endings: Vec<_> = stage.database.rows("holds").iter().map(|hold| hold["ending"].clone()).collect();
     assert_eq!(endings, ["released", "released"]);
 }

@@ -19,7 +19,7 @@ fn the_exit_code_is_the_commands_own(stage: &Stage) {
     }
     let absent = stage.ask(&["lock", "shared", "--", "no-such-program"]);
     assert_eq!(absent.code, 127, "{absent:?}");
-    assert!(absent.stderr.contains("can't execute \"no-such-program\""), "{absent:?}");
+    assert!(absent.stderr.contains("cannot execute \"no-such-program\""), "{absent:?}");
     let folder = stage.ask(&["lock", "shared", "--", "/tmp"]);
     assert_eq!(folder.code, 126, "{folder:?}");
     assert!(folder.stderr.contains("Permission denied"), "{folder:?}");
@@ -32,7 +32,7 @@ fn what_a_command_leaves_behind_ends_before_its_lock_is_free(stage: &Stage) {
         &format!("(setsid sh -c '{BEATS}' > /dev/null 2>&1 &); until test -s beats; do sleep 0.01; done"),
     );
     assert_eq!(left.code, 0, "{left:?}");
-    assert!(left.stderr.contains("sh has left processes behind, which are ended"), "{left:?}");
+    assert!(left.stderr.contains("terminating the processes that sh left running"), "{left:?}");
     stage.assert_taken_after_the_last_beat();
 }
 
@@ -55,7 +55,7 @@ fn a_command_whose_cronlatch_is_stopped_ends_before_another_has_the_lock(stage: 
     held.signal(Signal::CONT);
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 76, "{answer:?}");
-    assert!(answer.stderr.contains("shared was not its own any more when it ended"), "{answer:?}");
+    assert!(answer.stderr.contains("lock shared was lost before the command ended"), "{answer:?}");
 }
 
 fn a_command_whose_guards_are_killed_both_ends_before_another_has_the_lock(stage: &Stage) {
@@ -98,8 +98,8 @@ fn an_outage_that_is_too_long_ends_the_command_in_time() {
     cluster.stop(Shutdown::Fast);
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 76, "{answer:?}");
-    assert!(answer.stderr.contains("shared is lost (lease_not_renewed): sh is ended"), "{answer:?}");
-    assert!(answer.stderr.contains("could not be freed"), "{answer:?}");
+    assert!(answer.stderr.contains("lost lock shared (lease_not_renewed); terminating sh"), "{answer:?}");
+    assert!(answer.stderr.contains("cannot release lock shared"), "{answer:?}");
     let last = stage.last_beat();
     // The last renewal may have come after the look.
     let latest = (expires_at + stage.schedule.heartbeat()).timestamp_nanos_opt().unwrap();
@@ -193,7 +193,7 @@ fn a_command_may_go_on_without_its_lock_if_that_is_said() {
     std::fs::write(stage.file("go"), "").unwrap();
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 7, "{answer:?}");
-    assert!(answer.stderr.contains("shared was not its own any more when it ended"), "{answer:?}");
+    assert!(answer.stderr.contains("lock shared was lost before the command ended"), "{answer:?}");
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn a_database_that_is_away_is_exit_69_and_nothing_is_executed() {
     for options in [&[][..], &["--wait", "1s"]] {
         let answer = stage.lock(options, "touch happened");
         assert_eq!(answer.code, 69, "{answer:?}");
-        assert!(answer.stderr.contains("not reachable"), "{answer:?}");
+        assert!(answer.stderr.contains("the database is unreachable"), "{answer:?}");
     }
     let waits = stage.start(&["--wait", "60s"], "echo > up");
     cluster.start_again();

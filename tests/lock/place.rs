@@ -76,13 +76,13 @@ fn a_reader_of_the_output_sees_its_end_when_the_command_closes_it() {
 fn arguments_that_make_no_sense_are_refused_with_a_remedy() {
     let stage = Stage::sqlite();
     for (arguments, part) in [
-        (&["lock", " ", "--", "true"][..], "can't be blank"),
-        (&["lock", "shared", "--ttl", "0s", "--", "true"], "--ttl 0ms: a TTL is at least 1ms"),
-        (&["lock", "shared", "--ttl", "soon", "--", "true"], "write a duration like 60s"),
-        (&["lock", "shared", "--wait", "long", "--", "true"], "or infinite"),
+        (&["lock", " ", "--", "true"][..], "cannot be blank"),
+        (&["lock", "shared", "--ttl", "0s", "--", "true"], "`--ttl`: A TTL must be at least 1ms"),
+        (&["lock", "shared", "--ttl", "soon", "--", "true"], "expected a duration such as `60s`"),
+        (&["lock", "shared", "--wait", "long", "--", "true"], "or `infinite`"),
         (
             &["lock", "shared", "--ttl", "10s", "--kill-grace", "1m", "--", "true"],
-            "shorten --kill-grace or raise --ttl",
+            "shorten `--kill-grace` or raise `--ttl`",
         ),
         (&["lock", "shared"], "COMMAND"),
     ] {

@@ -118,7 +118,7 @@ fn a_command_that_is_stopped_goes_on_in_the_foreground_and_keeps_its_lock_if_it_
     terminal.press("$C lock shared --ttl 1m -- sh -c 'echo re''ady; read -r word; echo got-$word'; echo code=$?\n");
     terminal.wait_for("ready");
     terminal.press("\x1a");
-    terminal.wait_for("stopped; unless it goes on within");
+    terminal.wait_for("suspended; resume within");
     terminal.wait_for("code=148");
     assert_eq!(stage.lock(&[], "true").code, 75);
     terminal.press("fg\n");

@@ -119,13 +119,13 @@ fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
             .configure("b", &schedule.clone().url(url("localhost", Some(&ours))).on("b").replace("[database]\n", &key));
         let mut migrate = asking::command(&fleet.config_path("b"), &["migrate", "--after-restore", "--dry-run"]);
         let answer = Answer::from(migrate.env("SSL_CERT_FILE", ours.certificate()).output().unwrap());
-        assert_eq!((answer.code, answer.stderr.contains("in database.direct_url")), (code, code != 0), "{answer:?}");
+        assert_eq!((answer.code, answer.stderr.contains("in `database.direct_url`")), (code, code != 0), "{answer:?}");
     }
 
     for (host, authority, why) in [
-        ("127.0.0.1", Some(&ours), "write the server's name in database.url as its certificate has it"),
-        ("localhost", Some(&theirs), "name the authority's certificate by sslrootcert=FILE in database.url"),
-        ("localhost", None, "name the authority's certificate by sslrootcert=FILE in database.url"),
+        ("127.0.0.1", Some(&ours), "use a host name in `database.url` that matches the subjectAltName"),
+        ("localhost", Some(&theirs), "set `sslrootcert=FILE` in `database.url` to the CA certificate"),
+        ("localhost", None, "set `sslrootcert=FILE` in `database.url` to the CA certificate"),
     ] {
         fleet.configure("b", &schedule.clone().url(url(host, authority)).on("b"));
         let refused = ask(&fleet.config_path("b"), &["status"]);
@@ -133,6 +133,6 @@ fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
         assert!(refused.stderr.contains(why), "{refused:?}");
         let examined = ask(&fleet.config_path("b"), &["doctor"]);
         assert_eq!(examined.code, 69, "{examined:?}");
-        assert!(!examined.stdout.contains("is it up"), "{examined:?}");
+        assert!(!examined.stdout.contains("Check that the database is running"), "{examined:?}");
     }
 }

@@ -28,8 +28,8 @@ enum Outcome {
 /// `plain` and `cert` are admitted only with TLS, only without it, and only with a client certificate.
 type Case = (&'static str, &'static str, Outcome);
 
-const UNKNOWN: Outcome = Refused("is trusted; name the authority's certificate by sslrootcert=FILE in database.url");
-const WRONG_NAME: Outcome = Refused("write the server's name in database.url");
+const UNKNOWN: Outcome = Refused("is trusted; set `sslrootcert=FILE` in `database.url` to the CA certificate");
+const WRONG_NAME: Outcome = Refused("use a host name in `database.url`");
 
 const MODES: &[Case] = &[
     ("any@localhost", "", Encrypted),
@@ -37,14 +37,14 @@ const MODES: &[Case] = &[
     ("any@localhost?sslmode=allow", "", Plain),
     ("any@localhost?sslmode=prefer", "", Encrypted),
     ("any@localhost?sslmode=require", "", Encrypted),
-    ("any@localhost?sslmode=verify-ca", "", Refused("sslmode in database.url requires a root certificate")),
+    ("any@localhost?sslmode=verify-ca", "", Refused("`sslmode` in `database.url` requires a root certificate")),
     ("tls@localhost?sslmode=disable", "", Refused("pg_hba.conf")),
     ("tls@localhost?sslmode=allow", "", Encrypted),
     ("plain@localhost?sslmode=prefer", "", Plain),
     ("plain@localhost?sslmode=require", "", Refused("pg_hba.conf")),
     ("any@SOCKET?sslmode=verify-full", "", Plain),
-    ("any@localhost?sslmode=requier", "", Refused("sslmode in database.url has an invalid value; use one of")),
-    ("any@localhost?sslmode=require;password=hunter2", "", Refused("sslmode in database.url has an invalid value")),
+    ("any@localhost?sslmode=requier", "", Refused("`sslmode` in `database.url` has an invalid value; use one of")),
+    ("any@localhost?sslmode=require;password=hunter2", "", Refused("`sslmode` in `database.url` has an invalid value")),
     ("any@localhost", "PGSSLMODE=verify_full", Refused("PGSSLMODE has an invalid value; use one of")),
     ("any@localhost", "PGSSLMODE=REQUIRE", Refused("PGSSLMODE has an invalid value")),
     ("any@localhost", "PGSSLMODE=", Refused("PGSSLMODE has an invalid value")),
@@ -83,12 +83,12 @@ const ROOTS: &[Case] = &[
     ("any@localhost?sslmode=verify-full", "HOME=trusts-theirs", UNKNOWN),
     ("any@localhost?sslmode=require", "HOME=trusts-theirs", UNKNOWN),
     ("any@localhost?sslmode=require", "HOME=trusts-theirs PGSSLROOTCERT=ours.crt", Encrypted),
-    ("any@localhost?sslmode=verify-full&sslrootcert=missing", "", Refused("missing (sslrootcert in database.url)")),
+    ("any@localhost?sslmode=verify-full&sslrootcert=missing", "", Refused("missing (`sslrootcert` in `database.url`)")),
     ("any@localhost?sslmode=verify-ca&sslrootcert=missing", "HOME=trusts-ours", Refused("does not exist")),
     ("any@localhost?sslmode=require&sslrootcert=missing", "", Encrypted),
     ("any@localhost?sslmode=require&sslrootcert=empty", "", Refused("has no valid certificate")),
     ("any@localhost?sslmode=verify-full&sslrootcert=ours.key", "", Refused("has no valid certificate")),
-    ("any@localhost?sslmode=require&sslrootcert=trusts-ours", "", Refused("cannot read trusts-ours (sslrootcert")),
+    ("any@localhost?sslmode=require&sslrootcert=trusts-ours", "", Refused("cannot read trusts-ours (`sslrootcert`")),
     ("any@localhost?sslmode=prefer&sslrootcert=empty", "", Plain),
     ("any@localhost?sslmode=verify-full&sslrootcert=expired.crt", "", Refused("has not expired")),
 ];
@@ -99,7 +99,7 @@ const OTHER_SETTINGS: &[Case] = &[
     ("cert@localhost?sslmode=require", "PGSSLCERT=client.crt PGSSLKEY=client.key", Encrypted),
     ("cert@localhost?sslmode=require", "HOME=has-client", Encrypted),
     ("any@localhost?sslmode=require&sslcert=missing", "", Encrypted),
-    ("any@localhost?sslmode=require&sslcert=client.crt&sslkey=missing", "", Refused("cannot read missing (sslkey")),
+    ("any@localhost?sslmode=require&sslcert=client.crt&sslkey=missing", "", Refused("cannot read missing (`sslkey`")),
     ("any@localhost?sslmode=require&sslcert=client.crt&sslkey=ours.key", "", Refused("sslcert and sslkey")),
     ("any@localhost?sslmode=require", "PGSSLMINPROTOCOLVERSION=TLSv1.3 PGSSLSNI=0", Encrypted),
     ("any@localhost", "PGSSLMINPROTOCOLVERSION=1.3", Refused("PGSSLMINPROTOCOLVERSION has an invalid value")),
@@ -116,7 +116,7 @@ const SINCE_LIBPQ_17: &[Case] = &[
     ("any@localhost?sslmode=verify-full", "PGSSLROOTCERT=system HOME=trusts-theirs", Encrypted),
     ("any@localhost?sslrootcert=system", "SSL_CERT_FILE=theirs.crt", Refused("only the system store is trusted")),
     ("any@127.0.0.1?sslrootcert=system", "", WRONG_NAME),
-    ("any@localhost?sslrootcert=system&sslmode=verify-ca", "", Refused("use verify-full")),
+    ("any@localhost?sslrootcert=system&sslmode=verify-ca", "", Refused("use `verify-full`")),
     ("any@localhost?sslrootcert=system", "PGSSLMODE=require", Refused("PGSSLMODE is too weak")),
     ("cert@localhost?sslmode=require", "HOME=has-client PGSSLCERTMODE=disable", Refused("client certificate")),
     ("any@localhost", "PGSSLCERTMODE=require", Refused("PGSSLCERTMODE")),
@@ -135,7 +135,7 @@ const WITHOUT_TLS: &[Case] = &[
     ("any@localhost", "", Plain),
     ("any@localhost?sslmode=prefer&sslrootcert=theirs.crt", "", Plain),
     ("tls@localhost?sslmode=allow", "", Refused("pg_hba.conf")),
-    ("any@localhost?sslmode=require", "", Refused("does not support TLS, which sslmode in database.url requires")),
+    ("any@localhost?sslmode=require", "", Refused("does not support TLS, which `sslmode` in `database.url` requires")),
     ("any@localhost", "PGSSLMODE=verify-full", Refused("does not support TLS, which PGSSLMODE requires")),
 ];
 

@@ -116,7 +116,7 @@ fn daemons_and_all_commands_work_as_the_one_role_and_those_that_look_as_the_othe
     }
     let refused = ask(&of_reader, &["pause", "works"]);
     assert_eq!(refused.code, 69, "{refused:?}");
-    assert!(refused.stderr.contains("refused by the database: permission denied for table"), "{refused:?}");
+    assert!(refused.stderr.contains("refused the request: permission denied for table"), "{refused:?}");
 
     fleet.drain_and_keep(PATIENCE);
     let refusals = tables.cluster.errors_in_log().into_iter().filter(|line| line.contains("permission denied"));
@@ -174,8 +174,8 @@ fn a_daemon_without_tables_and_without_the_right_to_make_them_says_so() {
     fleet.configure("a", &schedule.on("a"));
     let refused = ask(&fleet.config_path("a"), &["migrate"]);
     assert_eq!(refused.code, 69, "{refused:?}");
-    assert!(refused.stderr.contains("whoever owns them does, with `cronlatch migrate`"), "{refused:?}");
+    assert!(refused.stderr.contains("run `cronlatch migrate` as the role that owns the tables"), "{refused:?}");
     fleet.launch("a");
-    let is_told = |reason: &str| reason.contains("whoever owns them does");
+    let is_told = |reason: &str| reason.contains("as the role that owns the tables");
     fleet["a"].wait_for_event("database.not_reached", |event| is_told(event["reason"].as_str().unwrap()));
 }

@@ -16,7 +16,7 @@ async fn without_root_a_job_cannot_run_as_another_user() {
     let mut request = stage.request("true");
     request.setup.user = Some("nobody".to_owned());
     let error = stage.spawn(&request).await.unwrap_err().to_string();
-    assert!(error.contains("only a daemon of root can run jobs as other users"), "{error}");
+    assert!(error.contains("the daemon must run as root to run jobs as another user"), "{error}");
 }
 
 #[tokio::test]
@@ -47,7 +47,7 @@ async fn a_user_without_the_right_to_a_folder_is_told_so() {
     request.setup.user = Some("nobody".to_owned());
     request.directory = Some(stage.file("secret"));
     let error = stage.spawn(&request).await.unwrap_err().to_string();
-    assert!(error.contains("can't enter the directory") && error.contains("Permission denied"), "{error}");
+    assert!(error.contains("cannot change to directory") && error.contains("Permission denied"), "{error}");
 }
 
 #[tokio::test]

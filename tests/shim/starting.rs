@@ -28,11 +28,11 @@ async fn a_program_that_is_not_there_or_not_allowed_is_named_with_the_cause() {
     fs::write(stage.file("odd"), "#!/no/such/interpreter\n").unwrap();
     fs::set_permissions(stage.file("odd"), fs::Permissions::from_mode(0o755)).unwrap();
     for (program, cause) in [
-        ("/no/such/program", "can't execute \"/no/such/program\": No such file or directory (os error 2)"),
-        ("no-such-program", "can't execute \"no-such-program\", searched for in PATH=\"/usr/bin:/bin\": No such file"),
-        ("./plain", "can't execute \"./plain\": Permission denied (os error 13)"),
-        ("./odd", "can't execute \"./odd\" (it is there; its interpreter is not): No such file"),
-        ("/tmp", "can't execute \"/tmp\": Permission denied"),
+        ("/no/such/program", "cannot execute \"/no/such/program\": No such file or directory (os error 2)"),
+        ("no-such-program", "cannot execute \"no-such-program\" (searched PATH=\"/usr/bin:/bin\"): No such file"),
+        ("./plain", "cannot execute \"./plain\": Permission denied (os error 13)"),
+        ("./odd", "cannot execute \"./odd\" (the file exists, but its interpreter does not): No such file"),
+        ("/tmp", "cannot execute \"/tmp\": Permission denied"),
     ] {
         let message = refusal(&stage, &executing(&stage, &[program])).await;
         assert!(message.starts_with(cause), "{message}");
@@ -56,12 +56,12 @@ async fn what_it_needs_before_its_program_is_named_too() {
     let mut stdin = stage.request("touch happened");
     stdin.setup.stdin = Stdin::File("/no/such/input".into());
     for (request, cause) in [
-        (folder, "can't enter the directory \"/no/such/folder\": No such file"),
-        (user, "can't run as user \"no-such-user\": there is no such user on this host"),
-        (group, "can't run as group \"no-such-group\": there is no such group on this host"),
-        (env_file, "can't read env_file \"/no/such/env\": No such file"),
-        (odd_env_file, "can't read env_file"),
-        (stdin, "can't open \"/no/such/input\" for the standard input: No such file"),
+        (folder, "cannot change to directory \"/no/such/folder\": No such file"),
+        (user, "cannot run as user \"no-such-user\": no such user on this host"),
+        (group, "cannot run as group \"no-such-group\": no such group on this host"),
+        (env_file, "cannot read env_file \"/no/such/env\": No such file"),
+        (odd_env_file, "cannot read env_file"),
+        (stdin, "cannot open \"/no/such/input\" as standard input: No such file"),
     ] {
         let message = refusal(&stage, &request).await;
         assert!(message.starts_with(cause), "{message}");

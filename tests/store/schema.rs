@@ -104,7 +104,8 @@ async fn a_newer_schema_that_this_binary_may_not_read_is_refused_by_both_numbers
     let error = schema_error(db).await;
     assert_eq!(error, SchemaError::Newer { found, min_reader, known: SCHEMA_VERSION });
     let message = error.to_string();
-    for part in [format!("version {found}"), format!("version {min_reader}"), format!("knows {SCHEMA_VERSION}")] {
+    let known = format!("this binary supports version {SCHEMA_VERSION}");
+    for part in [format!("version {found}"), format!("version {min_reader}"), known] {
         assert!(message.contains(&part), "{part} is missing in: {message}");
     }
     assert!(!StoreError::from(error).is_transient());

@@ -36,7 +36,7 @@ pub(super) async fn held(store: &SharedStore, resource: &Resource, holder: &Hold
 
 /// What a caller is told while the command runs, or ends.
 pub(in crate::cli) fn news(resource: &Resource, command: &str, news: &ErrandNews) -> String {
-    let named = |survivors: &Survivors| format!("{} ({})", survivors.count, survivors.names.join(", "));
+    let named = |survivors: &Survivors| format!("{} ({} in total)", survivors.names.join(", "), survivors.count);
     match news {
         ErrandNews::LeaseOver(reason) => format!("lost lock {resource} ({reason}); terminating {command}"),
         ErrandNews::TimedOut(timeout) => {

@@ -31,7 +31,7 @@ const MODES: [(&str, Mode); 6] = [
 /// A value and where it was set. Not `Debug`, because the value may be a private key.
 pub(super) struct Parameter {
     pub(super) value: String,
-    /// For example `sslmode in database.url` or `PGSSLMODE`.
+    /// For example "`sslmode` in `database.url`" or "PGSSLMODE".
     pub(super) origin: String,
 }
 
@@ -62,7 +62,7 @@ impl Settings {
         let in_url = |names: &[&str]| {
             let pairs = form_urlencoded::parse(query.as_bytes());
             let (name, value) = pairs.filter(|(name, _)| names.contains(&name.as_ref())).last()?;
-            Some(Parameter { value: value.into_owned(), origin: format!("{name} in {setting}") })
+            Some(Parameter { value: value.into_owned(), origin: format!("`{name}` in `{setting}`") })
         };
         let in_environment = |name: &str| environment(name).map(|value| Parameter { value, origin: name.to_owned() });
         // An empty value in the URL overrides the variable and selects the default file.
@@ -113,10 +113,10 @@ impl Settings {
         ];
         for (name, applies, harmless) in variables {
             if applies && environment(name).is_some_and(|value| !value.is_empty() && !harmless.contains(&&*value)) {
-                let alternatives: String = harmless.iter().map(|value| format!(", or set it to {value}")).collect();
+                let alternatives: String = harmless.iter().map(|value| format!(", or set it to `{value}`")).collect();
                 return Err(format!(
                     "cronlatch does not support this value of {name}, and ignoring it could weaken the connection to \
-                     {}; unset it{alternatives}",
+                     `{}`; unset it{alternatives}",
                     self.setting
                 ));
             }
@@ -143,7 +143,7 @@ fn resolve_mode(given: Option<Parameter>, root: Option<&Parameter>) -> Result<(M
     match system {
         // Anyone can obtain a certificate from a public authority, so only the name check gives it a meaning.
         Some(root) if mode != Mode::VerifyFull => {
-            Err(format!("{origin} is too weak when {} is \"system\"; use verify-full", root.origin))
+            Err(format!("{origin} is too weak when {} is \"system\"; use `verify-full`", root.origin))
         }
         _ => Ok((mode, origin)),
     }
