@@ -92,10 +92,10 @@ impl Next {
         let zone = self.timezone.unwrap_or(Tz::UTC);
         let reading = Reading { job: self.name.as_ref(), ..Reading::in_zone(zone) };
         let schedule = Schedule::read(&self.expr, &reading).map_err(|error| match &error {
-            InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => {
-                Failure::usage(format!("{error} To use `H` here, pass the job name with `--name NAME`."))
-            }
-            _ => Failure::usage(error.to_string()),
+            InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => Failure::usage(format!(
+                "cannot parse `--expr`: {error} To use `H` here, pass the job name with `--name NAME`."
+            )),
+            _ => Failure::usage(format!("cannot parse `--expr`: {error}")),
         })?;
         let name = self.name.as_ref().map(ToString::to_string);
         Ok(Ticking { name, schedule, start_delay: Duration::ZERO })

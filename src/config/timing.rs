@@ -70,7 +70,7 @@ impl TypedTiming {
         match error {
             InvalidTiming::NoRoom { .. } => {
                 let origins = merged.origins(place);
-                place.problem_with_remedy_inside(format!("{error} Current values: {origins}.")).resting_on_others()
+                place.problem_with_remedy_inside(format!("{error} Sources: {origins}.")).resting_on_others()
             }
             InvalidTiming::Ttl(_) => place.problem(error.to_string(), "Use a value such as `ttl = \"3m\"`."),
             InvalidTiming::HeartbeatTooShort(_) => {
@@ -82,8 +82,8 @@ impl TypedTiming {
     /// Where each of the three comes from, as seen from one of them.
     fn origins(&self, seen_from: &Place) -> String {
         let origin = |(key, field): (&str, &Field<Duration>)| match field.typed() {
-            Some(typed) => format!("`{key}` from {}", typed.place.seen_from(seen_from)),
-            None => format!("`{key}` by default"),
+            Some(typed) => format!("`{key}` ({})", typed.place.seen_from(seen_from)),
+            None => format!("`{key}` (default)"),
         };
         self.each().map(origin).join(", ")
     }

@@ -14,13 +14,13 @@ fn check_tells_programs_where_each_problem_and_each_warning_is() {
     let said = ask(&config, &["check"]);
     assert_eq!(said.code, 0, "{said:?}");
     assert!(said.stdout.starts_with(&format!("warning: {}:5:1: jobs.a.command", config.display())), "{said:?}");
-    assert!(said.stdout.contains(": 1 job, no problem, 1 warning\n"), "{said:?}");
+    assert!(said.stdout.contains(": 1 job, no problems, 1 warning\n"), "{said:?}");
     let said = ask(&config, &["check", "--json"]);
     assert_eq!((said.code, said.objects().len(), &said.objects()[0]["severity"]), (0, 2, &"warning".into()));
 
     fleet.configure("a", &format!("{head}command = [\"true\"]\noverlap = \"always\"\n"));
     let said = ask(&config, &["check", "--json"]);
-    assert_eq!((said.code, said.stderr.as_str()), (78, "cronlatch: 1 problem\n"));
+    assert_eq!((said.code, said.stderr.as_str()), (78, "cronlatch: found 1 problem in the configuration\n"));
     let problem = &said.objects()[0];
     let expected = [
         ("severity", "error".into()),
@@ -29,14 +29,14 @@ fn check_tells_programs_where_each_problem_and_each_warning_is() {
         ("column", 1.into()),
         ("key", "jobs.a.overlap".into()),
         ("value", "\"always\"".into()),
-        ("wrong", "not one of \"skip\", \"wait\", \"replace\"".into()),
-        ("remedy", "write overlap = \"skip\" or \"wait\" or \"replace\"".into()),
+        ("wrong", "Unknown value.".into()),
+        ("remedy", "Use \"skip\", \"wait\" or \"replace\".".into()),
     ];
     for (name, value) in expected {
         let value: Value = value;
         assert_eq!(problem[name], value, "{name}");
     }
-    assert!(problem["problem"].as_str().unwrap().ends_with("write overlap = \"skip\" or \"wait\" or \"replace\""));
+    assert!(problem["problem"].as_str().unwrap().ends_with("Use \"skip\", \"wait\" or \"replace\"."));
 }
 
 const JOBS: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n\
@@ -51,7 +51,7 @@ fn check_says_in_words_what_each_job_does_between_the_warnings_and_the_summary()
     let said = ask(&config, &["check"]);
     let lines: Vec<&str> = said.stdout.lines().collect();
     assert!(
-        lines[0].starts_with(&format!("warning: {}:11:7: jobs.x: has none of schedule,", config.display())),
+        lines[0].starts_with(&format!("warning: {}:11:7: jobs.x: The job has no `schedule`,", config.display())),
         "{said:?}"
     );
     assert_eq!(
@@ -59,10 +59,10 @@ fn check_says_in_words_what_each_job_does_between_the_warnings_and_the_summary()
         [
             "extract: at 02:15 on Monday to Friday, UTC; on every host",
             "load: after extract; on every host",
-            "x: only by hand",
+            "x: only when triggered manually",
         ]
     );
-    assert_eq!(lines[4], format!("{}: 3 jobs, no problem, 1 warning", config.display()));
+    assert_eq!(lines[4], format!("{}: 3 jobs, no problems, 1 warning", config.display()));
 }
 
 #[test]
@@ -114,5 +114,5 @@ fn the_outage_tolerance_is_that_of_the_most_sensitive_job() {
     ];
     fleet.configure("a", &format!("[database]\nurl = \"sqlite:///tmp/never-made.db\"\n{}", jobs.concat()));
     let said = ask(&fleet.config_path("a"), &["check"]);
-    assert!(said.stdout.ends_with("of up to 17s stops no running job (limited by tight)\n"), "{said:?}");
+    assert!(said.stdout.ends_with("survive a database outage of up to 17s (limited by tight).\n"), "{said:?}");
 }

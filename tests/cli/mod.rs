@@ -67,7 +67,7 @@ fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
         assert_eq!(ask(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], under_way.id.as_str(), "{word}");
     }
     let many = ask(&config, &["runs", "show", &under_way.id[..6]]);
-    assert!(many.code == 64 && many.stderr.contains("may mean several runs"), "{many:?}");
+    assert!(many.code == 64 && many.stderr.contains("matches several runs"), "{many:?}");
     let few = ask(&config, &["runs", "show", &under_way.id[31..]]);
     assert!(few.code == 64 && few.stderr.contains("no run or job"), "{few:?}");
     let none = ask(&config, &["runs", "show", "00000000-0000-7000-8000-000000000000"]);
@@ -77,8 +77,8 @@ fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
     let other = schedule.clone().on("a").replace(LONG_NAME, "new");
     fleet.configure("other", &other);
     let other = fleet.config_path("other");
-    assert_eq!(ask(&other, &["runs", "new"]).stdout, "no runs\n");
-    assert_eq!(ask(&other, &["runs", LONG_NAME, "--since", "2999-01-01"]).stdout, "no runs\n");
+    assert_eq!(ask(&other, &["runs", "new"]).stdout, "No runs found.\n");
+    assert_eq!(ask(&other, &["runs", LONG_NAME, "--since", "2999-01-01"]).stdout, "No runs found.\n");
     let typo = ask(&other, &["runs", "slwo"]);
     assert_eq!((typo.code, typo.stdout.as_str()), (64, ""), "{typo:?}");
     assert!(typo.stderr.contains("\"slwo\""), "{typo:?}");
@@ -100,7 +100,7 @@ fn commands_that_ask_make_no_file_of_sqlite() {
         assert!(!file.exists());
     }
     assert_eq!(ask(&config, &["migrate"]).code, 0);
-    assert_eq!(ask(&config, &["runs"]).stdout, "no runs\n");
+    assert_eq!(ask(&config, &["runs"]).stdout, "No runs found.\n");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn output_that_cannot_be_written_is_exit_74() {
         let mut command = command(&fleet.config_path("a"), arguments);
         let said: Answer = command.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
         assert_eq!(said.code, 74, "{arguments:?}: {said:?}");
-        assert!(said.stderr.contains("standard output can't be written"), "{said:?}");
+        assert!(said.stderr.contains("cannot write to standard output"), "{said:?}");
     }
 }
 
@@ -140,7 +140,7 @@ fn a_reload_with_a_bad_job_file_keeps_all_and_one_with_new_settings_says_what_it
     fleet["a"].signal(Signal::HUP);
     let refused = fleet["a"].wait_for_event("daemon.reload_refused", |_| true);
     assert_eq!(refused["problems"], 1, "{refused}");
-    assert!(refused["message"].as_str().unwrap().contains("1 problem;"), "{refused}");
+    assert!(refused["message"].as_str().unwrap().contains("has 1 problem."), "{refused}");
 
     fs::remove_file(&job_file).unwrap();
     let changed = more
@@ -194,12 +194,12 @@ fn missed_triggers_stand_in_the_history_among_the_runs() {
         let row = said.lines().nth(1).unwrap_or_else(|| panic!("{said}"));
         assert!(row.starts_with("tick  2026-12-01 09:59:59Z  "), "{row}");
         assert!(row.contains("  missed  "), "{row}");
-        assert!(row.contains("  superseded (the last of 7200 from 2026-12-01 08:00:00Z on)  "), "{row}");
+        assert!(row.contains("  superseded (last of 7200 triggers since 2026-12-01 08:00:00Z)  "), "{row}");
     }
     let objects = ask(&config, &["runs", "--state", "missed", "--json"]).objects();
     assert_eq!((&objects[0]["count"], &objects[0]["id"]), (&7200.into(), &Value::Null));
-    assert_eq!(ask(&config, &["runs", "--state", "failed"]).stdout, "no runs\n");
-    assert_eq!(ask(&config, &["runs", "--since", "2026-12-02"]).stdout, "no runs\n");
+    assert_eq!(ask(&config, &["runs", "--state", "failed"]).stdout, "No runs found.\n");
+    assert_eq!(ask(&config, &["runs", "--since", "2026-12-02"]).stdout, "No runs found.\n");
 }
 
 fn insert(url: &str, sql: &'static str) {

@@ -59,7 +59,7 @@ fn several_expressions_are_one_schedule() {
 fn h_takes_the_name_that_is_given() {
     let said = next(&["--expr", "H H * * *"]);
     assert_eq!(said.code, 64);
-    assert!(said.stderr.ends_with("or name the job with --name NAME\n"), "{said:?}");
+    assert!(said.stderr.ends_with("pass the job name with `--name NAME`.\n"), "{said:?}");
     let named = |name: &str| {
         let said = next(&["--expr", "H H * * *", "--name", name, "--json", "-n", "1", "--from", "2026-12-03"]);
         (instants(&said), said.objects()[0]["job"].clone())
@@ -91,11 +91,11 @@ fn from_is_by_the_clocks_of_the_zone() {
     assert_eq!(skipped.code, 64);
     assert_eq!(
         skipped.stderr,
-        "cronlatch: --from \"2027-03-28T02:30\": the clocks of Europe/Berlin skip this time; write it with its offset, \
-         as in 2027-03-28T03:00:00+02:00\n"
+        "cronlatch: invalid `--from` value \"2027-03-28T02:30\": This time does not exist in Europe/Berlin because \
+         of a clock change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`.\n"
     );
     for (arguments, said) in [
-        (["--from", "noon"], "\"noon\" is no instant: write 2026-12-02T08:00:00Z, or by the clocks"),
+        (["--from", "noon"], "\"noon\" is not a valid time; use a timestamp (2026-12-02T08:00:00Z), a local time"),
         (["--timezone", "CET"], "is an abbreviation"),
         (["-n", "0"], "1..=10000"),
         (["-n", "10001"], "1..=10000"),
@@ -128,10 +128,7 @@ fn a_splayed_job_shows_its_instant_and_when_it_starts() {
     let from = ["-n", "2", "--from", "2026-12-02"];
     let said = next_of(jobs, &from).stdout;
     let rows: Vec<&str> = said.lines().collect();
-    assert!(
-        rows[0].starts_with("JOB  AT (UTC)                        STARTS                          THAT IS"),
-        "{said}"
-    );
+    assert!(rows[0].starts_with("JOB  AT (UTC)                        STARTS                          DUE"), "{said}");
     assert!(rows[1].starts_with("a    Wed 2026-12-02 02:15:00 +00:00  Wed 2026-12-02 02:19:07 +00:00  "), "{said}");
     assert!(rows[2].starts_with("b    Wed 2026-12-02 02:20:00 +00:00  Wed 2026-12-02 02:20:00 +00:00  "), "{said}");
     let objects = next_of(jobs, &[&from[..], &["--json"]].concat()).objects();
@@ -154,15 +151,21 @@ fn a_job_without_instants_of_its_own_says_when_it_runs() {
         let said = next_of(jobs, arguments);
         (said.code, said.stdout)
     };
-    assert_eq!(said(&["load"]), (0, "load has no instants of its own: it runs after extract and clean\n".to_owned()));
-    assert_eq!(said(&["extract"]), (0, "extract has no instants of its own: it runs only by hand\n".to_owned()));
-    assert_eq!(said(&["clean"]), (0, "nothing is scheduled\n".to_owned()));
-    assert_eq!(said(&[]), (0, "nothing is scheduled\n".to_owned()));
+    assert_eq!(
+        said(&["load"]),
+        (0, "Job load has no schedule of its own. It runs after extract and clean.\n".to_owned())
+    );
+    assert_eq!(
+        said(&["extract"]),
+        (0, "Job extract has no schedule of its own. It runs only when triggered manually.\n".to_owned())
+    );
+    assert_eq!(said(&["clean"]), (0, "No runs are scheduled.\n".to_owned()));
+    assert_eq!(said(&[]), (0, "No runs are scheduled.\n".to_owned()));
     for job in ["load", "extract", "clean"] {
         assert_eq!(said(&[job, "--json"]), (0, "[]\n".to_owned()), "{job}");
     }
     let off = next_of(jobs, &["off"]);
-    assert!(off.code == 64 && off.stderr.contains("no enabled job \"off\""), "{off:?}");
+    assert!(off.code == 64 && off.stderr.contains("no enabled job named \"off\""), "{off:?}");
 }
 
 #[test]
@@ -197,5 +200,5 @@ fn no_input_takes_long() {
     let hidden = "[jobs.a]\nschedule = \"* * * * * *\"\nshell = \"true\"\nactive_from = \"2027-01-01\"\n\
                   blackouts = [{ schedule = \"0 0 * * *\", lasts = \"86399s\" }, { schedule = \"59 23 * * *\", lasts = \"1m\" }]\n";
     let said = quick("all is blacked out", &|| next_of(hidden, &[]));
-    assert!(said.code == 78 && said.stderr.contains("the blackouts leave no instant"), "{said:?}");
+    assert!(said.code == 78 && said.stderr.contains("The blackouts cover every scheduled time"), "{said:?}");
 }

@@ -24,7 +24,7 @@ fn a_daemon_that_runs_as_root_refuses_jobs_that_do_not_say_as_whom_they_run() {
     assert_eq!(
         lines(&folder, &loaded),
         [
-            r#"jobs.d/a.toml:5:7: jobs.careless.user: missing, and the daemon runs as root; write user = "NAME", or user = "root" if the job needs that"#
+            r#"jobs.d/a.toml:5:7: jobs.careless.user: This key is required because the daemon runs as root. Set `user = "NAME"`, or `user = "root"` if the job needs root privileges."#
         ]
     );
     assert_eq!(names(&loaded), ["own", "root"], "a file with such a job is out of use, the others are not");
@@ -64,16 +64,16 @@ fn a_daemon_that_is_not_root_refuses_to_start_jobs_as_anybody_else() {
     let stderr = String::from_utf8(said.stderr).unwrap();
     assert_eq!(said.status.code(), Some(78), "{stderr}");
     let refused: Vec<&str> = stderr.lines().filter(|line| line.contains("jobs.")).collect();
-    let other = format!("the daemon runs as user {uid}, and only root starts jobs as somebody else");
-    let remedy = "remove it, or run the daemon as root";
+    let other = format!("The daemon runs as user ID {uid}, and only root can start jobs as another user.");
+    let remedy = "Remove the key, or run the daemon as root.";
     assert_eq!(refused.len(), 3, "{stderr}");
     for (told, (place, key)) in
         refused.iter().zip([("14:1", r#"jobs.j2.user = "root""#), ("18:1", r#"jobs.j3.user = "no-such-user""#)])
     {
-        assert!(told.ends_with(&format!("cronlatch.toml:{place}: {key}: {other}; {remedy}")), "{stderr}");
+        assert!(told.ends_with(&format!("cronlatch.toml:{place}: {key}: {other} {remedy}")), "{stderr}");
     }
     assert!(
-        refused[2].contains(r#"cronlatch.toml:22:1: jobs.j4.group = "root": the daemon runs as group "#),
+        refused[2].contains(r#"cronlatch.toml:22:1: jobs.j4.group = "root": The daemon runs as group ID "#),
         "{stderr}"
     );
 }
@@ -85,7 +85,7 @@ fn a_check_by_anybody_warns_about_jobs_that_do_not_say_as_whom_they_run() {
     let told = checked(&main);
     assert!(told.problems.is_empty() && told.warnings.len() == 1, "{told:?}");
     assert_eq!(told.warnings[0].key.as_deref(), Some("jobs.a.user"));
-    assert_eq!(told.warnings[0].wrong, "missing, so a daemon that runs as root refuses the job");
+    assert_eq!(told.warnings[0].wrong, "This key is not set, so a daemon running as root will reject the job.");
     for user in ["root", "@daemon"] {
         assert_eq!(checked(&format!("{main}user = \"{user}\"\n")).warnings, []);
     }

@@ -18,29 +18,35 @@ fn each_fault_of_a_list_of_jobs_is_told_with_its_place_and_its_remedy() {
         (
             "after = []",
             &[
-                r#"5:1: jobs.a.after = []: an empty list; write after = "JOB", or schedule = [] for a job that only runs by hand"#,
+                r#"5:1: jobs.a.after = []: The list is empty. Use `after = "JOB"`, or `schedule = []` for a job that runs only manually."#,
             ],
         ),
         (
             "after = 3",
             &[
-                r#"5:1: jobs.a.after = 3: expected a string or a list of strings, not a whole number; write after = "...""#,
+                r#"5:1: jobs.a.after = 3: Expected a string or a list of strings, found an integer. Use `after = "..."`."#,
             ],
         ),
         (
             r#"after = [3, "b", ""]"#,
             &[
-                "5:10: jobs.a.after[0] = 3: expected a string, not a whole number; put it in quotes",
-                r#"5:18: jobs.a.after[2] = "": a job's name can't be blank; choose another"#,
+                "5:10: jobs.a.after[0] = 3: Expected a string, found an integer. Put the value in quotes.",
+                r#"5:18: jobs.a.after[2] = "": A job name cannot be blank. Use a different value."#,
             ],
         ),
-        (r#"after = ["b", "c", "b"]"#, &[r#"5:20: jobs.a.after[2] = "b": named twice; remove one of the two"#]),
-        (r#"after = ["b", "a"]"#, &[r#"5:15: jobs.a.after[1] = "a": job a can't run after itself; remove it"#]),
+        (
+            r#"after = ["b", "c", "b"]"#,
+            &[r#"5:20: jobs.a.after[2] = "b": This job is listed twice. Remove the duplicate."#],
+        ),
+        (
+            r#"after = ["b", "a"]"#,
+            &[r#"5:15: jobs.a.after[1] = "a": Job a cannot run after itself. Remove it from `after`."#],
+        ),
         (
             r#"after = ["b", "extrakt", "nothing-like-it"]"#,
             &[
-                r#"5:15: jobs.a.after[1] = "extrakt": no job has this name; did you mean "extract"?"#,
-                r#"5:26: jobs.a.after[2] = "nothing-like-it": no job has this name; define it, or name another"#,
+                r#"5:15: jobs.a.after[1] = "extrakt": No job has this name. Did you mean "extract"?"#,
+                r#"5:26: jobs.a.after[2] = "nothing-like-it": No job has this name. Define the job, or correct the name."#,
             ],
         ),
     ];
@@ -75,7 +81,7 @@ fn a_cycle_is_told_once_at_the_job_that_was_read_last() {
     assert_eq!(
         lines_of(&format!("{GOOD}{cycle}")),
         [
-            r#"cronlatch.toml:16:1: jobs.z.after = "y": these jobs wait for one another: z after y after x after z; remove one of them from the other's after"#
+            r#"cronlatch.toml:16:1: jobs.z.after = "y": These jobs form a dependency cycle: z after y after x after z. Remove one of these dependencies from `after`."#
         ]
     );
     let files = [
@@ -88,7 +94,7 @@ fn a_cycle_is_told_once_at_the_job_that_was_read_last() {
     assert_eq!(
         lines(&folder, &loaded),
         [
-            r#"jobs.d/2.toml:3:1: jobs.y.after = "x": these jobs wait for one another: y after x after y; remove one of them from the other's after"#
+            r#"jobs.d/2.toml:3:1: jobs.y.after = "x": These jobs form a dependency cycle: y after x after y. Remove one of these dependencies from `after`."#
         ]
     );
     assert_eq!(names(&loaded), ["a", "x"], "a stray file disables itself");
@@ -102,7 +108,7 @@ fn a_cycle_of_thousands_is_one_short_line() {
     }
     let told = lines_of(&text);
     assert_eq!(told.len(), 1);
-    assert!(told[0].contains(": these 5000 jobs wait for one another: j4999 after j4998 after "), "{told:?}");
+    assert!(told[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "), "{told:?}");
     assert!(told[0].len() < 300, "{told:?}");
 }
 
@@ -111,10 +117,10 @@ fn jobs_of_a_file_that_is_refused_or_unreadable_count_as_known() {
     let main = format!("{GOOD}{}", jobs(&[("load", "after = \"extract\"")]));
     let refused = "[jobs.extract]\nschedule = \"@daily\"\nshel = \"true\"\n";
     for (text, problem) in [
-        (refused, "jobs.d/1.toml:3:1: jobs.extract.shel: unknown key; did you mean \"shell\"?"),
+        (refused, "jobs.d/1.toml:3:1: jobs.extract.shel: Unknown key. Did you mean `shell`?"),
         (
             "[jobs.ex\n",
-            "jobs.d/1.toml:1:9: not valid TOML: unclosed table, expected `]`; mend this line or the one before",
+            "jobs.d/1.toml:1:9: Invalid TOML: unclosed table, expected `]`. Check this line and the previous one.",
         ),
     ] {
         let folder = folder(&[("cronlatch.toml", &main), ("jobs.d/1.toml", text)]);
@@ -124,7 +130,10 @@ fn jobs_of_a_file_that_is_refused_or_unreadable_count_as_known() {
     }
     let folder = folder(&[("cronlatch.toml", &main)]);
     write(folder.path(), "jobs.d/1.toml", b"\xff");
-    assert_eq!(lines(&folder, &load(&folder)), ["jobs.d/1.toml:1:1: not UTF-8 from here on; save the file as UTF-8"]);
+    assert_eq!(
+        lines(&folder, &load(&folder)),
+        ["jobs.d/1.toml:1:1: Invalid UTF-8 at this position. Save the file as UTF-8."]
+    );
 }
 
 #[test]
@@ -138,13 +147,13 @@ fn both_jobs_run_on_one_host_or_both_on_every_host() {
     assert_eq!(
         pair(EVERY, ""),
         [
-            r#"cronlatch.toml:12:1: jobs.load.after = "extract": job extract (line 6) runs on every host, but job load on one host; give both the same run_on"#
+            r#"cronlatch.toml:12:1: jobs.load.after = "extract": Job extract (line 6) runs on every host, but job load runs on one host. Give both jobs the same `run_on`."#
         ]
     );
     assert_eq!(
         pair("", EVERY),
         [
-            r#"cronlatch.toml:12:1: jobs.load.after = "extract": job extract (line 6) runs on one host, but job load on every host; give both the same run_on"#
+            r#"cronlatch.toml:12:1: jobs.load.after = "extract": Job extract (line 6) runs on one host, but job load runs on every host. Give both jobs the same `run_on`."#
         ]
     );
     let told = pair("run_on = \"all\"", EVERY);
@@ -155,7 +164,7 @@ fn both_jobs_run_on_one_host_or_both_on_every_host() {
 fn a_job_after_one_that_is_disabled_is_warned_about() {
     let disabled = jobs(&[("extract", "enabled = false"), ("load", "after = [\"a\", \"extract\"]")]);
     let told = warnings(&format!("{GOOD}{disabled}"));
-    let expected = r#"cronlatch.toml:12:15: jobs.load.after[1] = "extract": job extract (line 6) is disabled, so job load never runs by itself; enable it, or disable this one too"#;
+    let expected = r#"cronlatch.toml:12:15: jobs.load.after[1] = "extract": Job extract (line 6) is disabled, so job load never runs automatically. Enable the upstream job, or disable this job too."#;
     assert!(told.iter().any(|line| line == expected), "{told:?}");
     let both = disabled.replace("after = [", "enabled = false\nafter = [");
     assert!(!warnings(&format!("{GOOD}{both}")).concat().contains("never runs"));
@@ -166,12 +175,14 @@ fn an_after_of_all_jobs_is_judged_for_each() {
     let main = bare("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
     assert_eq!(
         lines_of(&main),
-        [r#"cronlatch.toml:9:15: defaults.after[1] = "bb": no job has this name; define it, or name another"#]
+        [
+            r#"cronlatch.toml:9:15: defaults.after[1] = "bb": No job has this name. Define the job, or correct the name."#
+        ]
     );
     let by_hand = bare("[defaults]\nafter = \"a\"");
     assert_eq!(
         lines_of(&by_hand),
-        [r#"cronlatch.toml:6:1: defaults.after = "a": job a can't run after itself; remove it"#]
+        [r#"cronlatch.toml:6:1: defaults.after = "a": Job a cannot run after itself. Remove it from `after`."#]
     );
 }
 

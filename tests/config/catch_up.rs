@@ -6,45 +6,50 @@ use crate::config::fixtures::{bare, good, lines_of, secs};
 
 #[test]
 fn each_fault_of_the_keys_of_catch_up_is_told_with_its_place_and_its_remedy() {
-    const TICKING: &str = "means nothing without schedule, every or at; write schedule, every or at, or remove";
-    const ALL: &str = r#"means nothing without catch_up = "all"; write catch_up = "all", or remove"#;
+    const TICKING: &str =
+        "This key has no effect without `schedule`, `every` or `at`. Set `schedule`, `every` or `at`, or remove";
+    const ALL: &str = r#"This key has no effect without `catch_up = "all"`. Set `catch_up = "all"`, or remove"#;
     let cases: [(&str, Vec<String>); 6] = [
         (
             "schedule = \"@hourly\"\ncatch_up_max_runs = 3\ncatch_up_spacing = \"1m\"",
             vec![
-                format!("6:1: jobs.a.catch_up_max_runs = 3: {ALL} catch_up_max_runs"),
-                format!(r#"7:1: jobs.a.catch_up_spacing = "1m": {ALL} catch_up_spacing"#),
+                format!("6:1: jobs.a.catch_up_max_runs = 3: {ALL} `catch_up_max_runs`."),
+                format!(r#"7:1: jobs.a.catch_up_spacing = "1m": {ALL} `catch_up_spacing`."#),
             ],
         ),
         (
             "schedule = \"@hourly\"\ncatch_up = \"all\"\ncatch_up_max_runs = 1001\ncatch_up_spacing = \"25h\"",
             vec![
-                "7:1: jobs.a.catch_up_max_runs = 1001: out of range; write a whole number from 1 to 1000".to_owned(),
-                r#"8:1: jobs.a.catch_up_spacing = "25h": too long: at most 1day; write it like catch_up_spacing = "30s""#
+                "7:1: jobs.a.catch_up_max_runs = 1001: The value is out of range. Use an integer from 1 to 1000."
+                    .to_owned(),
+                r#"8:1: jobs.a.catch_up_spacing = "25h": The duration must be at most 1 day. Use a value such as `catch_up_spacing = "30s"`."#
                     .to_owned(),
             ],
         ),
         (
             "schedule = \"@hourly\"\ncatch_up = \"none\"\ncatch_up_max_runs = 0",
-            vec!["7:1: jobs.a.catch_up_max_runs = 0: out of range; write a whole number from 1 to 1000".to_owned()],
+            vec![
+                "7:1: jobs.a.catch_up_max_runs = 0: The value is out of range. Use an integer from 1 to 1000."
+                    .to_owned(),
+            ],
         ),
         (
             "schedule = \"@hourly\"\ncatch_up = 1\ncatch_up_max_runs = 2",
             vec![
-                r#"6:1: jobs.a.catch_up = 1: expected a string, not a whole number; write catch_up = "latest" or "none" or "all""#
+                r#"6:1: jobs.a.catch_up = 1: Expected a string, found an integer. Use "latest", "none" or "all"."#
                     .to_owned(),
             ],
         ),
         (
             "after = \"b\"\ncatch_up = \"all\"\ncatch_up_max_age = \"1h\"\ncatch_up_max_runs = 2\ncatch_up_spacing = \"1m\"",
             vec![
-                format!(r#"6:1: jobs.a.catch_up = "all": {TICKING} catch_up"#),
-                format!(r#"7:1: jobs.a.catch_up_max_age = "1h": {TICKING} catch_up_max_age"#),
-                format!("8:1: jobs.a.catch_up_max_runs = 2: {TICKING} catch_up_max_runs"),
-                format!(r#"9:1: jobs.a.catch_up_spacing = "1m": {TICKING} catch_up_spacing"#),
+                format!(r#"6:1: jobs.a.catch_up = "all": {TICKING} `catch_up`."#),
+                format!(r#"7:1: jobs.a.catch_up_max_age = "1h": {TICKING} `catch_up_max_age`."#),
+                format!("8:1: jobs.a.catch_up_max_runs = 2: {TICKING} `catch_up_max_runs`."),
+                format!(r#"9:1: jobs.a.catch_up_spacing = "1m": {TICKING} `catch_up_spacing`."#),
             ],
         ),
-        ("catch_up = \"none\"", vec![format!(r#"5:1: jobs.a.catch_up = "none": {TICKING} catch_up"#)]),
+        ("catch_up = \"none\"", vec![format!(r#"5:1: jobs.a.catch_up = "none": {TICKING} `catch_up`."#)]),
     ];
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();

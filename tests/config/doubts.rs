@@ -9,47 +9,48 @@ fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {
     let cases: [(&str, &[&str]); 14] = [
         (
             "",
-            &[
-                "3:7: jobs.a: has none of schedule, every, at and after: it only runs by hand; write schedule = [] if that is meant",
-            ],
+            &["3:7: jobs.a: The job has no `schedule`, `every`, `at` or `after`, so it runs only when triggered \
+                 manually. Set `schedule = []` if this is intended."],
         ),
         ("schedule = []", &[]),
         (
             "at = \"2020-01-01\"",
-            &[r#"5:1: jobs.a.at = "2020-01-01": gone by, the job runs no more by itself; move it, or remove the job"#],
+            &[
+                r#"5:1: jobs.a.at = "2020-01-01": The job has no future scheduled times, so it no longer runs automatically. Use a later date, or remove the job."#,
+            ],
         ),
         (
             r#"schedule = "0 0 3 1 1 * 2020""#,
             &[
-                r#"5:1: jobs.a.schedule = "0 0 3 1 1 * 2020": gone by, the job runs no more by itself; move it, or remove the job"#,
+                r#"5:1: jobs.a.schedule = "0 0 3 1 1 * 2020": The job has no future scheduled times, so it no longer runs automatically. Use a later date, or remove the job."#,
             ],
         ),
         (
             r#"schedule = ["@daily", "0 0 3 1 1 * 2020"]"#,
-            &[r#"5:23: jobs.a.schedule[1] = "0 0 3 1 1 * 2020": gone by, it names no more instants; remove it"#],
+            &[r#"5:23: jobs.a.schedule[1] = "0 0 3 1 1 * 2020": This expression matches no future time. Remove it."#],
         ),
         (
             "every = \"1m\"\nactive_until = \"2020-01-01\"",
             &[
-                r#"6:1: jobs.a.active_until = "2020-01-01": gone by, the job runs no more by itself; move it, or remove the job"#,
+                r#"6:1: jobs.a.active_until = "2020-01-01": The job has no future scheduled times, so it no longer runs automatically. Use a later date, or remove the job."#,
             ],
         ),
         (
             "schedule = \"@yearly\"\nactive_from = \"2100-02-01\"\nactive_until = \"2100-03-01\"",
             &[
-                r#"7:1: jobs.a.active_until = "2100-03-01": the job has no instant between active_from and active_until, so it never runs by itself; widen the two, or remove them"#,
+                r#"7:1: jobs.a.active_until = "2100-03-01": The job has no scheduled time between `active_from` and `active_until`, so it never runs automatically. Widen the range, or remove these keys."#,
             ],
         ),
         (
             "at = \"2090-01-01\"\nactive_from = \"2100-02-01\"",
             &[
-                r#"6:1: jobs.a.active_from = "2100-02-01": the job has no instant between active_from and active_until, so it never runs by itself; widen the two, or remove them"#,
+                r#"6:1: jobs.a.active_from = "2100-02-01": The job has no scheduled time between `active_from` and `active_until`, so it never runs automatically. Widen the range, or remove these keys."#,
             ],
         ),
         (
             "every = \"7h\"",
             &[
-                r#"5:1: jobs.a.every = "7h": 7h doesn't divide a day, so the job runs at other times each day; write a divisor of 24h, or a schedule"#,
+                r#"5:1: jobs.a.every = "7h": An interval of 7h does not divide a day evenly, so the job runs at different times each day. Use a divisor of 24h, or use `schedule`."#,
             ],
         ),
         ("every = \"7m\"", &[]),
@@ -57,13 +58,13 @@ fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {
         (
             "every = \"1h\"\nsplay = \"2h\"",
             &[
-                r#"6:1: jobs.a.splay = "2h": longer than the shortest time between two triggers, 1h; shorten it, or a run may start when the next one is due"#,
+                r#"6:1: jobs.a.splay = "2h": This is longer than the shortest interval between triggers (1h), so a run may not start until the next one is due. Decrease it."#,
             ],
         ),
         (
             "every = \"1h\"\ncatch_up = \"all\"\ncatch_up_max_age = \"10m\"",
             &[
-                r#"7:1: jobs.a.catch_up_max_age = "10m": shorter than the time between two triggers, 1h: one is run late at most; lengthen it, or write catch_up = "latest""#,
+                r#"7:1: jobs.a.catch_up_max_age = "10m": This is shorter than the interval between triggers (1h), so at most one missed trigger is caught up. Increase it, or set `catch_up = "latest"`."#,
             ],
         ),
         ("every = \"1h\"\ncatch_up_max_age = \"10m\"\nsplay = \"1h\"", &[]),
@@ -78,7 +79,10 @@ fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {
 fn what_surprises_in_an_expression_is_told_at_its_own_place() {
     let told = warnings(&bare("schedule = [\"@daily\", \"*/7 * * * *\", \"0 0 31 * *\"]"));
     assert_eq!(told.len(), 2, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:5:23: jobs.a.schedule[1] = \"*/7 * * * *\": minute */7: "), "{told:?}");
+    assert!(
+        told[0].starts_with("cronlatch.toml:5:23: jobs.a.schedule[1] = \"*/7 * * * *\": The minute step `*/7` "),
+        "{told:?}"
+    );
     assert!(told[1].starts_with("cronlatch.toml:5:38: jobs.a.schedule[2] = \"0 0 31 * *\": "), "{told:?}");
 }
 
@@ -123,7 +127,7 @@ fn a_check_up_says_in_words_what_each_job_does_and_where_that_stands() {
                 4,
                 "at 02:15 on Monday to Friday, Europe/Berlin + up to 10m splay: starts 4m 07s later"
             ),
-            ("b", "jobs.b.after", 9, "after a, c and d; on one host of web-*, db-1 with gpu"),
+            ("b", "jobs.b.after", 9, "after a, c and d; on one host matching web-*, db-1 with label gpu"),
             ("c", "defaults.at", 20, "once, at 2090-01-01 02:00 +00:00; disabled"),
             ("d", "defaults.at", 20, "once, at 2090-01-01 02:00 +00:00"),
         ],

@@ -73,7 +73,8 @@ pub fn warnings(main: &str) -> Vec<String> {
     assert!(load(&folder).warnings.is_empty() && load(&folder).words.is_empty(), "only a check-up looks for them");
     let prefix = format!("{}/", folder.path().display());
     let has_no_user = |warning: &&Problem| {
-        warning.key.as_ref().is_some_and(|key| key.ends_with(".user")) && warning.wrong.starts_with("missing")
+        warning.key.as_ref().is_some_and(|key| key.ends_with(".user"))
+            && warning.wrong.starts_with("This key is not set")
     };
     checked
         .warnings

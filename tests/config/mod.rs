@@ -31,53 +31,56 @@ use fixtures::{GOOD, HEAD, folder, good, job, lines, lines_of, load, names, secs
 #[test]
 fn each_fault_of_a_job_is_told_with_its_place_and_its_remedy() {
     let cases = [
-        (
-            r#"overlap = "always""#,
-            r#"jobs.a.overlap = "always": not one of "skip", "wait", "replace"; write overlap = "skip" or "wait" or "replace""#,
-        ),
-        (
-            "overlap = 1",
-            r#"jobs.a.overlap = 1: expected a string, not a whole number; write overlap = "skip" or "wait" or "replace""#,
-        ),
-        ("timeout = 30", r#"jobs.a.timeout = 30: a duration without a unit; write "30s" if seconds are meant"#),
+        (r#"overlap = "always""#, r#"jobs.a.overlap = "always": Unknown value. Use "skip", "wait" or "replace"."#),
+        ("overlap = 1", r#"jobs.a.overlap = 1: Expected a string, found an integer. Use "skip", "wait" or "replace"."#),
+        ("timeout = 30", r#"jobs.a.timeout = 30: The duration has no unit. For seconds, use "30s"."#),
         (
             r#"timeout = "30""#,
-            r#"jobs.a.timeout = "30": not a duration: time unit needed, for example 30sec or 30ms; write it like timeout = "30s""#,
+            r#"jobs.a.timeout = "30": Invalid duration: time unit needed, for example 30sec or 30ms. Use a value such as `timeout = "30s"`."#,
         ),
         (
             r#"timeout = "5M""#,
-            r#"jobs.a.timeout = "5M": "M" would be months, minutes are "m"; write it like timeout = "30s""#,
+            r#"jobs.a.timeout = "5M": The unit "M" (months) is not supported. The unit for minutes is "m". Use a value such as `timeout = "30s"`."#,
         ),
-        (r#"timeout = "0s""#, r#"jobs.a.timeout = "0s": too short: at least 1s; write it like timeout = "30s""#),
-        ("timeout = []", r#"jobs.a.timeout = []: expected a duration, not a list; write it like timeout = "30s""#),
-        (r#"ttl = "8d""#, r#"jobs.a.ttl = "8d": a TTL is at most 7d, this one is 8d; write it like ttl = "3m""#),
+        (
+            r#"timeout = "0s""#,
+            r#"jobs.a.timeout = "0s": The duration must be at least 1s. Use a value such as `timeout = "30s"`."#,
+        ),
+        (
+            "timeout = []",
+            r#"jobs.a.timeout = []: Expected a duration, found a list. Use a value such as `timeout = "30s"`."#,
+        ),
+        (
+            r#"ttl = "8d""#,
+            r#"jobs.a.ttl = "8d": A TTL can be at most 7d, but this one is 8d. Use a value such as `ttl = "3m"`."#,
+        ),
         (
             "parameters = 1",
-            "jobs.a.parameters = 1: expected a table, not a whole number; write parameters = { NAME = \"...\" }",
+            "jobs.a.parameters = 1: Expected a table, found an integer. Use `parameters = { NAME = \"...\" }`.",
         ),
-        ("time_zone = 1", r#"jobs.a.time_zone: unknown key; did you mean "timezone"?"#),
-        ("max_age = 1", r#"jobs.a.max_age: unknown key; did you mean "catch_up_max_age"?"#),
-        ("keep_runs = 1", "jobs.a.keep_runs: unknown key in a job; it belongs in [history]"),
+        ("time_zone = 1", r#"jobs.a.time_zone: Unknown key. Did you mean `timezone`?"#),
+        ("max_age = 1", r#"jobs.a.max_age: Unknown key. Did you mean `catch_up_max_age`?"#),
+        ("keep_runs = 1", "jobs.a.keep_runs: This key is not valid in a job. It belongs in [history]."),
         (
             r#"wait_for = "3s""#,
-            r#"jobs.a.wait_for = "3s": means nothing without overlap = "wait" or "replace"; write overlap = "wait" or "replace", or remove wait_for"#,
+            r#"jobs.a.wait_for = "3s": This key has no effect without `overlap = "wait"` or `overlap = "replace"`. Set `overlap = "wait"` or `overlap = "replace"`, or remove `wait_for`."#,
         ),
         (
             "max_reruns = 3",
-            r#"jobs.a.max_reruns = 3: means nothing without on_crash = "rerun"; write on_crash = "rerun", or remove max_reruns"#,
+            r#"jobs.a.max_reruns = 3: This key has no effect without `on_crash = "rerun"`. Set `on_crash = "rerun"`, or remove `max_reruns`."#,
         ),
-        (r#"shell = "a | b""#, r#"jobs.a.shell = "a | b": command is there too; keep one of the two"#),
-        (r#"directory = "a/b""#, r#"jobs.a.directory = "a/b": not an absolute path; write directory = "/...""#),
+        (
+            r#"shell = "a | b""#,
+            r#"jobs.a.shell = "a | b": A job cannot have both `command` and `shell`. Remove one of them."#,
+        ),
+        (r#"directory = "a/b""#, r#"jobs.a.directory = "a/b": The path must be absolute. Use `directory = "/..."`."#),
         (
             r#"enabled = "yes""#,
-            r#"jobs.a.enabled = "yes": expected true or false, not a string; write enabled = true or enabled = false"#,
+            r#"jobs.a.enabled = "yes": Expected a boolean, found a string. Use `enabled = true` or `enabled = false`."#,
         ),
-        (r#"lock = " ""#, r#"jobs.a.lock = " ": a resource name can't be blank; choose another"#),
-        (
-            r#"catch_up = "most""#,
-            r#"jobs.a.catch_up = "most": not one of "latest", "none", "all"; write catch_up = "latest" or "none" or "all""#,
-        ),
-        ("description = [\n1]", "jobs.a.description = [...: expected a string, not a list; write one text in quotes"),
+        (r#"lock = " ""#, r#"jobs.a.lock = " ": A resource name cannot be blank. Use a different value."#),
+        (r#"catch_up = "most""#, r#"jobs.a.catch_up = "most": Unknown value. Use "latest", "none" or "all"."#),
+        ("description = [\n1]", "jobs.a.description = [...: Expected a string, found a list. Use one quoted string."),
     ];
     for (keys, message) in cases {
         assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:6:1: {message}")], "{keys}");
@@ -89,9 +92,9 @@ fn a_timing_without_room_is_told_at_the_key_that_set_it_with_the_origin_of_all_t
     let main = format!("{GOOD}heartbeat = \"2m\"\n[lock]\nttl = \"5m\"\n");
     assert_eq!(
         lines_of(&main),
-        ["cronlatch.toml:6:1: jobs.a.heartbeat = \"2m\": 3 * heartbeat (2m) + kill_grace (15s) + ttl / 12 (25s) = \
-          6m 40s is more than ttl (5m): raise ttl to 6m 50s or more, or shorten heartbeat or kill_grace \
-          (ttl: line 8, heartbeat: line 6, kill_grace: default)"]
+        ["cronlatch.toml:6:1: jobs.a.heartbeat = \"2m\": The TTL is too short: 3 * heartbeat (2m) + kill_grace \
+             (15s) + ttl / 12 (25s) = 6m 40s, which exceeds ttl (5m). Raise `ttl` to 6m 50s or more, or shorten \
+             `heartbeat` or `kill_grace`. Sources: `ttl` (line 8), `heartbeat` (line 6), `kill_grace` (default)."]
     );
 }
 
@@ -136,24 +139,28 @@ command = [""]
     assert_eq!(
         lines(&folder, &loaded),
         [
-            r#"cronlatch.toml:3:1: database.url = "mysql://u:***@h/d": not a URL of PostgreSQL or SQLite; write "postgres://USER@HOST/DATABASE" or "sqlite:///PATH/TO/FILE.db""#,
-            "cronlatch.toml:4:1: database.max_connections = 2: out of range; write a whole number from 3 to 1000",
-            "cronlatch.toml:6:18: daemon.labels[1] = 3: expected a string, not a whole number; put it in quotes",
-            r#"cronlatch.toml:6:21: daemon.labels[2] = "": a label has 1 to 64 characters, this one has 0; choose another"#,
-            r#"cronlatch.toml:7:1: daemon.drain = "never": not a duration: expected number at 0; write it like drain = "30s", or drain = "infinite""#,
-            r#"cronlatch.toml:8:1: daemon.max_running: unknown key; did you mean "max_running_jobs"?"#,
-            r#"cronlatch.toml:10:1: log.level = "loud": not one of "error", "warn", "info", "debug", "trace"; write level = "error" or "warn" or "info" or "debug" or "trace""#,
-            "cronlatch.toml:12:1: http.listen = \"0.0.0.0:8470\": open to other machines without a token; \
-             write token_file = \"/etc/cronlatch/http-token\" in [http], or listen on 127.0.0.1",
-            r#"cronlatch.toml:14:1: jobs.a.comand: unknown key; did you mean "command"?"#,
-            r#"cronlatch.toml:16:1: jobs."b c".schedule = 1: expected a string or a list of strings, not a whole number; write schedule = "...""#,
-            r#"cronlatch.toml:17:1: jobs."b c".command = "/bin/true --verbose": expected a list of strings, not a string; write command = ["PROGRAM", "ARGUMENT"], or shell = "..." for a line of /bin/sh"#,
-            "cronlatch.toml:19:1: jobs.c.when_unreachable = \"run\": without the database nobody can say which one host runs \
-             it; write run_on = \"every\", or remove when_unreachable",
-            r#"cronlatch.toml:20:1: jobs.c.every = 300: a duration without a unit; write "300s" if seconds are meant"#,
-            r#"cronlatch.toml:21:1: jobs.c.command = [""]: names no program; write command = ["/PATH/TO/PROGRAM", "ARGUMENT"]"#,
-            "jobs.d/y.toml:2:1: jobs.d: expected a table, not a whole number; write [jobs.d] and its keys below",
-            "jobs.d/z.toml:1:2: lock: unknown key at the top of a file of jobs.d; it belongs at the top of the main file",
+            r#"cronlatch.toml:3:1: database.url = "mysql://u:***@h/d": This is not a PostgreSQL or SQLite URL. Use "postgres://USER@HOST/DATABASE" or "sqlite:///PATH/TO/FILE.db"."#,
+            "cronlatch.toml:4:1: database.max_connections = 2: The value is out of range. Use an integer from 3 to \
+             1000.",
+            "cronlatch.toml:6:18: daemon.labels[1] = 3: Expected a string, found an integer. Put the value in quotes.",
+            r#"cronlatch.toml:6:21: daemon.labels[2] = "": A label must have 1 to 64 characters, but this one has 0. Use a different value."#,
+            r#"cronlatch.toml:7:1: daemon.drain = "never": Invalid duration: expected number at 0. Use a value such as `drain = "30s"`. To wait without a limit, use `drain = "infinite"`."#,
+            r#"cronlatch.toml:8:1: daemon.max_running: Unknown key. Did you mean `max_running_jobs`?"#,
+            r#"cronlatch.toml:10:1: log.level = "loud": Unknown value. Use "error", "warn", "info", "debug" or "trace"."#,
+            "cronlatch.toml:12:1: http.listen = \"0.0.0.0:8470\": Other machines could connect to this address \
+             without authentication. Set `token_file = \"/etc/cronlatch/http-token\"` in [http], or listen on \
+             `127.0.0.1`.",
+            r#"cronlatch.toml:14:1: jobs.a.comand: Unknown key. Did you mean `command`?"#,
+            r#"cronlatch.toml:16:1: jobs."b c".schedule = 1: Expected a string or a list of strings, found an integer. Use `schedule = "..."`."#,
+            r#"cronlatch.toml:17:1: jobs."b c".command = "/bin/true --verbose": Expected a list of strings, found a string. Use `command = ["PROGRAM", "ARGUMENT"]`, or `shell = "..."` for a /bin/sh command line."#,
+            "cronlatch.toml:19:1: jobs.c.when_unreachable = \"run\": A job that runs on one host needs the database \
+             to choose that host. Set `run_on = \"every\"`, or remove `when_unreachable`.",
+            r#"cronlatch.toml:20:1: jobs.c.every = 300: The duration has no unit. For seconds, use "300s"."#,
+            r#"cronlatch.toml:21:1: jobs.c.command = [""]: The program name is missing. Use `command = ["/PATH/TO/PROGRAM", "ARGUMENT"]`."#,
+            "jobs.d/y.toml:2:1: jobs.d: Expected a table, found an integer. Use a [jobs.d] header with the keys \
+             below it.",
+            "jobs.d/z.toml:1:2: lock: This key is not valid at the top level of a file in jobs.d. It belongs at the \
+             top level of the main configuration file.",
         ]
     );
     assert!(loaded.settings.is_none() && !loaded.is_usable());
@@ -173,10 +180,11 @@ fn variables_are_checked_and_their_values_are_never_shown() {
     assert_eq!(
         told,
         [
-            r#"cronlatch.toml:6:9: jobs.a.env."A=B": a variable's name can't hold '=' or NUL; rename it"#,
-            "cronlatch.toml:6:28: jobs.a.env.CRONLATCH_JOB: names that start with CRONLATCH_ are set by cronlatch; rename it",
-            "cronlatch.toml:6:55: jobs.a.env.N: expected a string, not a whole number; put it in quotes",
-            r#"cronlatch.toml:6:66: jobs.a.env."": a variable without a name; name it"#,
+            r#"cronlatch.toml:6:9: jobs.a.env."A=B": A variable name cannot contain '=' or NUL. Rename the variable."#,
+            "cronlatch.toml:6:28: jobs.a.env.CRONLATCH_JOB: Names that start with `CRONLATCH_` are reserved. Rename \
+             the variable.",
+            "cronlatch.toml:6:55: jobs.a.env.N: Expected a string, found an integer. Put the value in quotes.",
+            r#"cronlatch.toml:6:66: jobs.a.env."": The variable name is empty. Give the variable a name."#,
         ]
     );
 }
@@ -207,15 +215,15 @@ fn what_is_not_toml_is_told_by_line_and_hides_no_fault_before_it() {
     assert_eq!(
         lines_of(main),
         [
-            r#"cronlatch.toml:3:1: database.migrate = "never": not one of "auto", "manual"; write migrate = "auto" or "manual""#,
-            "cronlatch.toml:5:7: not valid TOML: a value that is no number needs quotes; write \"...\"",
-            r#"cronlatch.toml:6:1: lock.heartbeat = "a": not a duration: expected number at 0; write it like heartbeat = "30s""#,
-            "cronlatch.toml:7:8: not valid TOML: unclosed table, expected `]`; mend this line or the one before",
+            r#"cronlatch.toml:3:1: database.migrate = "never": Unknown value. Use "auto" or "manual"."#,
+            "cronlatch.toml:5:7: Invalid TOML: string values must be quoted. Put the value in double quotes.",
+            r#"cronlatch.toml:6:1: lock.heartbeat = "a": Invalid duration: expected number at 0. Use a value such as `heartbeat = "30s"`."#,
+            "cronlatch.toml:7:8: Invalid TOML: unclosed table, expected `]`. Check this line and the previous one.",
         ]
     );
     assert_eq!(
         lines_of(&format!("{GOOD}[jobs.a]\n")),
-        ["cronlatch.toml:6:7: the key a is there twice; rename or remove one of the two"]
+        ["cronlatch.toml:6:7: Duplicate key `a`. Rename or remove one of them."]
     );
 }
 
@@ -227,7 +235,7 @@ fn a_long_line_full_of_errors_is_one_problem_and_soon_told() {
     let told = lines_of(&main);
     let took = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime) - before).unwrap();
     assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:1:8: not valid TOML: "), "{told:?}");
+    assert!(told[0].starts_with("cronlatch.toml:1:8: Invalid TOML: "), "{told:?}");
     assert!(took < Duration::from_secs(5), "it took {took:?}");
 }
 
@@ -241,8 +249,8 @@ fn a_file_that_is_no_text_is_told() {
     assert_eq!(
         lines(&folder, &loaded),
         [
-            "jobs.d/b.toml:2:5: not UTF-8 from here on; save the file as UTF-8",
-            "jobs.d/d.toml: can't be read: not a regular file; replace it by a TOML file, or remove it",
+            "jobs.d/b.toml:2:5: Invalid UTF-8 at this position. Save the file as UTF-8.",
+            "jobs.d/d.toml: Cannot read the file: not a regular file. Replace it with a TOML file, or remove it.",
         ]
     );
     assert!(loaded.is_usable());
@@ -254,9 +262,8 @@ fn a_missing_main_file_is_told_alone() {
     let loaded = load(&folder);
     assert_eq!(
         lines(&folder, &loaded),
-        [
-            "cronlatch.toml: can't be read: No such file or directory (os error 2); create it, or name another with --config FILE"
-        ]
+        ["cronlatch.toml: Cannot read the file: No such file or directory (os error 2). Create it, or specify \
+             another file with `--config FILE`."]
     );
     assert!(!loaded.is_usable());
 }
@@ -268,8 +275,10 @@ fn an_empty_main_file_lacks_a_database_and_a_job() {
     assert_eq!(
         told,
         [
-            "cronlatch.toml: database.url: missing; write url = \"postgres://USER@HOST/DATABASE\" in [database]; all hosts share it",
-            "cronlatch.toml: no job is defined; write [jobs.NAME] with schedule and command, here or in jobs.d/NAME.toml",
+            "cronlatch.toml: database.url: This key is required. Set `url = \"postgres://USER@HOST/DATABASE\"` in \
+             [database]. All hosts must use the same database.",
+            "cronlatch.toml: No jobs are defined. Add a [jobs.NAME] table with `schedule` and `command` to this \
+             file or to `jobs.d/NAME.toml`.",
         ]
     );
 }
@@ -289,7 +298,7 @@ fn one_bad_file_of_fifty_takes_away_its_own_jobs_only() {
     let bad = "[jobs.j7]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]\n[jobs.k7]\nschedule = \"@daily\"\nshel = \"true\"\n";
     write(folder.path(), "jobs.d/07.toml", bad.as_bytes());
     let loaded = load(&folder);
-    assert_eq!(lines(&folder, &loaded), ["jobs.d/07.toml:6:1: jobs.k7.shel: unknown key; did you mean \"shell\"?"]);
+    assert_eq!(lines(&folder, &loaded), ["jobs.d/07.toml:6:1: jobs.k7.shel: Unknown key. Did you mean `shell`?"]);
     assert_eq!(loaded.problems[0].scope, Scope::JobFile(folder.path().join("jobs.d/07.toml")));
     assert_eq!(loaded.jobs.len(), 99);
     assert!(!names(&loaded).contains(&"j7"), "a bad file's good jobs are left out with it");
@@ -305,9 +314,15 @@ fn a_name_in_two_files_is_told_with_both_places_and_the_first_stays() {
     let loaded = load(&folder);
     let main = folder.path().join("cronlatch.toml");
     let told: Vec<String> = loaded.problems.iter().map(|problem| problem.wrong.clone()).collect();
-    assert_eq!(told[0], format!("a job of this name is also at {}:3", main.display()));
-    assert_eq!(told[1], format!("a job of this name is also at {}:1", folder.path().join("jobs.d/2.toml").display()));
-    assert!(lines(&folder, &loaded)[0].starts_with("jobs.d/2.toml:5:7: jobs.a: a job of this name is also at "));
+    assert_eq!(told[0], format!("A job with this name is already defined at `{}:3`.", main.display()));
+    assert_eq!(
+        told[1],
+        format!("A job with this name is already defined at `{}:1`.", folder.path().join("jobs.d/2.toml").display())
+    );
+    assert!(
+        lines(&folder, &loaded)[0]
+            .starts_with("jobs.d/2.toml:5:7: jobs.a: A job with this name is already defined at ")
+    );
     assert_eq!(names(&loaded), ["a"]);
 }
 
@@ -341,7 +356,7 @@ fn as_root_files_that_others_can_write_are_refused() {
     let (folder, job_file) = group_writable_job_file();
     let loaded = load(&folder);
     assert_eq!(names(&loaded), ["a"]);
-    assert_eq!(loaded.problems[0].remedy, Some(format!("chmod go-w {}", job_file.display())));
+    assert_eq!(loaded.problems[0].remedy, Some(format!("Run `chmod go-w {}`.", job_file.display())));
     let main = folder.path().join("cronlatch.toml");
     fs::set_permissions(&main, fs::Permissions::from_mode(0o646)).unwrap();
     assert!(!load(&folder).is_usable());
@@ -356,10 +371,10 @@ fn as_root_files_of_another_owner_are_refused() {
     chown(&job_file, Some(65_534), None).unwrap();
     let loaded = load(&folder);
     assert_eq!(
-        lines(&folder, &loaded)[0].split("; ").next().unwrap(),
-        "jobs.d/b.toml: owned by user 65534, and its jobs would run as root"
+        lines(&folder, &loaded)[0].split(" Run ").next().unwrap(),
+        "jobs.d/b.toml: This path is owned by user ID 65534, who could use it to run jobs as root."
     );
-    assert_eq!(loaded.problems[0].remedy, Some(format!("chown root {}", job_file.display())));
+    assert_eq!(loaded.problems[0].remedy, Some(format!("Run `chown root {}`.", job_file.display())));
     assert_eq!(names(&loaded), ["a"]);
     chown(folder.path().join("cronlatch.toml"), Some(65_534), None).unwrap();
     assert!(!load(&folder).is_usable());
@@ -371,7 +386,11 @@ fn a_named_pipe_as_the_main_file_is_refused_without_waiting_for_a_writer() {
     let pipe = folder.path().join("cronlatch.toml");
     mkfifoat(CWD, &pipe, Mode::from_raw_mode(0o600)).unwrap();
     let told = lines(&folder, &load(&folder));
-    assert_eq!(told, ["cronlatch.toml: can't be read: not a regular file; name a schedule file with --config FILE"]);
+    assert_eq!(
+        told,
+        ["cronlatch.toml: Cannot read the file: not a regular file. Specify a configuration file with `--config \
+             FILE`."]
+    );
 }
 
 #[test]
@@ -380,13 +399,13 @@ fn parameters_of_the_url_that_would_be_ignored_are_told_without_their_values() {
     assert_eq!(
         lines_of(&main),
         [
-            r#"cronlatch.toml:2:1: database.url = "postgres://u:***@h/d?ssl_mode=***&x=***": unknown parameter "ssl_mode"; did you mean "sslmode"?"#
+            r#"cronlatch.toml:2:1: database.url = "postgres://u:***@h/d?ssl_mode=***&x=***": Unknown URL parameter `ssl_mode`. Did you mean `sslmode`?"#
         ]
     );
     let told = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hun@ter2@h/d")).concat();
-    assert!(told.contains("percent-encode it") && !told.contains("ter2"), "{told}");
+    assert!(told.contains("Percent-encode @ as %40") && !told.contains("ter2"), "{told}");
     let told = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "sqlite://a.db")).concat();
-    assert!(told.contains("not an absolute path; write three slashes"), "{told}");
+    assert!(told.contains("The database path must be absolute. Use three slashes"), "{told}");
 }
 
 #[test]
@@ -397,14 +416,17 @@ fn a_password_file_that_is_not_fit_is_found_by_a_check() {
     write(folder.path(), "cronlatch.toml", GOOD.replace("sqlite:///tmp/a.db", &url).as_bytes());
     let check = || config::check(&folder.path().join("cronlatch.toml"));
     let wrong = || check().problems.first().map(|problem| (problem.wrong.clone(), problem.remedy.clone().unwrap()));
-    let open = ("readable or writable by others (mode 0644)".to_owned(), format!("chmod 640 {}", password.display()));
+    let open = (
+        "The file is readable or writable by all users (mode 0644).".to_owned(),
+        format!("Run `chmod 640 {}`.", password.display()),
+    );
     assert_eq!(wrong(), Some(open));
     fs::set_permissions(&password, fs::Permissions::from_mode(0o640)).unwrap();
     assert_eq!(wrong(), None);
     fs::write(&password, "\n").unwrap();
-    assert_eq!(wrong().unwrap().0, "its first line is empty");
+    assert_eq!(wrong().unwrap().0, "The first line of the file is empty.");
     fs::remove_file(&password).unwrap();
-    assert!(wrong().unwrap().0.starts_with("can't be read: No such file"));
+    assert!(wrong().unwrap().0.starts_with("Cannot read the file: No such file"));
     assert!(load(&folder).is_usable(), "only a check looks around");
 }
 
@@ -421,15 +443,16 @@ fn a_check_warns_about_what_is_not_on_this_host_and_about_unequal_locks() {
     assert_eq!(
         warnings(&main),
         [
-            r#"4:1: defaults.directory = "/no/such/folder": doesn't exist on this host; make it before the job is due, or mend the path"#,
-            r#"7:1: jobs.a.command = ["/no/such/program"]: /no/such/program doesn't exist on this host; install it before the job is due, or mend the path"#,
-            r#"11:1: jobs.b.command = ["/etc/passwd"]: /etc/passwd is not executable on this host; install it before the job is due, or mend the path"#,
-            r#"12:1: jobs.b.lock = "x": job a (line 8) has this lock with a ttl of 3m, this one has it with 5m; give both the same ttl"#,
-            r#"18:1: jobs.c.user = "no-such-user": no user of this name on this host; make it before the job is due, or mend the name"#,
-            r#"19:1: jobs.c.group = "no-such-group": no group of this name on this host; make it before the job is due, or mend the name"#,
-            r#"20:1: jobs.c.env_file = "/no/such/file": /no/such/file doesn't exist on this host; make it before the job is due, or mend the path"#,
-            "21:1: jobs.c.stdin: /etc is a directory on this host; make it before the job is due, or mend the path",
-            r#"22:1: jobs.c.on_failure = ["/no/such/program"]: /no/such/program doesn't exist on this host; install it before the job is due, or mend the path"#,
+            r#"4:1: defaults.directory = "/no/such/folder": The directory does not exist on this host. Create it before the job is due, or correct the path."#,
+            r#"7:1: jobs.a.command = ["/no/such/program"]: On this host, /no/such/program does not exist. Install it before the job is due, or correct the path."#,
+            r#"11:1: jobs.b.command = ["/etc/passwd"]: On this host, /etc/passwd is not executable. Install it before the job is due, or correct the path."#,
+            r#"12:1: jobs.b.lock = "x": Job a (line 8) uses the same lock with a `ttl` of 3m, but this job uses 5m. Give both jobs the same `ttl`."#,
+            r#"18:1: jobs.c.user = "no-such-user": This user does not exist on this host. Create it before the job is due, or correct the name."#,
+            r#"19:1: jobs.c.group = "no-such-group": This group does not exist on this host. Create it before the job is due, or correct the name."#,
+            r#"20:1: jobs.c.env_file = "/no/such/file": On this host, /no/such/file does not exist. Create it before the job is due, or correct the path."#,
+            "21:1: jobs.c.stdin: On this host, /etc is a directory. Create it before the job is due, or correct the \
+             path.",
+            r#"22:1: jobs.c.on_failure = ["/no/such/program"]: On this host, /no/such/program does not exist. Install it before the job is due, or correct the path."#,
         ]
         .map(|line| format!("cronlatch.toml:{line}"))
     );

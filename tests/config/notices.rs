@@ -72,8 +72,8 @@ fn an_alert_that_comes_though_all_is_well_is_warned_about() {
     };
     assert_eq!(warnings(&job("0 3 * * *", "26h")), Vec::<String>::new());
     let told = warnings(&job("0 3 * * 1-5", "26h"));
-    let expected = "not longer than 3d, a time between two triggers: it alerts though all is well; \
-                    lengthen it by that time and the longest run";
+    let expected = "Triggers can be 3d apart, so this alert fires even if every run succeeds. Make it longer than that \
+         interval plus the longest run time.";
     assert!(told.len() == 1 && told[0].contains("alert_if_no_success") && told[0].ends_with(expected), "{told:?}");
 }
 
@@ -87,7 +87,7 @@ fn the_sign_of_life_of_the_daemon_is_as_secret_as_that_of_a_job() {
     let told = lines_of(&daemon("ping_url = \"hunter2\"\nping_interval = \"0s\""));
     assert!(told.len() == 2 && !told.concat().contains("hunter2"), "{told:?}");
     let told = lines_of(&daemon("ping_interval = \"5m\""));
-    assert!(told.len() == 1 && told[0].contains("means nothing without ping_url"), "{told:?}");
+    assert!(told.len() == 1 && told[0].contains("This key has no effect without `ping_url`."), "{told:?}");
 }
 
 #[test]
@@ -105,26 +105,31 @@ fn a_cluster_has_a_name_that_can_be_shown() {
 #[test]
 fn each_fault_of_a_notice_is_told_with_its_place_and_its_remedy() {
     let cases = [
-        (r#"on_failure = " ""#, r#"jobs.a.on_failure = " ": an empty line; write on_failure = "PROGRAM | PROGRAM""#),
+        (
+            r#"on_failure = " ""#,
+            r#"jobs.a.on_failure = " ": The shell command is empty. Use `on_failure = "PROGRAM | PROGRAM"`."#,
+        ),
         (
             r#"on_failure = [""]"#,
-            r#"jobs.a.on_failure = [""]: names no program; write on_failure = ["/PATH/TO/PROGRAM", "ARGUMENT"]"#,
+            r#"jobs.a.on_failure = [""]: The program name is missing. Use `on_failure = ["/PATH/TO/PROGRAM", "ARGUMENT"]`."#,
         ),
         (
             "on_recovery = 3",
-            r#"jobs.a.on_recovery = 3: expected a list of strings, not a whole number; write on_recovery = ["...", "..."]"#,
+            r#"jobs.a.on_recovery = 3: Expected a list of strings, found an integer. Use `on_recovery = ["...", "..."]`."#,
         ),
         (
             "failures_before_notice = 2",
-            "jobs.a.failures_before_notice = 2: means nothing without on_failure or on_recovery; write on_failure or on_recovery, or remove failures_before_notice",
+            "jobs.a.failures_before_notice = 2: This key has no effect without `on_failure` or `on_recovery`. Set \
+             `on_failure` or `on_recovery`, or remove `failures_before_notice`.",
         ),
         (
             "alert_if_no_success = \"0s\"",
-            "jobs.a.alert_if_no_success = \"0s\": too short: at least 1s; write it like alert_if_no_success = \"30s\"",
+            "jobs.a.alert_if_no_success = \"0s\": The duration must be at least 1s. Use a value such as \
+             `alert_if_no_success = \"30s\"`.",
         ),
         (
             "failures_before_notice = 0\non_failure = \"tell\"",
-            "jobs.a.failures_before_notice = 0: out of range; write a whole number from 1 to 1000",
+            "jobs.a.failures_before_notice = 0: The value is out of range. Use an integer from 1 to 1000.",
         ),
     ];
     for (keys, message) in cases {

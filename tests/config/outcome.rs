@@ -25,38 +25,40 @@ fn the_pauses_between_retries_never_contradict_one_another() {
 #[test]
 fn each_fault_of_an_outcome_is_told_with_its_place_and_its_remedy() {
     let cases = [
-        ("retries = -1", "6:1: jobs.a.retries = -1: out of range; write a whole number from 0 to 1000"),
+        ("retries = -1", "6:1: jobs.a.retries = -1: The value is out of range. Use an integer from 0 to 1000."),
         (
             r#"retry_delay = "3s""#,
-            r#"6:1: jobs.a.retry_delay = "3s": means nothing without retries; write retries, or remove retry_delay"#,
+            r#"6:1: jobs.a.retry_delay = "3s": This key has no effect without `retries`. Set `retries`, or remove `retry_delay`."#,
         ),
         (
             "retries = 0\nretry_max_delay = \"3s\"",
-            r#"7:1: jobs.a.retry_max_delay = "3s": means nothing without retries; write retries, or remove retry_max_delay"#,
+            r#"7:1: jobs.a.retry_max_delay = "3s": This key has no effect without `retries`. Set `retries`, or remove `retry_max_delay`."#,
         ),
         (
             "retries = 1\nretry_delay = \"5s\"\nretry_max_delay = \"3s\"",
-            r#"8:1: jobs.a.retry_max_delay = "3s": shorter than retry_delay (line 7); lengthen it, or shorten retry_delay"#,
+            r#"8:1: jobs.a.retry_max_delay = "3s": This is shorter than `retry_delay` (line 7). Increase it, or decrease `retry_delay`."#,
         ),
         (
             "retries = 1\nretry_delay = \"5s\"\n[defaults]\nretry_max_delay = \"3s\"",
-            r#"7:1: jobs.a.retry_delay = "5s": longer than retry_max_delay (line 9); shorten it, or lengthen retry_max_delay"#,
+            r#"7:1: jobs.a.retry_delay = "5s": This is longer than `retry_max_delay` (line 9). Decrease it, or increase `retry_max_delay`."#,
         ),
         (
             "success_codes = []",
-            "6:1: jobs.a.success_codes = []: an empty list, so no run could succeed; write success_codes = [0]",
+            "6:1: jobs.a.success_codes = []: The list is empty, so no run could succeed. List at least one exit \
+             code, as in `success_codes = [0]`.",
         ),
         (
             "success_codes = 3",
-            "6:1: jobs.a.success_codes = 3: expected a list of whole numbers, not a whole number; write success_codes = [0, ...]",
+            "6:1: jobs.a.success_codes = 3: Expected a list of integers, found an integer. Use `success_codes = [0, \
+             ...]`.",
         ),
         (
             "success_codes = [0, 256]",
-            "6:21: jobs.a.success_codes[1] = 256: out of range; write a whole number from 0 to 255",
+            "6:21: jobs.a.success_codes[1] = 256: The value is out of range. Use an integer from 0 to 255.",
         ),
         (
             r#"on_lease_lost = "ignore""#,
-            r#"6:1: jobs.a.on_lease_lost = "ignore": not one of "kill", "continue"; write on_lease_lost = "kill" or "continue""#,
+            r#"6:1: jobs.a.on_lease_lost = "ignore": Unknown value. Use "kill" or "continue"."#,
         ),
     ];
     for (keys, message) in cases {
@@ -79,13 +81,13 @@ fn a_job_that_goes_on_without_its_lease_and_one_that_gives_the_old_run_no_time_a
     assert_eq!(
         warnings(&job(keys)),
         [
-            r#"cronlatch.toml:6:1: jobs.a.on_lease_lost = "continue": another host may run the job at the same time then; write "kill", or let the job refuse old values of CRONLATCH_FENCING_TOKEN"#
+            r#"cronlatch.toml:6:1: jobs.a.on_lease_lost = "continue": If the lease is lost, another host can start the job while this run continues. Use "kill", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`."#
         ]
     );
     assert_eq!(
         warnings(&job("overlap = \"replace\"\nwait_for = \"15s\"")),
         [
-            r#"cronlatch.toml:7:1: jobs.a.wait_for = "15s": not longer than kill_grace (15s), which the run that is stopped may take; lengthen it"#
+            r#"cronlatch.toml:7:1: jobs.a.wait_for = "15s": The wait can end before the replaced run has stopped, which can take up to `kill_grace` (15s). Make `wait_for` longer than `kill_grace`."#
         ]
     );
     assert_eq!(warnings(&job("overlap = \"replace\"\nwait_for = \"16s\"")), [""; 0]);

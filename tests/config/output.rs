@@ -35,51 +35,53 @@ fn output_goes_to_the_log_to_nowhere_or_to_files() {
 
 #[test]
 fn each_fault_of_an_output_is_told_with_its_place_and_its_remedy() {
-    let known = "write {job}, {host}, {run}, {date}, {time}";
+    let known = "Supported placeholders: {job}, {host}, {run}, {date}, {time}.";
     let cases = [
         (
             r#"output = "file""#,
-            r#"6:1: jobs.a.output = "file": neither "log" nor "discard" nor an absolute path; write output = "log", "discard" or "/PATH/TO/{job}.log""#.to_owned(),
+            r#"6:1: jobs.a.output = "file": Invalid output destination. Use "log", "discard" or an absolute path such as "/PATH/TO/{job}.log"."#.to_owned(),
         ),
         (
             r#"output = "/dev/null""#,
-            r#"6:1: jobs.a.output = "/dev/null": no regular file; write output = "discard""#.to_owned(),
+            r#"6:1: jobs.a.output = "/dev/null": This is not a regular file. Use `output = "discard"`."#.to_owned(),
         ),
         (
             r#"output = "/dev/stderr""#,
-            r#"6:1: jobs.a.output = "/dev/stderr": no regular file; write output = "log""#.to_owned(),
+            r#"6:1: jobs.a.output = "/dev/stderr": This is not a regular file. Use `output = "log"`."#.to_owned(),
         ),
         (
             r#"output = "/a/{jobs}.log""#,
-            format!(r#"6:1: jobs.a.output = "/a/{{jobs}}.log": {{jobs}} stands for nothing; {known}"#),
+            format!(r#"6:1: jobs.a.output = "/a/{{jobs}}.log": Unknown placeholder {{jobs}}. {known}"#),
         ),
         (
             r#"output = "/a/{job.log""#,
-            format!(r#"6:1: jobs.a.output = "/a/{{job.log": a brace without its other half; {known}"#),
+            format!(r#"6:1: jobs.a.output = "/a/{{job.log": The path has an unmatched brace. {known}"#),
         ),
         (
             r#"output = "/a/job}{job}""#,
-            format!(r#"6:1: jobs.a.output = "/a/job}}{{job}}": a brace without its other half; {known}"#),
+            format!(r#"6:1: jobs.a.output = "/a/job}}{{job}}": The path has an unmatched brace. {known}"#),
         ),
         (
             r#"output = "/a/../{job}""#,
-            r#"6:1: jobs.a.output = "/a/../{job}": a way up, "..", is in it; write the path without it"#.to_owned(),
+            r#"6:1: jobs.a.output = "/a/../{job}": The path cannot contain "..". Use a path without it."#.to_owned(),
         ),
         (
             r#"output = "/a/""#,
-            r#"6:1: jobs.a.output = "/a/": names a folder, not a file; write the name of a file behind it"#.to_owned(),
+            r#"6:1: jobs.a.output = "/a/": The path refers to a directory. Append a file name."#.to_owned(),
         ),
         (
             r#"output_keep = { files = 3 }"#,
-            r#"6:1: jobs.a.output_keep = { files = 3 }: means nothing without output = "/PATH/TO/{job}.log"; write output = "/PATH/TO/{job}.log", or remove output_keep"#.to_owned(),
+            r#"6:1: jobs.a.output_keep = { files = 3 }: This key has no effect without `output = "/PATH/TO/{job}.log"`. Set `output = "/PATH/TO/{job}.log"`, or remove `output_keep`."#.to_owned(),
         ),
         (
             "output = \"/a/b\"\noutput_keep = { size = \"100\" }",
-            r#"7:17: jobs.a.output_keep.size = "100": not a size: a whole number with K, M, G or T behind it; write it like size = "512M""#.to_owned(),
+            r#"7:17: jobs.a.output_keep.size = "100": A size must be an integer followed by K, M, G or T. Use a value such as `size = "512M"`."#.to_owned(),
         ),
         (
             "output = \"/a/b\"\noutput_keep = { keep = 3 }",
-            "7:17: jobs.a.output_keep.keep: unknown key in output_keep of a job; it belongs in [history]".to_owned(),
+            "7:17: jobs.a.output_keep.keep: This key is not valid in a job's `output_keep`. \
+             It belongs in [history]."
+                .to_owned(),
         ),
     ];
     for (keys, message) in cases {
@@ -95,7 +97,7 @@ fn two_jobs_that_write_to_the_same_files_are_warned_about() {
     assert_eq!(
         warnings(&two("/tmp/cronlatch-jobs.log")),
         [
-            r#"cronlatch.toml:10:1: defaults.output = "/tmp/cronlatch-jobs.log": jobs a and b write to the same files, and each rotates them; put {job} into the path"#
+            r#"cronlatch.toml:10:1: defaults.output = "/tmp/cronlatch-jobs.log": Jobs a and b write to the same files, and both rotate them. Add `{job}` to the path."#
         ]
     );
     assert_eq!(warnings(&two("/tmp/cronlatch-{job}.log")), [""; 0]);
@@ -112,12 +114,12 @@ fn a_check_warns_about_files_that_this_host_would_not_let_the_job_write() {
         fs::create_dir(at(name)).unwrap();
         fs::set_permissions(at(name), fs::Permissions::from_mode(mode)).unwrap();
     }
-    let closed = format!("the job's user may not make files in {} on this host", at("closed"));
+    let closed = format!("The job's user cannot create files in {} on this host.", at("closed"));
     let cases = [
-        ("file", format!("the job's user may not write to {} on this host", at("file"))),
-        ("link", format!("{} is a symbolic link on this host, which is not followed", at("link"))),
-        ("fifo", format!("{} is no regular file on this host, and nothing else is written to", at("fifo"))),
-        ("file/{job}.log", format!("{} is no directory on this host", at("file"))),
+        ("file", format!("The job's user cannot write to {} on this host.", at("file"))),
+        ("link", format!("On this host, {} is a symbolic link, and links are not followed for output.", at("link"))),
+        ("fifo", format!("On this host, {} is not a regular file, so output cannot be written to it.", at("fifo"))),
+        ("file/{job}.log", format!("On this host, {} is not a directory.", at("file"))),
         ("closed/{job}.log", closed.clone()),
         ("closed/new/{job}/{date}.log", closed),
         // Its group may be one of theirs.
@@ -128,7 +130,7 @@ fn a_check_warns_about_files_that_this_host_would_not_let_the_job_write() {
         let keys = format!("user = \"nobody\"\ndirectory = \"/\"\noutput = \"{}\"", at(pattern));
         let said = warnings(&job(&keys));
         let expected: Vec<_> =
-            (!wrong.is_empty()).then(|| format!("= \"{}\": {wrong}; ", at(pattern))).into_iter().collect();
+            (!wrong.is_empty()).then(|| format!("= \"{}\": {wrong} ", at(pattern))).into_iter().collect();
         assert_eq!(said.len(), expected.len(), "{pattern}: {said:?}");
         assert!(expected.iter().all(|part| said[0].contains(part)), "{pattern}: {said:?}");
     }

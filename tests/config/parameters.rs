@@ -25,17 +25,18 @@ fn each_fault_of_a_parameter_is_told_with_its_remedy() {
     let cases = [
         (
             "parameters = { Day = { default = \"1\" } }",
-            "a parameter's name is of small letters, digits and _; rename it",
+            "A parameter name must start with a lowercase letter and consist of at most 64 lowercase letters, \
+             digits and underscores. Rename the parameter.",
         ),
-        ("parameters = { day = \"1\" }", "expected a table"),
+        ("parameters = { day = \"1\" }", "Expected a table"),
         (
             "parameters = { day = {} }",
-            "day has no default, and a run that nobody starts by hand needs one; give it a default",
+            "Parameter day has no default, but runs that start automatically need one. Add a default",
         ),
-        ("parameters = { day = { default = \"1\", patern = \"1\" } }", "did you mean \"pattern\"?"),
-        ("parameters = { day = { default = \"1\", pattern = \"(\" } }", "unclosed group"),
-        ("parameters = { day = { default = \"1\", values = [\"2\"] } }", "default: \"1\" is not one of 2"),
-        ("parameters = { day = { default = \"1\", values = [\"1\"], pattern = \"1\" } }", "keep one of the two"),
+        ("parameters = { day = { default = \"1\", patern = \"1\" } }", "Did you mean `pattern`?"),
+        ("parameters = { day = { default = \"1\", pattern = \"(\" } }", "Invalid regular expression: unclosed group."),
+        ("parameters = { day = { default = \"1\", values = [\"2\"] } }", "Invalid default: \"1\" is not one of 2."),
+        ("parameters = { day = { default = \"1\", values = [\"1\"], pattern = \"1\" } }", "Remove one of them."),
     ];
     for (keys, said) in cases {
         let lines = lines_of(&job(keys));

@@ -10,33 +10,32 @@ use crate::config::fixtures::{HEAD, bare, good, lines_of};
 #[test]
 fn each_fault_of_the_keys_of_placement_is_told_with_its_place_and_its_remedy() {
     let cases: [(&str, &[&str]); 5] = [
-        (
-            r#"run_on = "all""#,
-            &[r#"5:1: jobs.a.run_on = "all": not one of "one", "every"; write run_on = "one" or "every""#],
-        ),
+        (r#"run_on = "all""#, &[r#"5:1: jobs.a.run_on = "all": Unknown value. Use "one" or "every"."#]),
         (
             r#"hosts = ["web 1", "", 3]"#,
             &[
-                r#"5:10: jobs.a.hosts[0] = "web 1": no host name holds ' ', so the pattern would match none; write a name, with * and ? as wildcards"#,
-                r#"5:19: jobs.a.hosts[1] = "": a pattern of hosts has 1 to 128 characters, this one has 0; write it like hosts = ["web-*", "db-1"]"#,
-                "5:23: jobs.a.hosts[2] = 3: expected a string, not a whole number; put it in quotes",
+                r#"5:10: jobs.a.hosts[0] = "web 1": This pattern can never match because host names cannot contain ' '. Use a host name, with `*` and `?` as wildcards."#,
+                r#"5:19: jobs.a.hosts[1] = "": A host pattern must have 1 to 128 characters, but this one has 0. Use a value such as `hosts = ["web-*", "db-1"]`."#,
+                "5:23: jobs.a.hosts[2] = 3: Expected a string, found an integer. Put the value in quotes.",
             ],
         ),
         (
             "hosts = true",
             &[
-                r#"5:1: jobs.a.hosts = true: expected a string or a list of strings, not true or false; write hosts = "...""#,
+                r#"5:1: jobs.a.hosts = true: Expected a string or a list of strings, found a boolean. Use `hosts = "..."`."#,
             ],
         ),
         (
             r#"labels = ["a b"]"#,
             &[
-                r#"5:11: jobs.a.labels[0] = "a b": a label can't hold ' ': letters, digits, '-', '_', '.', ':' and '=' only; choose another"#,
+                r#"5:11: jobs.a.labels[0] = "a b": A label cannot contain ' '. Use only letters, digits, '-', '_', '.', ':' and '='. Use a different value."#,
             ],
         ),
         (
             "labels = {}",
-            &[r#"5:1: jobs.a.labels = {}: expected a string or a list of strings, not a table; write labels = "...""#],
+            &[
+                r#"5:1: jobs.a.labels = {}: Expected a string or a list of strings, found a table. Use `labels = "..."`."#,
+            ],
         ),
     ];
     for (keys, expected) in cases {
@@ -74,8 +73,8 @@ fn a_lock_of_every_host_leaves_room_for_the_hosts_name() {
     assert!(told[0].starts_with("cronlatch.toml:6:1: jobs.a.lock = \"xxx"), "{told:?}");
     assert!(
         told[0].ends_with(
-            "...: with run_on = \"every\" a lock's name has at most 190 characters \
-             (255, less @ and a host's 64), this one has 191; write a shorter lock"
+            "...: The lock name has 191 characters, but the limit with `run_on = \"every\"` is 190 (255 minus \"@\" \
+             and 64 for the host name). Set `lock` to a shorter name."
         ),
         "{told:?}"
     );
@@ -87,7 +86,7 @@ fn a_lock_of_every_host_leaves_room_for_the_hosts_name() {
     let told = lines_of(&named(187));
     assert_eq!(told.len(), 1, "{told:?}");
     assert!(
-        told[0].starts_with("cronlatch.toml:3:7: jobs.nnn") && told[0].contains("nnn.lock: with run_on"),
+        told[0].starts_with("cronlatch.toml:3:7: jobs.nnn") && told[0].contains("nnn.lock: The lock name has"),
         "{told:?}"
     );
 }
@@ -98,7 +97,7 @@ fn only_jobs_of_every_host_run_without_the_database_and_all_that_share_their_loc
     assert_eq!(
         lines_of(&bare(alone)),
         [
-            r#"cronlatch.toml:5:1: jobs.a.when_unreachable = "run": without the database nobody can say which one host runs it; write run_on = "every", or remove when_unreachable"#
+            r#"cronlatch.toml:5:1: jobs.a.when_unreachable = "run": A job that runs on one host needs the database to choose that host. Set `run_on = "every"`, or remove `when_unreachable`."#
         ]
     );
     let loaded = good(&bare(&format!(
@@ -115,7 +114,7 @@ fn only_jobs_of_every_host_run_without_the_database_and_all_that_share_their_loc
     assert_eq!(
         lines_of(&bare(&both)),
         [
-            r#"cronlatch.toml:10:1: jobs.b.lock = "disk": job a (line 6) has this lock and runs without the database, but job b doesn't; give both the same when_unreachable, or locks of their own"#
+            r#"cronlatch.toml:10:1: jobs.b.lock = "disk": Job a (line 6) uses the same lock and runs while the database is unreachable, but job b does not. Give both jobs the same `when_unreachable`, or use separate locks."#
         ]
     );
 }

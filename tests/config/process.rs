@@ -45,73 +45,73 @@ fn each_fault_of_a_process_is_told_with_its_place_and_its_remedy() {
     let cases = [
         (
             r#"user = "1000""#,
-            r#"6:1: jobs.a.user = "1000": a numeric id, which may be another's on the next host; write its name, as in user = "backup""#,
+            r#"6:1: jobs.a.user = "1000": Numeric user IDs are not supported because they can differ between hosts. Use a name, as in `user = "backup"`."#,
         ),
         (
             "user = 1000",
-            r#"6:1: jobs.a.user = 1000: a numeric id, which may be another's on the next host; write its name, as in user = "backup""#,
+            r#"6:1: jobs.a.user = 1000: Numeric user IDs are not supported because they can differ between hosts. Use a name, as in `user = "backup"`."#,
         ),
-        (r#"user = """#, r#"6:1: jobs.a.user = "": names nobody; write its name, as in user = "backup""#),
+        (r#"user = """#, r#"6:1: jobs.a.user = "": The name is empty. Use a name, as in `user = "backup"`."#),
         (
             r#"user = "joe:staff""#,
-            r#"6:1: jobs.a.user = "joe:staff": can't be the name of a user; write its name, as in user = "backup""#,
+            r#"6:1: jobs.a.user = "joe:staff": This is not a valid user name. Use a name, as in `user = "backup"`."#,
         ),
         (
             r#"user = "@demon""#,
-            r#"6:1: jobs.a.user = "@demon": can't be the name of a user; write its name, as in user = "backup""#,
+            r#"6:1: jobs.a.user = "@demon": This is not a valid user name. Use a name, as in `user = "backup"`."#,
         ),
         (
             r#"group = "@daemon""#,
-            r#"6:1: jobs.a.group = "@daemon": can't be the name of a group; write its name, as in group = "www-data""#,
+            r#"6:1: jobs.a.group = "@daemon": This is not a valid group name. Use a name, as in `group = "www-data"`."#,
         ),
         (
             "umask = 22",
-            r#"6:1: jobs.a.umask = 22: a number, which TOML takes for a decimal one; write its octal digits in quotes, as in umask = "027""#,
+            r#"6:1: jobs.a.umask = 22: TOML reads an unquoted number as decimal. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
         (
             "umask = 022",
-            r#"6:9: not valid TOML: a number can't begin with 0; write octal digits in quotes, as in umask = "022", and a number without the zero"#,
+            r#"6:9: Invalid TOML: a number cannot have a leading zero. Remove the zero, or quote an octal value, as in `umask = "022"`."#,
         ),
         (
             "umask = 0o22",
-            r#"6:1: jobs.a.umask = 0o22: a number, which TOML takes for a decimal one; write its octal digits in quotes, as in umask = "027""#,
+            r#"6:1: jobs.a.umask = 0o22: TOML reads an unquoted number as decimal. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
         (
             r#"umask = "1022""#,
-            r#"6:1: jobs.a.umask = "1022": not three octal digits; write its octal digits in quotes, as in umask = "027""#,
+            r#"6:1: jobs.a.umask = "1022": Invalid umask. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
         (
             r#"umask = "028""#,
-            r#"6:1: jobs.a.umask = "028": not three octal digits; write its octal digits in quotes, as in umask = "027""#,
+            r#"6:1: jobs.a.umask = "028": Invalid umask. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
-        (r#"env_file = "a""#, r#"6:1: jobs.a.env_file = "a": not an absolute path; write env_file = "/...""#),
-        ("nice = 20", "6:1: jobs.a.nice = 20: out of range; write a whole number from -20 to 19"),
+        (r#"env_file = "a""#, r#"6:1: jobs.a.env_file = "a": The path must be absolute. Use `env_file = "/..."`."#),
+        ("nice = 20", "6:1: jobs.a.nice = 20: The value is out of range. Use an integer from -20 to 19."),
         (
             r#"limits = { memory = "512MB" }"#,
-            r#"6:12: jobs.a.limits.memory = "512MB": the unit MB means powers of 1000 to some; M and MiB are powers of 1024; write it like memory = "512M""#,
+            r#"6:12: jobs.a.limits.memory = "512MB": The unit MB is ambiguous because it can mean powers of 1000. The units M and MiB are powers of 1024. Use a value such as `memory = "512M"`."#,
         ),
         (
             "limits = { memory = 512 }",
-            r#"6:12: jobs.a.limits.memory = 512: a size without a unit; write it like memory = "512M""#,
+            r#"6:12: jobs.a.limits.memory = 512: The size has no unit. Use a value such as `memory = "512M"`."#,
         ),
         (
             r#"limits = { memory = "64K" }"#,
-            r#"6:12: jobs.a.limits.memory = "64K": too small: at least 1M; write it like memory = "512M""#,
+            r#"6:12: jobs.a.limits.memory = "64K": The size must be at least 1M. Use a value such as `memory = "512M"`."#,
         ),
         (
             r#"limits = { cpu_time = "1500ms" }"#,
-            r#"6:12: jobs.a.limits.cpu_time = "1500ms": a part of a second; write whole seconds"#,
+            r#"6:12: jobs.a.limits.cpu_time = "1500ms": Fractional seconds are not supported. Use whole seconds."#,
         ),
         (
             "limits = { open_files = 3 }",
-            "6:12: jobs.a.limits.open_files = 3: out of range; write a whole number from 8 to 4294967295",
+            "6:12: jobs.a.limits.open_files = 3: The value is out of range. Use an integer from 8 to 4294967295.",
         ),
-        ("limits = { files = 3 }", r#"6:12: jobs.a.limits.files: unknown key; did you mean "open_files"?"#),
+        ("limits = { files = 3 }", r#"6:12: jobs.a.limits.files: Unknown key. Did you mean `open_files`?"#),
         (
             "limits = 3",
-            r#"6:1: jobs.a.limits = 3: expected a table, not a whole number; write limits = { memory = "512M" }"#,
+            r#"6:1: jobs.a.limits = 3: Expected a table, found an integer. Use a value such as `limits = { memory = "512M" }`."#,
         ),
-        ("memory = 3", "6:1: jobs.a.memory: unknown key in a job; it belongs in limits of a job"),
+        ("memory = 3", "6:1: jobs.a.memory: This key is not valid in a job. It belongs in a job's `limits`."),
     ];
     for (keys, message) in cases {
         assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
@@ -121,14 +121,14 @@ fn each_fault_of_a_process_is_told_with_its_place_and_its_remedy() {
 #[test]
 fn what_a_job_reads_from_its_standard_input_is_never_shown() {
     for (keys, wrong) in [
-        ("stdin = 12345", "6:1: jobs.a.stdin: neither a text nor a table"),
-        ("stdin = [\"12345\"]", "6:1: jobs.a.stdin: neither a text nor a table"),
-        ("stdin = {}", "6:1: jobs.a.stdin: names no file"),
-        ("stdin = { file = \"12345\" }", "6:11: jobs.a.stdin.file: not an absolute path"),
-        ("stdin = { text = \"12345\" }", "6:11: jobs.a.stdin.text: unknown key"),
+        ("stdin = 12345", "6:1: jobs.a.stdin: Expected a string or a table."),
+        ("stdin = [\"12345\"]", "6:1: jobs.a.stdin: Expected a string or a table."),
+        ("stdin = {}", "6:1: jobs.a.stdin: The table has no `file` key."),
+        ("stdin = { file = \"12345\" }", "6:11: jobs.a.stdin.file: The path must be absolute."),
+        ("stdin = { text = \"12345\" }", "6:11: jobs.a.stdin.text: Unknown key."),
     ] {
         let told = lines_of(&job(keys));
-        assert!(told[0].starts_with(&format!("cronlatch.toml:{wrong};")), "{keys}: {told:?}");
+        assert!(told[0].starts_with(&format!("cronlatch.toml:{wrong} ")), "{keys}: {told:?}");
         assert!(!told.concat().contains("12345"), "{told:?}");
     }
 }

@@ -8,216 +8,223 @@ use crate::config::fixtures::{HEAD, bare, good, instants, lines_of, secs};
 
 /// Keys of a job, from line 5 on, and what is told about them.
 const FAULTS: [(&str, &[&str]); 39] = [
-    (r#"every = "0s""#, &[r#"5:1: jobs.a.every = "0s": too short: at least 1s; write it like every = "30s""#]),
+    (
+        r#"every = "0s""#,
+        &[r#"5:1: jobs.a.every = "0s": The duration must be at least 1s. Use a value such as `every = "30s"`."#],
+    ),
     (
         r#"every = "1500ms""#,
-        &[r#"5:1: jobs.a.every = "1500ms": a period is a whole number of seconds, at least 1; write e.g. "90s""#],
+        &[
+            r#"5:1: jobs.a.every = "1500ms": The interval must be a whole number of seconds, at least 1. Use a value such as "90s"."#,
+        ],
     ),
-    ("every = 300", &[r#"5:1: jobs.a.every = 300: a duration without a unit; write "300s" if seconds are meant"#]),
+    ("every = 300", &[r#"5:1: jobs.a.every = 300: The duration has no unit. For seconds, use "300s"."#]),
     (
         r#"every = "*/5 * * * *""#,
-        &[r#"5:1: jobs.a.every = "*/5 * * * *": not a duration: expected number at 0; write it like every = "30s""#],
+        &[
+            r#"5:1: jobs.a.every = "*/5 * * * *": Invalid duration: expected number at 0. Use a value such as `every = "30s"`."#,
+        ],
     ),
     (
         "every = \"1m\"\noffset = \"1m\"",
-        &[r#"6:1: jobs.a.offset = "1m": an offset is shorter than its period, 60s; write 0s, which means the same"#],
+        &[
+            r#"6:1: jobs.a.offset = "1m": The offset must be shorter than the interval (60s). Use "0s", which is equivalent."#,
+        ],
     ),
     (
         "every = \"1m\"\noffset = \"200ms\"",
-        &[r#"6:1: jobs.a.offset = "200ms": an offset is a whole number of seconds; write e.g. "30s""#],
+        &[r#"6:1: jobs.a.offset = "200ms": The offset must be a whole number of seconds. Use a value such as "30s"."#],
     ),
+    ("every = \"1m\"\noffset = 3", &[r#"6:1: jobs.a.offset = 3: The duration has no unit. For seconds, use "3s"."#]),
     (
-        "every = \"1m\"\noffset = 3",
-        &[r#"6:1: jobs.a.offset = 3: a duration without a unit; write "3s" if seconds are meant"#],
+        r#"offset = "3s""#,
+        &[r#"5:1: jobs.a.offset = "3s": This key has no effect without `every`. Set `every`, or remove `offset`."#],
     ),
-    (r#"offset = "3s""#, &[r#"5:1: jobs.a.offset = "3s": means nothing without every; write every, or remove offset"#]),
     (
         "schedule = \"@daily\"\noffset = \"3s\"",
-        &[r#"6:1: jobs.a.offset = "3s": means nothing without every; write every, or remove offset"#],
+        &[r#"6:1: jobs.a.offset = "3s": This key has no effect without `every`. Set `every`, or remove `offset`."#],
     ),
     (
         "schedule = \"@daily\"\nevery = \"1h\"",
-        &[r#"6:1: jobs.a.every = "1h": schedule is there too (line 5); keep one of the two"#],
+        &[r#"6:1: jobs.a.every = "1h": This key cannot be combined with `schedule` (line 5). Remove one of them."#],
     ),
     (
         "after = \"b\"\nat = 2030-01-01\nevery = \"1h\"",
         &[
-            "6:1: jobs.a.at = 2030-01-01: every is there too (line 7); keep one of the two",
-            r#"5:1: jobs.a.after = "b": every is there too (line 7); keep one of the two"#,
+            "6:1: jobs.a.at = 2030-01-01: This key cannot be combined with `every` (line 7). Remove one of them.",
+            r#"5:1: jobs.a.after = "b": This key cannot be combined with `every` (line 7). Remove one of them."#,
         ],
     ),
     (
         "schedule = 3",
         &[
-            r#"5:1: jobs.a.schedule = 3: expected a string or a list of strings, not a whole number; write schedule = "...""#,
+            r#"5:1: jobs.a.schedule = 3: Expected a string or a list of strings, found an integer. Use `schedule = "..."`."#,
         ],
     ),
     (
         r#"schedule = ["@daily", "0 0 30 2 *", 3]"#,
-        &["5:37: jobs.a.schedule[2] = 3: expected a string, not a whole number; put it in quotes"],
+        &["5:37: jobs.a.schedule[2] = 3: Expected a string, found an integer. Put the value in quotes."],
     ),
     (
         "timezone = \"Europe/Berlin\"\nschedule = [\"@daily\", \"0 0 30 2 *\", \"0 0 3 1 1 * 2020\", \"60 * * * *\"]",
         &[
-            r#"6:23: jobs.a.schedule[1] = "0 0 30 2 *": "0 0 30 2 *" never fires: Europe/Berlin has no such time on any day from 1970 to 2100; correct the day of month, the month or the year"#,
-            r#"6:57: jobs.a.schedule[3] = "60 * * * *": minute "60": 60 is out of range; allowed are 0-59"#,
+            r#"6:23: jobs.a.schedule[1] = "0 0 30 2 *": The expression "0 0 30 2 *" never matches: no such time exists in Europe/Berlin from 1970 to 2100. Correct the day of month, the month or the year."#,
+            r#"6:57: jobs.a.schedule[3] = "60 * * * *": Invalid minute "60". The value 60 is out of range. Use 0-59."#,
         ],
     ),
     (
         r#"at = "tomorrow""#,
         &[
-            r#"5:1: jobs.a.at = "tomorrow": can't be read as a time; write 2027-01-01T03:00:00+01:00, or 2027-01-01T03:00:00 or 2027-01-01 in the time zone"#,
+            r#"5:1: jobs.a.at = "tomorrow": Invalid date or time. Use a timestamp (2027-01-01T03:00:00+01:00), a local time (2027-01-01T03:00:00) or a date (2027-01-01)."#,
         ],
     ),
     (
         "at = 03:00:00",
-        &[
-            "5:1: jobs.a.at = 03:00:00: can't be read as a time; write 2027-01-01T03:00:00+01:00, or 2027-01-01T03:00:00 or 2027-01-01 in the time zone",
-        ],
+        &["5:1: jobs.a.at = 03:00:00: Invalid date or time. Use a timestamp (2027-01-01T03:00:00+01:00), a local \
+             time (2027-01-01T03:00:00) or a date (2027-01-01)."],
     ),
     (
         "at = 3",
-        &[r#"5:1: jobs.a.at = 3: expected a date or time, not a whole number; write at = "2027-01-01T03:00:00+01:00""#],
+        &[
+            r#"5:1: jobs.a.at = 3: Expected a date or time, found an integer. Use a value such as `at = "2027-01-01T03:00:00+01:00"`."#,
+        ],
     ),
     (
         r#"at = "2027-01-01T03:00:00.5Z""#,
-        &[r#"5:1: jobs.a.at = "2027-01-01T03:00:00.5Z": a part of a second; write whole seconds"#],
+        &[r#"5:1: jobs.a.at = "2027-01-01T03:00:00.5Z": Fractional seconds are not supported. Use whole seconds."#],
     ),
     (
         r#"at = "9999-01-01""#,
-        &[r#"5:1: jobs.a.at = "9999-01-01": too far away; write a year from 1970 to 2100, or remove the key"#],
+        &[
+            r#"5:1: jobs.a.at = "9999-01-01": The year is out of range. Use a year from 1970 to 2100, or remove the key."#,
+        ],
     ),
     (
         "timezone = \"Europe/Berlin\"\nat = 2027-03-28T02:30:00",
-        &[
-            "6:1: jobs.a.at = 2027-03-28T02:30:00: the clocks of Europe/Berlin skip this time; write it with its offset, as in 2027-03-28T03:00:00+02:00",
-        ],
+        &["6:1: jobs.a.at = 2027-03-28T02:30:00: This time does not exist in Europe/Berlin because of a clock \
+             change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`."],
     ),
     (
         "timezone = \"Europe/Berlin\"\nat = \"2026-10-25T02:30\"",
         &[
-            r#"6:1: jobs.a.at = "2026-10-25T02:30": the clocks of Europe/Berlin show this time twice; write 2026-10-25T02:30:00+02:00 or 2026-10-25T02:30:00+01:00"#,
+            r#"6:1: jobs.a.at = "2026-10-25T02:30": This time occurs twice in Europe/Berlin because of a clock change. Use `2026-10-25T02:30:00+02:00` or `2026-10-25T02:30:00+01:00`."#,
         ],
     ),
-    (
-        r#"dst_gap = "jump""#,
-        &[r#"5:1: jobs.a.dst_gap = "jump": not one of "run", "skip"; write dst_gap = "run" or "skip""#],
-    ),
-    (
-        r#"dst_fold = "last""#,
-        &[
-            r#"5:1: jobs.a.dst_fold = "last": not one of "first", "second", "both"; write dst_fold = "first" or "second" or "both""#,
-        ],
-    ),
+    (r#"dst_gap = "jump""#, &[r#"5:1: jobs.a.dst_gap = "jump": Unknown value. Use "run" or "skip"."#]),
+    (r#"dst_fold = "last""#, &[r#"5:1: jobs.a.dst_fold = "last": Unknown value. Use "first", "second" or "both"."#]),
     (
         "every = \"1h\"\ndst_gap = \"run\"\ndst_fold = \"first\"",
         &[
-            r#"6:1: jobs.a.dst_gap = "run": means nothing without schedule; write schedule, or remove dst_gap"#,
-            r#"7:1: jobs.a.dst_fold = "first": means nothing without schedule; write schedule, or remove dst_fold"#,
+            r#"6:1: jobs.a.dst_gap = "run": This key has no effect without `schedule`. Set `schedule`, or remove `dst_gap`."#,
+            r#"7:1: jobs.a.dst_fold = "first": This key has no effect without `schedule`. Set `schedule`, or remove `dst_fold`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nsplay = \"500ms\"",
-        &[r#"6:1: jobs.a.splay = "500ms": a part of a second; write whole seconds"#],
+        &[r#"6:1: jobs.a.splay = "500ms": Fractional seconds are not supported. Use whole seconds."#],
     ),
     (
         "schedule = \"@daily\"\nsplay = 5",
-        &[r#"6:1: jobs.a.splay = 5: a duration without a unit; write "5s" if seconds are meant"#],
+        &[r#"6:1: jobs.a.splay = 5: The duration has no unit. For seconds, use "5s"."#],
     ),
     (
         "schedule = []\nsplay = \"5s\"\nactive_from = \"2027-01-01\"\nactive_until = \"2028-01-01\"\nblackouts = []\ndst_gap = \"run\"",
         &[
-            r#"6:1: jobs.a.splay = "5s": means nothing without schedule, every or at; write schedule, every or at, or remove splay"#,
-            r#"7:1: jobs.a.active_from = "2027-01-01": means nothing without schedule, every or at; write schedule, every or at, or remove active_from"#,
-            r#"8:1: jobs.a.active_until = "2028-01-01": means nothing without schedule, every or at; write schedule, every or at, or remove active_until"#,
-            "9:1: jobs.a.blackouts = []: means nothing without schedule, every or at; write schedule, every or at, or remove blackouts",
-            r#"10:1: jobs.a.dst_gap = "run": means nothing without schedule; write schedule, or remove dst_gap"#,
+            r#"6:1: jobs.a.splay = "5s": This key has no effect without `schedule`, `every` or `at`. Set `schedule`, `every` or `at`, or remove `splay`."#,
+            r#"7:1: jobs.a.active_from = "2027-01-01": This key has no effect without `schedule`, `every` or `at`. Set `schedule`, `every` or `at`, or remove `active_from`."#,
+            r#"8:1: jobs.a.active_until = "2028-01-01": This key has no effect without `schedule`, `every` or `at`. Set `schedule`, `every` or `at`, or remove `active_until`."#,
+            "9:1: jobs.a.blackouts = []: This key has no effect without `schedule`, `every` or `at`. Set \
+             `schedule`, `every` or `at`, or remove `blackouts`.",
+            r#"10:1: jobs.a.dst_gap = "run": This key has no effect without `schedule`. Set `schedule`, or remove `dst_gap`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nactive_from = true",
         &[
-            r#"6:1: jobs.a.active_from = true: expected a date or time, not true or false; write active_from = "2027-01-01T03:00:00+01:00""#,
+            r#"6:1: jobs.a.active_from = true: Expected a date or time, found a boolean. Use a value such as `active_from = "2027-01-01T03:00:00+01:00"`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nactive_until = \"0001-01-01\"",
         &[
-            r#"6:1: jobs.a.active_until = "0001-01-01": too far away; write a year from 1970 to 2100, or remove the key"#,
+            r#"6:1: jobs.a.active_until = "0001-01-01": The year is out of range. Use a year from 1970 to 2100, or remove the key."#,
         ],
     ),
     (
         "schedule = \"@daily\"\ntimezone = \"Europe/Berlin\"\nactive_from = \"2027-03-28T02:00\"\nactive_until = \"2027-10-31T02:00\"",
         &[
-            r#"7:1: jobs.a.active_from = "2027-03-28T02:00": the clocks of Europe/Berlin skip this time; write it with its offset, as in 2027-03-28T03:00:00+02:00"#,
-            r#"8:1: jobs.a.active_until = "2027-10-31T02:00": the clocks of Europe/Berlin show this time twice; write 2027-10-31T02:00:00+02:00 or 2027-10-31T02:00:00+01:00"#,
+            r#"7:1: jobs.a.active_from = "2027-03-28T02:00": This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`."#,
+            r#"8:1: jobs.a.active_until = "2027-10-31T02:00": This time occurs twice in Europe/Berlin because of a clock change. Use `2027-10-31T02:00:00+02:00` or `2027-10-31T02:00:00+01:00`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nactive_until = \"2027-01-01\"\nactive_from = \"2027-01-02\"",
         &[
-            r#"6:1: jobs.a.active_until = "2027-01-01": not later than active_from (line 7); exchange the two, or remove one"#,
+            r#"6:1: jobs.a.active_until = "2027-01-01": This must be later than `active_from` (line 7). Swap the two values, or remove one."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nblackouts = \"2027-12-24\"",
-        &[r#"6:1: jobs.a.blackouts = "2027-12-24": expected a list of tables, not a string; SHAPE"#],
+        &[r#"6:1: jobs.a.blackouts = "2027-12-24": Expected a list of tables, found a string. SHAPE"#],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [\n{ from = \"2027-12-24\" },\n{ until = 1 },\n3,\n{},\n{ schedule = \"@daily\" },\n{ lasts = \"1h\" },\n{ lasts = \"1h\", from = \"2027-12-24\" }]",
         &[
-            "7:1: jobs.a.blackouts[0]: until is missing; SHAPE",
-            "8:1: jobs.a.blackouts[1]: from is missing; SHAPE",
-            r#"8:3: jobs.a.blackouts[1].until = 1: expected a date or time, not a whole number; write until = "2027-01-01T03:00:00+01:00""#,
-            "9:1: jobs.a.blackouts[2] = 3: expected a table, not a whole number; SHAPE",
-            "10:1: jobs.a.blackouts[3]: an empty table; SHAPE",
-            "11:1: jobs.a.blackouts[4]: lasts is missing; SHAPE",
-            "12:1: jobs.a.blackouts[5]: schedule is missing; SHAPE",
-            "13:1: jobs.a.blackouts[6]: either from and until or schedule and lasts, not both; SHAPE",
+            "7:1: jobs.a.blackouts[0]: The blackout is missing `until`. SHAPE",
+            "8:1: jobs.a.blackouts[1]: The blackout is missing `from`. SHAPE",
+            r#"8:3: jobs.a.blackouts[1].until = 1: Expected a date or time, found an integer. Use a value such as `until = "2027-01-01T03:00:00+01:00"`."#,
+            "9:1: jobs.a.blackouts[2] = 3: Expected a table, found an integer. SHAPE",
+            "10:1: jobs.a.blackouts[3]: The blackout is empty. SHAPE",
+            "11:1: jobs.a.blackouts[4]: The blackout is missing `lasts`. SHAPE",
+            "12:1: jobs.a.blackouts[5]: The blackout is missing `schedule`. SHAPE",
+            "13:1: jobs.a.blackouts[6]: A blackout takes either `from` and `until`, or `schedule` and `lasts`, but \
+             not both. SHAPE",
         ],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [{ form = \"2027-12-24\", until = \"2027-12-25\" }]",
-        &[r#"6:16: jobs.a.blackouts[0].form: unknown key; did you mean "from"?"#],
+        &[r#"6:16: jobs.a.blackouts[0].form: Unknown key. Did you mean `from`?"#],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [{ from = \"2027-12-24\", until = \"2027-12-25\", splay = \"1m\" }]",
-        &["6:59: jobs.a.blackouts[0].splay: unknown key in a blackout of a job; it belongs in a job"],
+        &["6:59: jobs.a.blackouts[0].splay: This key is not valid in an entry of a job's `blackouts`. It belongs \
+             in a job."],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [{ schedule = [\"@daily\"], lasts = \"0s\" }]",
         &[
-            "6:16: jobs.a.blackouts[0].schedule = [\"@daily\"]: expected a string, not a list; write one text in quotes",
-            r#"6:39: jobs.a.blackouts[0].lasts = "0s": too short: at least 1s; write it like lasts = "30s""#,
+            "6:16: jobs.a.blackouts[0].schedule = [\"@daily\"]: Expected a string, found a list. Use one quoted \
+             string.",
+            r#"6:39: jobs.a.blackouts[0].lasts = "0s": The duration must be at least 1s. Use a value such as `lasts = "30s"`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\ntimezone = \"Europe/Berlin\"\nblackouts = [\n{ schedule = \"@often\", lasts = \"1h\" },\n{ schedule = \"@daily\", lasts = \"9000h\" },\n{ from = \"2027-12-25\", until = \"2027-12-24\" },\n{ from = \"2027-03-28T02:30\", until = \"2027-10-31T02:30\" }]",
         &[
-            r#"8:3: jobs.a.blackouts[0].schedule = "@often": "@often": no such shorthand; allowed are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually"#,
-            r#"9:24: jobs.a.blackouts[1].lasts = "9000h": a blackout lasts a whole number of seconds, from 1 s to 366 days; write e.g. "2h""#,
-            r#"10:24: jobs.a.blackouts[2].until = "2027-12-24": not later than from; exchange the two"#,
-            r#"11:3: jobs.a.blackouts[3].from = "2027-03-28T02:30": the clocks of Europe/Berlin skip this time; write it with its offset, as in 2027-03-28T03:00:00+02:00"#,
-            r#"11:30: jobs.a.blackouts[3].until = "2027-10-31T02:30": the clocks of Europe/Berlin show this time twice; write 2027-10-31T02:30:00+02:00 or 2027-10-31T02:30:00+01:00"#,
+            r#"8:3: jobs.a.blackouts[0].schedule = "@often": Cannot use "@often". The supported shorthands are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually."#,
+            r#"9:24: jobs.a.blackouts[1].lasts = "9000h": A blackout must last a whole number of seconds, from 1 second to 366 days. Use a value such as "2h"."#,
+            r#"10:24: jobs.a.blackouts[2].until = "2027-12-24": This must be later than `from`. Swap or correct the two values."#,
+            r#"11:3: jobs.a.blackouts[3].from = "2027-03-28T02:30": This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in `2027-03-28T03:00:00+02:00`."#,
+            r#"11:30: jobs.a.blackouts[3].until = "2027-10-31T02:30": This time occurs twice in Europe/Berlin because of a clock change. Use `2027-10-31T02:30:00+02:00` or `2027-10-31T02:30:00+01:00`."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [{ schedule = \"0 0 * * *\", lasts = \"2h\" }]",
         &[
-            r#"6:1: jobs.a.blackouts = [{ schedule = "0 0 * * *", lasts = "2h" }]: the blackouts leave no instant of the schedule; shorten one, or remove it"#,
+            r#"6:1: jobs.a.blackouts = [{ schedule = "0 0 * * *", lasts = "2h" }]: The blackouts cover every scheduled time. Shorten or remove a blackout."#,
         ],
     ),
     (
         "schedule = \"@daily\"\nblackouts = [{ schedule = \"* * 1-20 * *\", lasts = \"1m\" }]",
         &[
-            r#"6:1: jobs.a.blackouts = [{ schedule = "* * 1-20 * *", lasts = "1m" }]: a recurring blackout begins more than 300 times without a pause; let it begin less often and last longer, e.g. { schedule = "0 0 1 * *", lasts = "20d" }"#,
+            r#"6:1: jobs.a.blackouts = [{ schedule = "* * 1-20 * *", lasts = "1m" }]: A recurring blackout starts more than 300 times in a row without a gap. Make it start less often and last longer, as in `{ schedule = "0 0 1 * *", lasts = "20d" }`."#,
         ],
     ),
 ];
 
 #[test]
 fn each_fault_of_the_keys_of_ticking_is_told_with_its_place_and_its_remedy() {
-    const SHAPE: &str = r#"write { from = "2027-12-24", until = "2027-12-26" } or { schedule = "0 22 * * FRI", lasts = "58h" } in the list"#;
+    const SHAPE: &str = r#"Use list entries such as `{ from = "2027-12-24", until = "2027-12-26" }` or `{ schedule = "0 22 * * FRI", lasts = "58h" }`."#;
     for (keys, expected) in FAULTS {
         let mut told = lines_of(&bare(keys));
         let mut expected: Vec<String> =
@@ -267,7 +274,9 @@ fn a_jobs_own_way_to_tick_replaces_whichever_the_defaults_have() {
     let two = "[defaults]\nschedule = \"@daily\"\nevery = \"1m\"";
     assert_eq!(
         lines_of(&bare(two)),
-        [r#"cronlatch.toml:7:1: defaults.every = "1m": schedule is there too (line 6); keep one of the two"#]
+        [
+            r#"cronlatch.toml:7:1: defaults.every = "1m": This key cannot be combined with `schedule` (line 6). Remove one of them."#
+        ]
     );
 }
 
@@ -296,7 +305,7 @@ fn what_means_nothing_in_one_job_waits_in_the_defaults_for_another() {
     assert_eq!(
         lines_of(&bare(&too_late)),
         [
-            r#"cronlatch.toml:9:1: defaults.offset = "5s": an offset is shorter than its period, 5s; write 0s, which means the same"#
+            r#"cronlatch.toml:9:1: defaults.offset = "5s": The offset must be shorter than the interval (5s). Use "0s", which is equivalent."#
         ]
     );
 }

@@ -88,7 +88,7 @@ fn blackouts_that_leave_nothing_are_refused_in_bounded_time() {
         ),
     ] {
         let refused = schedule.without(vec![blackout]).expect_err("nothing is left");
-        assert_eq!(refused.to_string(), "the blackouts leave no instant of the schedule; shorten one, or remove it");
+        assert_eq!(refused.to_string(), "The blackouts cover every scheduled time. Shorten or remove a blackout.");
     }
     assert!(begun.elapsed() < Duration::from_secs(30), "it took {:?}", begun.elapsed());
     let over =
@@ -130,8 +130,8 @@ fn a_blackout_that_is_none_is_refused() {
     assert_eq!(judge("0 22 * * FRI", 367 * 24 * HOUR), Err(InvalidBlackout::Lasts));
     assert_eq!(judge("0 22 * * FRI", 366 * 24 * HOUR), Ok(()));
     let refused = |expression| judge(expression, HOUR).expect_err("no expression").to_string();
-    assert!(refused("0 25 * * *").starts_with("hour \"25\": 25 is out of range"));
-    assert!(refused("0 0 30 2 *").contains("never fires"));
+    assert!(refused("0 25 * * *").starts_with("Invalid hour \"25\". The value 25 is out of range"));
+    assert!(refused("0 0 30 2 *").contains("never matches"));
 }
 
 #[test]

@@ -30,11 +30,11 @@ fn every_recorded_mistake_is_refused() {
 }
 
 #[test]
-fn a_refusal_is_one_line_in_lower_case_without_a_full_stop() {
+fn an_error_is_one_line_of_complete_sentences() {
     for (expression, _) in include_str!("../data/cron_invalid.tsv").lines().filter_map(|row| row.split_once('\t')) {
         let text = Schedule::parse(expression, Tz::UTC).expect_err(expression).to_string();
-        assert!(!text.starts_with(|c: char| c.is_ascii_uppercase()), "{text}");
-        assert!(!text.ends_with('.') && !text.contains('\n'), "{text}");
+        assert!(text.starts_with(|c: char| c.is_ascii_uppercase()), "{text}");
+        assert!(text.ends_with('.') && !text.contains('\n'), "{text}");
     }
 }
 

@@ -46,7 +46,7 @@ fn a_period_that_is_none_is_refused() {
     assert_eq!(judge(Duration::from_secs(u64::MAX), zero), Err(InvalidEvery::TooLong));
     assert_eq!(judge(second * 36_525 * 86_400, zero), Ok(()));
     let refused = judge(90 * second, 100 * second).expect_err("the offset is too long").to_string();
-    assert_eq!(refused, "an offset is shorter than its period, 90s; write 10s, which means the same");
+    assert_eq!(refused, "The offset must be shorter than the interval (90s). Use \"10s\", which is equivalent.");
 }
 
 #[test]

@@ -135,7 +135,7 @@ fn what_a_blackout_took_is_counted_for_itself() {
     }
     let once = Schedule::at(instant("2027-01-02T00:00:00Z"), Tz::UTC);
     let taken = once.without(blackouts).expect_err("it is the only instant");
-    assert!(taken.to_string().contains("no instant"));
+    assert!(taken.to_string().contains("cover every scheduled time"));
 }
 
 #[test]

@@ -53,5 +53,5 @@ fn a_jobs_hashed_times_follow_from_its_name() {
     // Fixed-time jobs run at the end of the gap from 02:00 to 03:00, wildcards don't.
     assert_eq!(first("H H * * *", &backup, Tz::Europe__Berlin), "2027-03-28T01:00:00+00:00");
     assert_eq!(first("* H * * *", &backup, Tz::Europe__Berlin), "2027-03-29T00:00:00+00:00");
-    assert!(Schedule::parse("H H * * *", Tz::UTC).is_err_and(|error| error.to_string().contains("job's name")));
+    assert!(Schedule::parse("H H * * *", Tz::UTC).is_err_and(|error| error.to_string().contains("job name")));
 }

@@ -110,9 +110,9 @@ fn days_months_and_years_are_told_by_name() {
         ("0 0 * * FRI#2", "at 00:00 on the 2nd Friday of the month"),
         ("0 0 * * FRIL", "at 00:00 on the last Friday of the month"),
         ("0 0 * * MON,7#1,FRI#3", "at 00:00 on Monday, the 1st Sunday and the 3rd Friday of the month"),
-        ("0 0 13 * FRI", "at 00:00 on day 13 or on Friday, whichever comes"),
-        ("0 0 13 6 FRI", "at 00:00 on day 13 or on Friday, whichever comes, in June"),
-        ("0 0 L * MON#1", "at 00:00 on the last day or on the 1st Monday of the month, whichever comes"),
+        ("0 0 13 * FRI", "at 00:00 on day 13 or on Friday, whichever matches"),
+        ("0 0 13 6 FRI", "at 00:00 on day 13 or on Friday, whichever matches, in June"),
+        ("0 0 L * MON#1", "at 00:00 on the last day or on the 1st Monday of the month, whichever matches"),
         ("0 0 */10 * MON", "at 00:00 on every 10th day from 1 to 31 if it is Monday"),
         ("0 0 */10 1 MON", "at 00:00 on every 10th day from 1 to 31 if it is Monday, in January"),
         ("0 0 1-31 * MON", "at 00:00 every day"),
@@ -157,7 +157,10 @@ fn schedules_without_an_expression_have_words_too() {
     let at = |text: &str| Schedule::at(instant(text), Tz::Europe__Berlin).words();
     assert_eq!(at("2027-01-01T02:00:00Z"), "once, at 2027-01-01 03:00 +01:00");
     assert_eq!(at("2027-07-01T02:00:05Z"), "once, at 2027-07-01 04:00:05 +02:00");
-    assert_eq!(Schedule::by_hand(Tz::UTC).within(Some(instant("2027-01-01T00:00:00Z")), None).words(), "only by hand");
+    assert_eq!(
+        Schedule::by_hand(Tz::UTC).within(Some(instant("2027-01-01T00:00:00Z")), None).words(),
+        "only when triggered manually"
+    );
 }
 
 #[test]
@@ -175,12 +178,12 @@ fn windows_and_blackouts_are_told_in_the_schedules_zone() {
     let words = |blackouts| daily().without(blackouts).expect("valid").words();
     assert_eq!(
         words(vec![blackout("0 22 * * FRI", 116, Tz::Europe__Berlin), Blackout::between(from, until)]),
-        "at 02:15 every day, Europe/Berlin, not for 58h from 22:00 on Friday, \
-         not from 2027-01-01 01:00 +01:00 to 2027-07-01 02:00 +02:00"
+        "at 02:15 every day, Europe/Berlin, except for 58h from 22:00 on Friday, except from 2027-01-01 01:00 \
+         +01:00 to 2027-07-01 02:00 +02:00"
     );
     assert_eq!(
         words(vec![blackout("0 */6 * * *", 1, Tz::UTC)]),
-        "at 02:15 every day, Europe/Berlin, not for 30m every 6 hours (UTC)"
+        "at 02:15 every day, Europe/Berlin, except for 30m every 6 hours (UTC)"
     );
 }
 

@@ -68,7 +68,7 @@ impl<'a> Value<'a> {
     pub fn string(&self) -> Result<String, Refused> {
         match self.inner {
             DeValue::String(text) => Ok(text.to_string()),
-            DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "Use a single quoted string.")),
+            DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "Use one quoted string.")),
             _ => Err(self.wrong_type("a string", "Put the value in quotes.")),
         }
     }

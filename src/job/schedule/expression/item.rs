@@ -133,7 +133,7 @@ mod tests {
             (Field::Month, "NOV-FEB", "NOV-DEC,JAN-FEB"),
             (Field::Year, "2030-2027", "2027-2030"),
         ] {
-            let expected = format!("Invalid {field} {token:?}. the range runs backwards; write {rewrite}");
+            let expected = format!("Invalid {field} {token:?}. A range must be in ascending order. Use `{rewrite}`.");
             assert_eq!(refusal(field, token), expected);
             assert!(Values::parse(field, rewrite, None).is_ok(), "{rewrite} is refused itself");
         }
@@ -142,73 +142,103 @@ mod tests {
     #[test]
     fn a_refusal_names_field_token_range_and_remedy() {
         for (field, token, text) in [
-            (Field::Minute, "60", "minute \"60\": 60 is out of range; allowed are 0-59"),
-            (Field::Minute, "1,70,2", "minute \"70\": 70 is out of range; allowed are 0-59"),
-            (Field::DayOfWeek, "FOO", "day of week \"FOO\": \"FOO\" is no value; allowed are 0-7 or SUN-SAT"),
-            (Field::Minute, "1,,2", "minute \"1,,2\": a list item is empty; remove the stray comma"),
-            (Field::Hour, "/5", "hour \"/5\": a step needs a range before it; write */5"),
-            (Field::Hour, "*/0", "hour \"*/0\": \"0\" is no step; a step is a number from 1 to 9999, as in */5"),
+            (Field::Minute, "60", "Invalid minute \"60\". The value 60 is out of range. Use 0-59."),
+            (Field::Minute, "1,70,2", "Invalid minute \"70\". The value 70 is out of range. Use 0-59."),
+            (
+                Field::DayOfWeek,
+                "FOO",
+                "Invalid day of week \"FOO\". The value \"FOO\" is not recognized. Use 0-7 or SUN-SAT.",
+            ),
+            (Field::Minute, "1,,2", "Invalid minute \"1,,2\". A list item is empty. Remove the extra comma."),
+            (Field::Hour, "/5", "Invalid hour \"/5\". A step needs a range before it. Use `*/5`."),
+            (
+                Field::Hour,
+                "*/0",
+                "Invalid hour \"*/0\". The step \"0\" is not valid. Use a number from 1 to 9999, as in `*/5`.",
+            ),
             (
                 Field::DayOfWeek,
                 "mon/2",
-                "day of week \"mon/2\": a step after a single name is ambiguous; write MON-SUN/2",
+                "Invalid day of week \"mon/2\". A step after a single name is ambiguous. Use `MON-SUN/2`.",
             ),
             (
                 Field::DayOfWeek,
                 "SUN/2",
-                "day of week \"SUN/2\": a step after a single name is ambiguous; write SUN-SAT/2",
+                "Invalid day of week \"SUN/2\". A step after a single name is ambiguous. Use `SUN-SAT/2`.",
             ),
             (
                 Field::DayOfMonth,
                 "15,L-31",
-                "day of month \"L-31\": a month has at most 30 days before its last; write L, or L-1 to L-30",
+                "Invalid day of month \"L-31\". The offset from the last day must be a number up to 30. Use `L`, or \
+                 `L-1` to `L-30`.",
             ),
             (
                 Field::DayOfMonth,
                 "L-x",
-                "day of month \"L-x\": a month has at most 30 days before its last; write L, or L-1 to L-30",
+                "Invalid day of month \"L-x\". The offset from the last day must be a number up to 30. Use `L`, or \
+                 `L-1` to `L-30`.",
             ),
-            (Field::DayOfMonth, "0W", "day of month \"0W\": 0 is out of range; allowed are 1-31"),
-            (Field::DayOfMonth, "32w", "day of month \"32w\": 32 is out of range; allowed are 1-31"),
-            (Field::DayOfMonth, "1-15W", "day of month \"1-15W\": W takes one day; write a list, e.g. 1W,15W"),
+            (Field::DayOfMonth, "0W", "Invalid day of month \"0W\". The value 0 is out of range. Use 1-31."),
+            (Field::DayOfMonth, "32w", "Invalid day of month \"32w\". The value 32 is out of range. Use 1-31."),
+            (
+                Field::DayOfMonth,
+                "1-15W",
+                "Invalid day of month \"1-15W\". A `W` applies to a single day. Use a list such as `1W,15W`.",
+            ),
             (
                 Field::DayOfMonth,
                 "L-3W",
-                "day of month \"L-3W\": W takes a day from 1 to 31 or L; write L-3, LW, or e.g. 28W",
+                "Invalid day of month \"L-3W\". A `W` must follow `L` or a day from 1 to 31. Use a value such as \
+                 `L-3`, `LW` or `28W`.",
             ),
-            (Field::DayOfMonth, "W", "day of month \"W\": W needs a day before it; write e.g. 15W, or LW"),
-            (Field::DayOfMonth, "L/2", "day of month \"L/2\": L, W and # take no step; remove it"),
-            (Field::DayOfWeek, "FRI#2/2", "day of week \"FRI#2/2\": L, W and # take no step; remove it"),
+            (Field::DayOfMonth, "W", "Invalid day of month \"W\". A `W` needs a day before it, as in `15W` or `LW`."),
+            (
+                Field::DayOfMonth,
+                "L/2",
+                "Invalid day of month \"L/2\". A step cannot be combined with `L`, `W` or `#`. Remove the step.",
+            ),
+            (
+                Field::DayOfWeek,
+                "FRI#2/2",
+                "Invalid day of week \"FRI#2/2\". A step cannot be combined with `L`, `W` or `#`. Remove the step.",
+            ),
             (
                 Field::DayOfWeek,
                 "L",
-                "day of week \"L\": L alone is read in more than one way; write SAT for every Saturday, or FRIL for \
-                 a month's last Friday",
+                "Invalid day of week \"L\". An `L` by itself is ambiguous. Use `SAT` for every Saturday, or `FRIL` \
+                 for the last Friday of the month.",
             ),
             (
                 Field::DayOfWeek,
                 "fri#6",
-                "day of week \"fri#6\": a month has at most five of a weekday; write FRI#1 to FRI#5, or FRIL for \
-                 the last",
+                "Invalid day of week \"fri#6\". The number after `#` must be from 1 to 5. Use `FRI#1` to `FRI#5`, \
+                 or `FRIL` for the last one in the month.",
             ),
             (
                 Field::DayOfWeek,
                 "5#0",
-                "day of week \"5#0\": a month has at most five of a weekday; write 5#1 to 5#5, or 5L for the last",
+                "Invalid day of week \"5#0\". The number after `#` must be from 1 to 5. Use `5#1` to `5#5`, or `5L` \
+                 for the last one in the month.",
             ),
             (
                 Field::DayOfWeek,
                 "MON-FRI#2",
-                "day of week \"MON-FRI#2\": L and # take one weekday; write a list, e.g. MON#2,FRI#2",
+                "Invalid day of week \"MON-FRI#2\". An `L` or `#` applies to a single day of the week. Use a list \
+                 such as `MON#2,FRI#2`.",
             ),
             (
                 Field::DayOfWeek,
                 "1-5L",
-                "day of week \"1-5L\": L and # take one weekday; write a list, e.g. MON#2,FRI#2",
+                "Invalid day of week \"1-5L\". An `L` or `#` applies to a single day of the week. Use a list such \
+                 as `MON#2,FRI#2`.",
             ),
-            (Field::DayOfWeek, "8L", "day of week \"8L\": 8 is out of range; allowed are 0-7 or SUN-SAT"),
-            (Field::Hour, "L", "hour \"L\": \"L\" is no value; allowed are 0-23"),
-            (Field::Hour, "?", "hour \"?\": ? stands alone, and only in a day field; write *"),
+            (Field::DayOfWeek, "8L", "Invalid day of week \"8L\". The value 8 is out of range. Use 0-7 or SUN-SAT."),
+            (Field::Hour, "L", "Invalid hour \"L\". The value \"L\" is not recognized. Use 0-23."),
+            (
+                Field::Hour,
+                "?",
+                "Invalid hour \"?\". A `?` is allowed only as the entire day of month or day of week field. Use `*`.",
+            ),
         ] {
             assert_eq!(refusal(field, token), text);
         }
@@ -218,26 +248,36 @@ mod tests {
     fn a_bad_h_is_refused_with_its_remedy() {
         let job = JobName::new("job").unwrap();
         for (field, token, job, text) in [
-            (Field::Minute, "H", None, "H is derived from a job's name, and there is none here; write a number"),
-            (Field::Year, "H", Some(&job), "H has no place in the year; write the year"),
+            (
+                Field::Minute,
+                "H",
+                None,
+                "The value of `H` is derived from the job name, but no name was given. Use a number instead.",
+            ),
+            (Field::Year, "H", Some(&job), "The year field does not support `H`. Use a specific year."),
             (
                 Field::Hour,
                 "H/25",
                 Some(&job),
-                "a step of 25 is longer than 0-23, which H draws from; write H, or a step up to 24",
+                "A step of 25 is larger than the range of `H` (0-23). Use `H` alone, or a step of at most 24.",
             ),
             (
                 Field::DayOfMonth,
                 "H/31",
                 Some(&job),
-                "a step of 31 is longer than 1-28, which H draws from; write H, or a step up to 28",
+                "A step of 31 is larger than the range of `H` (1-28). Use `H` alone, or a step of at most 28.",
             ),
-            (Field::Hour, "H(22-2)", Some(&job), "H draws from a rising range in brackets; write e.g. H(0-7)"),
-            (Field::Hour, "H(5", Some(&job), "H draws from a rising range in brackets; write e.g. H(0-7)"),
-            (Field::Hour, "H-7", Some(&job), "H draws from a rising range in brackets; write e.g. H(0-7)"),
-            (Field::Hour, "H(0-24)", Some(&job), "24 is out of range; allowed are 0-23"),
-            (Field::Hour, "H/0", Some(&job), "\"0\" is no step; a step is a number from 1 to 9999, as in */5"),
-            (Field::Hour, "H/2/2", Some(&job), "an item has one step at most; write e.g. */5"),
+            (
+                Field::Hour,
+                "H(22-2)",
+                Some(&job),
+                "The range of `H` must be ascending and in parentheses, as in `H(0-7)`.",
+            ),
+            (Field::Hour, "H(5", Some(&job), "The range of `H` must be ascending and in parentheses, as in `H(0-7)`."),
+            (Field::Hour, "H-7", Some(&job), "The range of `H` must be ascending and in parentheses, as in `H(0-7)`."),
+            (Field::Hour, "H(0-24)", Some(&job), "The value 24 is out of range. Use 0-23."),
+            (Field::Hour, "H/0", Some(&job), "The step \"0\" is not valid. Use a number from 1 to 9999, as in `*/5`."),
+            (Field::Hour, "H/2/2", Some(&job), "An item can have only one step, as in `*/5`."),
         ] {
             let refused = Values::parse(field, token, job).unwrap_err().to_string();
             assert_eq!(refused, format!("Invalid {field} {token:?}. {text}"));
