@@ -17,7 +17,7 @@ use crate::support::machine::write_script;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
 const SHARED: &str = "lock = \"shared\"";
 
@@ -103,7 +103,8 @@ fn most_frequent_blocked_pairs(report: &Value) -> Vec<String> {
     }
     let most = *counts.values().max().unwrap();
     counts.retain(|_, count| *count == most);
-    counts.keys().map(|[job, holder, host]| format!("{job} {most} times by {holder} on {host}")).collect()
+    let times = if most == 1 { "once".to_owned() } else { format!("{most} times") };
+    counts.keys().map(|[job, holder, host]| format!("{job} was blocked {times} by {holder} on {host}")).collect()
 }
 
 fn agree(database: &Database, fleet: &mut Fleet) {
@@ -135,7 +136,7 @@ fn agree(database: &Database, fleet: &mut Fleet) {
     let doomed = by_tables.iter().find(|report| report["lock"] == "job:doomed").unwrap();
     assert_eq!((&doomed["lost"], &doomed["lost_runs"][0]["reason"]), (&1.into(), &"lease_expired".into()), "{doomed}");
     let text = ask(&config, &["contention", "shared"]).stdout;
-    for part in ["shared: got ", "held off", "waited", "█"] {
+    for part in ["Lock shared: acquired ", "\n  blocked ", "waited", "█"] {
         assert!(text.contains(part), "{part} is missing in:\n{text}");
     }
     let pairs = most_frequent_blocked_pairs(&by_tables[0]);
@@ -202,11 +203,14 @@ fn logs_may_be_broken_but_not_packed_empty_or_missing() {
     let cut = file("cut.log", format!("{started}\nplain text\n\n{{\"event\":\"run.st").as_bytes());
     let told = of(&[&cut]);
     assert_eq!((told.code, &told.objects()[0]["lock"]), (0, &"job:j".into()), "{told:?}");
-    assert!(told.stderr.contains("cut.log: 2 of 4 lines are no JSON") && told.stderr.contains("line 2"), "{told:?}");
+    assert!(
+        told.stderr.contains("cut.log: skipped 2 of 4 lines that are not valid JSON") && told.stderr.contains("line 2"),
+        "{told:?}"
+    );
     let packed = file("web.log.2.gz", b"\x1f\x8b\x08\x00");
     let refused =
         [of(&[&cut, &packed]), of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]), of(&["/no/such.log"])];
-    let remedies = ["zcat", "format = \"json\"", "/no/such.log can't be read"];
+    let remedies = ["zcat", "format = \"json\"", "cannot read /no/such.log"];
     for (refused, remedy) in refused.iter().zip(remedies) {
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
         assert!(refused.stderr.contains(remedy), "{refused:?}");
@@ -307,4 +311,28 @@ fn why_tells_of_an_outage_which_hosts_did_not_reach_the_database() {
     for ((_, sentence), host) in told[1..].iter().zip(["a", "b"]) {
         assert!(sentence.starts_with(&format!("Host {host} could not reach the database between ")), "{sentence}");
     }
+}
+
+#[test]
+fn why_names_the_upstream_run_that_kept_a_downstream_job_from_running() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database)
+        .job("extract", EVERY_SECOND, "true", &[])
+        .job("transform", EVERY_SECOND, "exit 1", &[])
+        .bare("load", "true", &["after = [\"extract\", \"transform\"]"]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    let failed = eventually_some("one upstream job succeeds and the other fails", PATIENCE, || {
+        let extracts = database.runs_of("extract");
+        let was_extracted = |at| extracts.iter().any(|run| run.scheduled_at == at && run.state == "succeeded");
+        database.runs_of("transform").into_iter().find(|run| run.state == "failed" && was_extracted(run.scheduled_at))
+    });
+    let config = fleet.config_path("a");
+    let expected = format!("Did not run because upstream job transform failed (run {}).", failed.id);
+
+    assert_eq!(why(&config, "load", &failed.scheduled_at.to_rfc3339())[0].1, expected);
+    let of_the_day = why(&config, "load", &failed.scheduled_at.date_naive().to_string());
+    assert!(of_the_day.iter().any(|(_, sentence)| *sentence == expected), "{of_the_day:?}");
+    let without_runs = why(&config, "load", "2020-01-01 00:00");
+    assert!(without_runs[0].1.ends_with("runs only after extract and transform succeed."), "{without_runs:?}");
 }

@@ -63,7 +63,7 @@ impl Rerun {
 }
 
 fn going_on(row: &RunRow, open: &RunRow) -> String {
-    let which = format!("run {} ({} at {})", row.run, row.job, when::people(row.scheduled_at));
+    let which = format!("{} ({} at {})", row.run, row.job, when::people(row.scheduled_at));
     let how = if open.run == row.run {
         format!("it has not finished ({})", open.state)
     } else {

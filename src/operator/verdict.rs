@@ -53,7 +53,7 @@ impl Finding {
 pub fn findings(situation: &Situation, outcomes: &[RunRow], now: DateTime<Utc>) -> Vec<Finding> {
     let mut findings = of_hosts(situation, now);
     findings.extend(restored::behind(&situation.counter).map(|behind| {
-        let text = format!("{behind}; {}", restored::REMEDY);
+        let text = format!("The database needs repair: {behind}; {}.", restored::REMEDY);
         Finding::new(Severity::Critical, "database is behind", text)
     }));
     findings.extend(situation.overdue().map(of_silence));

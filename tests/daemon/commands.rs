@@ -105,7 +105,7 @@ fn check_tells_all_problems_and_needs_no_database() {
     let good = fleet.config_path("a");
     let said = cronlatch(&good, &["check"]);
     assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    assert!(said.stdout.contains("1 job, no problem"), "{said:?}");
+    assert!(said.stdout.contains("1 job, no problems"), "{said:?}");
     let said = objects(&cronlatch(&good, &["check", "--json"]));
     assert!(said.iter().all(|object| object["severity"] == "info") && said.len() == 1, "{said:?}");
 
@@ -142,8 +142,8 @@ fn migrate_twice(fleet: &Fleet, database: &Database) {
     assert!(without_tables.stderr.contains("cronlatch migrate"), "{without_tables:?}");
     let first = ask(&["migrate"]);
     assert_eq!((first.code, first.stderr.as_str()), (0, ""), "{first:?}");
-    assert!(first.stdout.contains(&format!("from version 0 to {SCHEMA_VERSION}")), "{first:?}");
-    assert!(ask(&["migrate"]).stdout.contains("already"));
+    assert!(first.stdout.contains(&format!("Created the schema (version {SCHEMA_VERSION})")), "{first:?}");
+    assert!(ask(&["migrate"]).stdout.contains("is up to date"));
     assert_eq!(objects(&ask(&["runs", "--json"])), Vec::<Value>::new());
 }
 

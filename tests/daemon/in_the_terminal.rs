@@ -146,7 +146,7 @@ fn what_takes_longer_than_its_timeout_is_ended() {
     for job in ["ends", "stays"] {
         for arguments in [&["run", job][..], &["run", job, "--no-lock"]] {
             let answer = end(asks(&fleet, arguments).spawn().unwrap());
-            let said = "takes longer than 1s (its `timeout`) and is ended";
+            let said = "exceeded its `timeout` of 1s; terminating it";
             assert!(answer.code == 124 && answer.stderr.contains(said), "{arguments:?}: {answer:?}");
         }
     }

@@ -77,7 +77,8 @@ fn parameters_reach_the_job_as_they_are(fleet: &mut Fleet, database: &Database) 
     assert_eq!(cronlatch(&config, &["start", "report", "--wait"]).stdout, "today|quick|\n");
     assert_eq!(cronlatch(&config, &["run", "report", "--no-lock", "--param", "day=1"]).stdout, "1|quick|");
 
-    for (given, said) in [("dya=1", "it has day, mode"), ("mode=slow", "not one of full, quick"), ("day", "NAME=VALUE")]
+    for (given, said) in
+        [("dya=1", "valid parameters: day, mode"), ("mode=slow", "not one of full, quick"), ("day", "NAME=VALUE")]
     {
         for command in ["start", "run"] {
             let refused = cronlatch(&config, &[command, "report", "--param", given]);

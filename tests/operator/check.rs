@@ -151,7 +151,7 @@ fn files_that_cannot_be_read_are_unknown_and_a_bad_file_of_jobs_is_a_warning() {
     let said = ask(&config, &["status", "--check"]);
     assert!(said.code == 3 && said.stdout.starts_with("CRONLATCH UNKNOWN - "), "{said:?}");
     let said = ask(&fleet.folder().join("nowhere.toml"), &["status", "--check"]);
-    assert!(said.code == 3 && said.stdout.contains("can't be read"), "{said:?}");
+    assert!(said.code == 3 && said.stdout.contains("Cannot read the file"), "{said:?}");
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn the_other_cluster_is_refused(database: &Database, fleet: &mut Fleet) {
         &["hosts", "drain", "prod-1"],
     ] {
         let said = refused(&staging, command, 78);
-        for part in ["belong to the cluster \"production\"", "database.cluster is \"staging\"", "database.url"] {
+        for part in ["belongs to cluster \"production\"", "`database.cluster` is \"staging\"", "database.url"] {
             assert!(said.contains(part), "{part} is missing in {said}");
         }
     }
@@ -80,12 +80,15 @@ fn doctor_says_whose_tables_they_are() {
     assert_eq!(ask(&config, &["migrate"]).code, 0);
     assert_eq!(check(&schedule.on("a")).1, (String::new(), String::new()), "nobody has named anything");
     let unnamed = check(&text(&schedule, "a", "production")).1;
-    assert!(unnamed.0 == "ok" && unnamed.1.contains("no name yet"), "{unnamed:?}");
+    assert!(unnamed.0 == "ok" && unnamed.1.contains("no cluster name yet"), "{unnamed:?}");
     assert_eq!(ask(&config, &["migrate"]).code, 0);
     let named = check(&text(&schedule, "a", "production"));
-    assert_eq!(named, (0, ("ok".to_owned(), "the tables are those of \"production\"; ".to_owned())));
+    assert_eq!(named, (0, ("ok".to_owned(), "The database belongs to cluster \"production\".; ".to_owned())));
     let (code, (status, said)) = check(&schedule.on("a"));
-    assert!(code == 0 && status == "warn" && said.contains("write cluster = \"production\" in [database]"), "{said}");
+    assert!(
+        code == 0 && status == "warn" && said.contains("Set `cluster = \"production\"` under [database]"),
+        "{said}"
+    );
     let (code, (status, said)) = check(&text(&schedule, "a", "staging"));
     assert!(code == 78 && status == "fail" && said.contains("\"production\""), "{code} {said}");
 }

@@ -33,7 +33,7 @@ fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
     assert!(!status.stdout.lines().any(|line| line.starts_with("c ")), "{status:?}");
     let told = dead_in_doctor();
     assert_eq!(told["status"], "warn");
-    assert!(told["found"].as_str().unwrap().starts_with("gone without a word: b (seen "), "{told}");
+    assert!(told["found"].as_str().unwrap().starts_with("These hosts stopped unexpectedly: b (last seen "), "{told}");
 
     fleet.launch("b");
     fleet["b"].wait_for_event("daemon.started", |_| true);

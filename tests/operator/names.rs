@@ -42,14 +42,14 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
     // That nobody holds one that is known is an answer.
     assert_eq!(ask(&config, &["locks", "warehouse"]).stdout, "Lock warehouse is not held.\n");
     assert_eq!(ask(&config, &["locks", "warehouse", "--json"]).stdout, "[]\n");
-    assert!(ask(&config, &["contention", "warehouse"]).stdout.contains("no lock was held"));
+    assert!(ask(&config, &["contention", "warehouse"]).stdout.contains("No lock was held"));
 
     let log = fleet.folder().join("a.log");
     fs::write(&log, fleet["a"].log().lines().iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
     let from_log = ["--from-log", log.to_str().unwrap()];
     assert_eq!(ask(&config, &[&["contention", "job:tick"], &from_log[..]].concat()).code, 0);
     let said = refused(&config, &[&["contention", "job:tik"], &from_log[..]].concat(), 64);
-    assert!(said.contains("the logs say nothing of a lock \"job:tik\"; did you mean \"job:tick\"?"), "{said}");
+    assert!(said.contains("no lock \"job:tik\" in the logs; did you mean \"job:tick\"?"), "{said}");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_lock_that_has_expired_is_listed_only_by_its_name() {
     let config = fleet.config_path("a");
     assert!(ask(&config, &["locks"]).stdout.contains("job:holder"));
     fleet["a"].kill9();
-    eventually("it is held by nobody", PATIENCE, || ask(&config, &["locks"]).stdout == "no lock is held\n");
+    eventually("it is held by nobody", PATIENCE, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
     assert_eq!(ask(&config, &["locks", "--json"]).stdout, "[]\n");
     let told = ask(&config, &["locks", "job:holder"]).stdout;
     assert!(told.contains("expired"), "{told}");

@@ -123,3 +123,26 @@ fn a_trigger_that_only_a_drained_host_may_take_is_refused_though_others_have_the
     assert_eq!(ask(&config, &["hosts", "undrain", "web-1"]).code, 0);
     assert_eq!(ask(&config, &["trigger", "bound", "--wait"]).code, 0);
 }
+
+#[test]
+fn trigger_names_the_fix_while_the_database_is_behind() {
+    const FIX: &str = "the database is behind after a restore or failover; run `cronlatch migrate --after-restore`";
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("report", NEVER, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    let config = fleet.config_path("a");
+    database.execute("INSERT INTO restores (noticed_at, seen_token) VALUES ('2026-01-01T00:00:00.000Z', 1000)");
+
+    let unclaimed = ask(&config, &["trigger", "report"]);
+    assert!(unclaimed.code == 0 && unclaimed.stdout.contains(FIX), "{unclaimed:?}");
+
+    fleet.drain(PATIENCE);
+    let without_daemon = refused(&config, &["trigger", "report"], 69);
+    assert!(without_daemon.contains(FIX), "{without_daemon}");
+
+    std::fs::write(&config, schedule.job("new", NEVER, "true", &[]).on("a")).unwrap();
+    let unregistered = refused(&config, &["trigger", "new"], 64);
+    assert!(unregistered.contains(FIX), "{unregistered}");
+}
