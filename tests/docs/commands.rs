@@ -1,26 +1,70 @@
-//! Compares the command reference with `--help`.
+//! Compares the command and event references with the program.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 
-#[test]
-fn the_readme_has_all_commands_and_says_which_of_them_speak_json() {
-    let readme = super::page("README.md");
-    let help = |command: &[&str]| {
-        let answer = Command::new(env!("CARGO_BIN_EXE_cronlatch")).args(command).arg("--help").output();
-        String::from_utf8(answer.expect("the binary runs").stdout).expect("commands write UTF-8")
-    };
-    let listed = help(&[]);
-    let listed = listed.split_once("Commands:\n").expect("there are commands").1.split("\n\n").next().expect("a part");
-    // Lines that go on with what the one before says are indented further.
-    let names = listed.lines().filter_map(|line| line.strip_prefix("  ").filter(|line| !line.starts_with(' ')));
-    let names: Vec<&str> = names.filter_map(|line| line.split(' ').next()).filter(|name| *name != "help").collect();
-    let unsaid =
-        |name: &&str| !readme.contains(&format!("`cronlatch {name}")) && !readme.contains(&format!(", `{name} "));
-    assert_eq!(names.iter().copied().filter(|name| unsaid(name)).collect::<Vec<_>>(), [""; 0]);
+use regex::Regex;
 
-    let speak = readme.split_once("With `--json` ").expect("a sentence").1.split_once(" write one").expect("its end").0;
-    let speak: Vec<&str> = speak.split('`').skip(1).step_by(2).collect();
-    let mut found: Vec<&str> = names.into_iter().filter(|name| help(&[name]).contains("One JSON array")).collect();
-    found.sort_unstable();
-    assert_eq!(speak, found);
+use super::page;
+
+fn help(command: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_cronlatch")).args(command).arg("--help").output();
+    String::from_utf8(output.expect("the binary runs").stdout).expect("the help is UTF-8")
+}
+
+/// Returns the commands that `--help` lists between the usage and the options, under any headings.
+fn commands() -> BTreeSet<String> {
+    let help = help(&[]);
+    let after_usage = help.split_once("Usage:").expect("the help has a usage line").1;
+    let list = after_usage.split_once("\nOptions:").expect("the help lists options").0;
+    // Continuation lines are indented further, so they do not match.
+    let mut names = captures(r"(?m)^  ([a-z][a-z-]*)", list);
+    names.remove("help");
+    assert!(names.contains("daemon"), "cannot find the commands in:\n{help}");
+    names
+}
+
+/// Returns the first capture group of each match.
+fn captures(pattern: &str, text: &str) -> BTreeSet<String> {
+    Regex::new(pattern).expect("the pattern is valid").captures_iter(text).map(|found| found[1].to_owned()).collect()
+}
+
+#[test]
+fn the_command_reference_lists_every_command() {
+    let documented = captures(r"(?m)^\| `cronlatch ([a-z-]+)", &page("docs/commands.md"));
+    assert_eq!(documented, commands());
+}
+
+#[test]
+fn the_command_reference_lists_the_commands_that_accept_json() {
+    let page = page("docs/commands.md");
+    let rest = page.split_once("These commands accept `--json`:").expect("the page has the list").1;
+    let documented = captures("`([a-z-]+)`", rest.split_once('.').expect("the sentence ends").0);
+
+    let flag = Regex::new(r"(?m)^ +--json\b").expect("the pattern is valid");
+    let actual: BTreeSet<_> = commands().into_iter().filter(|name| flag.is_match(&help(&[name]))).collect();
+    assert_eq!(documented, actual);
+}
+
+#[test]
+fn the_event_reference_lists_every_event_with_its_levels() {
+    // Matches the start of `event!(warn, "lock.contended", ...)` and of `run_event!`.
+    let emitted = Regex::new(r#"event!\(\s*([a-z]+)[^,(]*,\s*"([a-z_]+\.[a-z_]+)""#).expect("the pattern is valid");
+    let mut actual = BTreeSet::new();
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/events")).expect("src/events exists") {
+        let source = fs::read_to_string(entry.expect("src/events is readable").path()).expect("a source file");
+        actual.extend(emitted.captures_iter(&source).map(|found| format!("{} ({})", &found[2], &found[1])));
+    }
+    assert!(actual.contains("run.started (info)"), "cannot find the events in src/events");
+
+    let row = Regex::new(r"(?m)^\| `([a-z_]+\.[a-z_]+)` \| ([a-z, ]+) \|").expect("the pattern is valid");
+    let mut documented = BTreeSet::new();
+    for found in row.captures_iter(&page("docs/log-events.md")) {
+        documented.extend(found[2].split(", ").map(|level| format!("{} ({level})", &found[1])));
+    }
+    let missing: Vec<_> = actual.difference(&documented).collect();
+    let obsolete: Vec<_> = documented.difference(&actual).collect();
+    assert!(missing.is_empty() && obsolete.is_empty(), "missing: {missing:?}; never emitted: {obsolete:?}");
 }

@@ -1,149 +1,161 @@
-//! Blocks of the README, played on real daemons: each command is run as it stands there, and says what stands below it,
-//! but for times, ids, and whose they are. A line `..` stands for any lines.
+//! Runs the console sessions of the manual against real daemons.
+//!
+//! Each command is run as written, and must print the lines below it, apart from times, IDs and names. In a session,
+//! the line `..` matches any number of lines.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use regex::Regex;
 
-use crate::docs::block;
+use super::{block, page};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 
-const BOTH: [&str; 2] = ["web-1", "web-2"];
+const TWO_HOSTS: [&str; 2] = ["web-1", "web-2"];
 
-/// What differs from one time to the next, and what stands for it.
-const DIFFERENT: [(&str, &str); 9] = [
-    // Whether somebody sees these depends on how fast the job is.
-    (r"(?m)^run \S+ is (taken|running) on .*\n", ""),
+const LOCKS: &str = "docs/locks.md";
+const MANUAL_CONTROL: &str = "docs/manual-control.md";
+const MONITORING: &str = "docs/monitoring.md";
+
+/// Patterns for output that varies between test runs, and their replacements.
+const VARIABLE_OUTPUT: [(&str, &str); 9] = [
+    // A fast job can finish before the command sees these states.
+    (r"(?m)^Run \S+ (was claimed by|is running on) .*\n", ""),
     (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "ID"),
     (r"\(run [0-9a-f]{8}\)", "(run ID)"),
-    (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ", "INSTANT"),
-    (r"\b\d+(\.\d+)?(ms|s|m|h|d)\b( \d\d[smhd]\b)?", "SPAN"),
-    (r"[\w.-]+@[\w.-]+|\w+(: deploy, pid )\d+", "WHO$1"),
+    (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ", "TIME"),
+    (r"\b\d+(\.\d+)?(ms|s|m|h|d)\b( \d\d[smhd]\b)?", "DURATION"),
+    (r"[\w.-]+@[\w.-]+|\w+(: deploy, pid )\d+", "USER$1"),
     (r"\bweb-\d\b", "HOST"),
     (r" {2,}\d+\b", "  NUMBER"),
     (r" {2,}", "  "),
 ];
 
-/// Two daemons, and a folder of programs that a shell finds.
-struct Stage {
+/// Running daemons, and a shell with `cronlatch` on its `PATH`.
+struct Cluster {
     fleet: Fleet,
 }
 
-impl Stage {
-    fn new(hosts: &[&str], jobs: impl FnOnce(Schedule) -> Schedule) -> Self {
+impl Cluster {
+    fn start(hosts: &[&str], jobs: impl FnOnce(Schedule) -> Schedule) -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
         let schedule = jobs(Schedule::new(&fleet, &database));
         fleet.start(hosts, |host| schedule.on(host));
         fleet.wait_until_up();
         symlink(BINARY, fleet.folder().join("cronlatch")).unwrap();
-        symlink(fleet.config_path("web-1"), fleet.folder().join("cronlatch.toml")).unwrap();
         Self { fleet }
     }
 
-    fn program(&self, name: &str, text: &str) {
-        write_script(&self.fleet.folder().join(name), text);
+    /// Puts a shell script on the `PATH`.
+    fn install(&self, name: &str, script: &str) {
+        write_script(&self.fleet.folder().join(name), script);
     }
 
-    /// What a terminal would show.
+    /// Runs a shell script, and returns its standard output and standard error as a terminal would interleave them.
     fn run(&self, script: &str) -> String {
-        let folder = self.fleet.folder();
-        let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+        let directory = self.fleet.folder();
+        let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("exec 2>&1\n{script}")]).current_dir(folder);
+        shell.args(["-c", &format!("exec 2>&1\n{script}")]).current_dir(directory);
         shell.env("PATH", path).env("CRONLATCH_CONFIG", self.fleet.config_path("web-1"));
         String::from_utf8(shell.output().unwrap().stdout).unwrap()
     }
 
-    /// Runs the commands of the first such block after a heading, and compares.
+    /// Runs the commands of the first console session after a heading, and compares the output with the page.
+    ///
+    /// A background command must create the file `started`, and exit when the file `finished` appears.
     #[track_caller]
-    fn play(&self, heading: &str) {
-        let shown = block(include_str!("../../README.md"), heading, "console");
-        let commands = shown.lines().filter_map(|line| line.strip_prefix("$ "));
+    fn assert_session(&self, path: &str, heading: &str) {
+        let page = page(path);
+        let documented = block(&page, heading, "console");
+        let commands = documented.lines().filter_map(|line| line.strip_prefix("$ "));
         let script = commands.map(|command| {
-            let typed = format!("$ {command}").replace('\'', r"'\''");
-            // One in the background has begun when it says so.
-            let begun = if command.ends_with('&') { "until test -e begun; do :; done\n" } else { "" };
-            format!("printf '%s\\n' '{typed}'\n(exit $code)\n{command}\ncode=$?\n{begun}")
+            let prompt = format!("$ {command}").replace('\'', r"'\''");
+            let wait = if command.ends_with('&') { "until test -e started; do :; done\n" } else { "" };
+            // `(exit $code)` restores `$?` after the prompt is printed.
+            format!("printf '%s\\n' '{prompt}'\n(exit $code)\n{command}\ncode=$?\n{wait}")
         });
-        let said = self.run(&format!("code=0\n{}touch over\nwait\n", script.collect::<String>()));
-        let (said, shown) = (bare(&said), bare(shown));
-        let lines = |text: &str| text.lines().map(str::to_owned).collect::<Vec<_>>();
-        assert!(is_like(&lines(&shown), &lines(&said)), "the README has\n{shown}\nand this was said:\n{said}");
+        let actual = self.run(&format!("code=0\n{}touch finished\nwait\n", script.collect::<String>()));
+        let (actual, documented) = (normalize(&actual), normalize(documented));
+        assert!(
+            lines_match(&documented.lines().collect::<Vec<_>>(), &actual.lines().collect::<Vec<_>>()),
+            "{path} shows:\n{documented}\nbut the output was:\n{actual}"
+        );
     }
 }
 
-fn bare(text: &str) -> String {
-    DIFFERENT.iter().fold(text.to_owned(), |text, (different, same)| {
-        Regex::new(different).unwrap().replace_all(&text, *same).into_owned()
+fn normalize(text: &str) -> String {
+    VARIABLE_OUTPUT.iter().fold(text.to_owned(), |text, (pattern, replacement)| {
+        Regex::new(pattern).unwrap().replace_all(&text, *replacement).into_owned()
     })
 }
 
-fn is_like(shown: &[String], said: &[String]) -> bool {
-    match shown {
-        [] => said.is_empty(),
-        [any, rest @ ..] if any == ".." => (0..=said.len()).any(|left_out| is_like(rest, &said[left_out..])),
-        [line, rest @ ..] => said.first() == Some(line) && is_like(rest, &said[1..]),
+fn lines_match(documented: &[&str], actual: &[&str]) -> bool {
+    match documented {
+        [] => actual.is_empty(),
+        ["..", rest @ ..] => (0..=actual.len()).any(|skipped| lines_match(rest, &actual[skipped..])),
+        [line, rest @ ..] => actual.first() == Some(line) && lines_match(rest, &actual[1..]),
     }
 }
 
 #[test]
-fn acting_by_hand_says_what_the_readme_shows() {
-    let stage = Stage::new(&BOTH, |schedule| {
+fn trigger_pause_force_release_and_drain_print_the_documented_output() {
+    let cluster = Cluster::start(&TWO_HOSTS, |schedule| {
         let schedule = schedule.job("report", NEVER, "echo 1204 rows", &[]).job("backup", NEVER, "exec sleep 600", &[]);
         schedule.job("rotate-logs", NEVER, "true", &["hosts = [\"web-1\"]"])
     });
-    stage.play("### Trigger a job");
-    stage.run("cronlatch trigger backup");
-    stage.play("### Pause a job");
-    stage.play("### Take a lock away");
-    stage.play("### Drain a host");
+    cluster.assert_session(MANUAL_CONTROL, "## Trigger a job");
+    cluster.run("cronlatch trigger backup");
+    cluster.assert_session(MANUAL_CONTROL, "## Pause a job");
+    cluster.assert_session(LOCKS, "## Force-release a lock");
+    cluster.assert_session(MANUAL_CONTROL, "## Drain a host");
 }
 
 #[test]
-fn parameters_and_reruns_say_what_the_readme_shows() {
+fn parameters_rerun_run_and_env_print_the_documented_output() {
     let day = r#"parameters = { day = { pattern = '\d{4}-\d\d-\d\d|yesterday', default = "yesterday" } }"#;
     let secrets = r#"env = { API_TOKEN = "a", PGPASSWORD = "b" }"#;
     let shell = "echo report of $CRONLATCH_PARAM_DAY; test $CRONLATCH_PARAM_DAY != 2026-11-31";
-    let stage = Stage::new(&BOTH, |schedule| schedule.job("report", NEVER, shell, &[day, secrets]));
-    stage.play("### Start it later, or with parameters");
-    stage.run("cronlatch trigger report --param day=2026-11-31 --wait");
-    stage.play("### Run something again");
-    stage.play("### Try a job in the terminal");
+    let cluster = Cluster::start(&TWO_HOSTS, |schedule| schedule.job("report", NEVER, shell, &[day, secrets]));
+    cluster.assert_session(MANUAL_CONTROL, "## Pass parameters or start later");
+    cluster.run("cronlatch trigger report --param day=2026-11-31 --wait");
+    cluster.assert_session(MANUAL_CONTROL, "## Rerun a finished run");
+    cluster.assert_session(MANUAL_CONTROL, "## Run a job in the terminal");
 }
 
 #[test]
-fn a_command_under_a_lock_says_what_the_readme_shows() {
-    let stage = Stage::new(&BOTH, |schedule| schedule.job("idle", NEVER, "true", &[]));
-    stage.program("deploy", "touch begun; until test -e over; do sleep 0.05; done");
-    stage.play("## Any command under a lock");
+fn the_lock_command_prints_the_documented_output() {
+    let cluster = Cluster::start(&TWO_HOSTS, |schedule| schedule.job("idle", NEVER, "true", &[]));
+    cluster.install("deploy", "touch started; until test -e finished; do sleep 0.05; done");
+    cluster.assert_session(LOCKS, "## Run a command under a lock");
 }
 
 #[test]
-fn a_monitoring_system_is_told_what_the_readme_shows() {
-    let stage = Stage::new(&["web-1"], |schedule| {
+fn status_check_prints_the_documented_output() {
+    let cluster = Cluster::start(&["web-1"], |schedule| {
         let schedule = schedule.job("backup", NEVER, "true", &["alert_if_no_success = \"2s\""]);
         schedule.job("report", NEVER, "exit 3", &[]).job("sync", NEVER, "true", &[])
     });
-    stage.run("cronlatch trigger backup --wait; cronlatch trigger report --wait; cronlatch pause sync");
-    stage.run("until cronlatch status --check | grep -q 'is overdue'; do :; done");
-    stage.play("### For a monitoring system");
+    cluster.run("cronlatch trigger backup --wait; cronlatch trigger report --wait; cronlatch pause sync");
+    cluster.run("until cronlatch status --check | grep -q 'is overdue'; do :; done");
+    cluster.assert_session(MONITORING, "## Check from a monitoring system");
 }
 
 #[test]
-fn a_check_up_has_the_lines_that_the_readme_shows() {
-    let stage = Stage::new(&["web-1"], |schedule| schedule.job("idle", NEVER, "true", &[]));
-    // What each finds depends on the machine.
-    let checks = |text: &str| -> Vec<String> {
-        let columns =
+fn doctor_runs_the_documented_checks() {
+    let cluster = Cluster::start(&["web-1"], |schedule| schedule.job("idle", NEVER, "true", &[]));
+    // Only the names are compared, because the findings depend on the machine.
+    let checks = |table: &str| -> Vec<String> {
+        let second_column =
             |line: &str| line.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).nth(1).map(str::to_owned);
-        text.lines().filter_map(columns).collect()
+        table.lines().filter_map(second_column).collect()
     };
-    let shown = block(include_str!("../../README.md"), "## A check-up", "console");
-    assert_eq!(checks(&stage.run("cronlatch doctor")), checks(shown));
+    let page = page(MONITORING);
+    let documented = block(&page, "## Check a host with `doctor`", "console");
+    assert_eq!(checks(&cluster.run("cronlatch doctor")), checks(documented));
 }
