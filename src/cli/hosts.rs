@@ -21,12 +21,13 @@ use crate::store::{Drained, Draining, HostDrain, SharedStore, StoreError};
 /// The time between two looks of `--wait`.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
-const COLUMNS: [Column<'static>; 5] = [
+const COLUMNS: [Column<'static>; 6] = [
     ("HOST", Fit::Wraps),
     ("STATE", Fit::Whole),
     ("SEEN", Fit::Whole),
     ("RUNNING", Fit::Whole),
     ("DRAINED", Fit::Wraps),
+    ("VERSION", Fit::Whole),
 ];
 
 #[derive(Args, Debug)]
@@ -204,6 +205,7 @@ impl Known {
             self.newest.as_ref().map(|host| when::relative(host.seen_at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
             drained.unwrap_or_default(),
+            self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),
         ]
     }
 
@@ -215,6 +217,7 @@ impl Known {
             "stopping": newest.is_some_and(|host| self.is_alive && host.draining),
             "seen_at": newest.map(|host| when::json(host.seen_at)),
             "running": self.running,
+            "version": newest.map(|host| host.version.as_str()),
             "tzdata": self.tzdata,
             "drained": drain.is_some(),
             "drained_since": drain.map(|drain| when::json(drain.from)),

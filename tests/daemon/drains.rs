@@ -79,7 +79,10 @@ fn told_everywhere(fleet: &Fleet) {
     let hosts = ask(fleet, &["hosts", "--json"]).objects();
     let a = hosts.iter().find(|host| host["host"] == "a").unwrap();
     assert_eq!((&a["drained"], &a["drained_reason"]), (&true.into(), &"new disks".into()), "{a}");
-    assert!(ask(fleet, &["hosts"]).stdout.contains("new disks"));
+    assert_eq!(a["version"], env!("CARGO_PKG_VERSION"));
+    let table = ask(fleet, &["hosts"]).stdout;
+    let is_drained_host = |line: &str| line.contains("new disks") && line.ends_with(env!("CARGO_PKG_VERSION"));
+    assert!(table.lines().any(is_drained_host), "{table}");
     let status = ask(fleet, &["status"]).stdout;
     assert!(status.lines().any(|line| line.starts_with("a ") && line.contains("new disks")), "{status}");
     let status = ask(fleet, &["status", "--json"]).objects();
