@@ -127,6 +127,8 @@ async fn over(store: &SharedStore, run: &RunRow) -> Result<Option<RunRow>, Store
 
 fn in_words(row: &RunRow) -> String {
     match why(row, Utc::now()) {
+        // "cancelled by ..." already names the state.
+        Some(why) if why.starts_with(row.state.as_str()) => why,
         Some(why) => format!("{} ({why})", row.state),
         None => row.state.to_string(),
     }

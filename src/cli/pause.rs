@@ -96,7 +96,7 @@ impl Pause {
         }
         let zone = opened.timezone();
         let end = self.until.as_ref().map(|until| until.at(zone, now, Side::Future)).transpose();
-        end.map_err(|error| Failure::usage(format!("--until {error}")))
+        end.map_err(|error| Failure::usage(format!("invalid `--until` value {error}")))
     }
 }
 

@@ -84,7 +84,7 @@ impl Run {
     fn scheduled_at(&self, settings: &Settings) -> Result<DateTime<Utc>, Failure> {
         let typed =
             self.as_now.as_ref().map(|typed| typed.at(settings.daemon.timezone, Utc::now(), Side::Today)).transpose();
-        let typed = typed.map_err(|error| Failure::usage(format!("--as-now {error}")))?;
+        let typed = typed.map_err(|error| Failure::usage(format!("invalid `--as-now` value {error}")))?;
         Ok(typed.unwrap_or_else(|| Utc::now().trunc_subsecs(0)))
     }
 }

@@ -71,7 +71,7 @@ impl Runs {
         let job = job.map_err(|error| Failure::usage(error.to_string()))?;
         let opened = Opened::new(path)?;
         let since = self.since.as_ref().map(|since| since.at(opened.timezone(), Utc::now(), Side::Past)).transpose();
-        let since = since.map_err(|error| Failure::usage(format!("--since {error}")))?;
+        let since = since.map_err(|error| Failure::usage(format!("invalid `--since` value {error}")))?;
         let before = match &self.before {
             Some(typed) => {
                 let none =

@@ -217,14 +217,13 @@ fn in_words(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
         verdict.held_off,
         verdict.missed,
     );
-    let ttl = human(lease_timing().ttl().get());
+    let ttl = format!("Locks expire {} after their last renewal.", human(lease_timing().ttl().get()));
     match verdict.takeovers.as_slice() {
         [] => {}
-        [one] => text += &format!("A dead host's lock was taken over after {}. The TTL is {ttl}.\n", human(*one)),
+        [one] => text += &format!("A lock was taken over {} after its host died. {ttl}\n", human(*one)),
         [first, .., last] => {
             let (count, first, last) = (verdict.takeovers.len(), human(*first), human(*last));
-            text +=
-                &format!("{count} locks of dead hosts were taken over after {first} to {last}. The TTL is {ttl}.\n");
+            text += &format!("{count} locks were taken over {first} to {last} after their hosts died. {ttl}\n");
         }
     }
     for violation in verdict.violations.iter().take(TOLD) {

@@ -179,7 +179,7 @@ fn password(path: &Path) -> Result<String, Failure> {
     config::read_password(path).map_err(|unfit| {
         let remedy = unfit.remedy(path);
         Failure::config(format!(
-            "cannot use `database.password_file` {:?}: {unfit}; {remedy}",
+            "cannot use `database.password_file` {:?}: {unfit} {remedy}",
             path.display().to_string()
         ))
     })

@@ -124,7 +124,7 @@ impl Trigger {
     /// When, if not now.
     fn instant(&self, opened: &Opened, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
         let at = self.at.as_ref().map(|at| at.at(opened.timezone(), now, Side::Future)).transpose();
-        let at = at.map_err(|error| Failure::usage(format!("--at {error}")))?;
+        let at = at.map_err(|error| Failure::usage(format!("invalid `--at` value {error}")))?;
         match at {
             Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", when::people(at)))),
             at => Ok(at),

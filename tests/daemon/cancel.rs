@@ -36,7 +36,7 @@ fn a_cancel_from_another_host_stops_the_run_by_term() {
     let said = cronlatch(&fleet.config_path(other), &["cancel", &run.id, "--reason", "it hangs", "--wait"]);
     let took = asked.elapsed();
     assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    assert!(said.stdout.contains(&run.id) && said.stdout.contains("has ended: cancelled (cancelled by "), "{said:?}");
+    assert!(said.stdout.contains(&run.id) && said.stdout.contains("has ended: cancelled by "), "{said:?}");
     assert!(took < CANCEL_BOUND, "it took {took:?}");
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");

@@ -98,7 +98,10 @@ fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it()
     let daemon = Daemon::start("a", &config);
     let logged = daemon.wait_for_event("database.behind", |_| true)["message"].as_str().unwrap().to_owned();
     eventually("status reports it", PATIENCE, || ask(&config, &["status"]).stdout.starts_with("BEHIND"));
-    for text in [logged, ask(&config, &["status"]).stdout, ask(&config, &["doctor"]).stdout] {
+    let lock = Command::new(BINARY).args(["lock", "deploy", "--", "true"]).env("CRONLATCH_CONFIG", &config).output();
+    let refused = Answer::from(lock.unwrap());
+    assert_eq!(refused.code, 75, "{refused:?}");
+    for text in [logged, refused.stderr, ask(&config, &["status"]).stdout, ask(&config, &["doctor"]).stdout] {
         assert!(text.contains("deleted") && text.contains("cronlatch migrate --after-restore"), "{text}");
         assert!(!text.contains("backup"), "{text}");
     }

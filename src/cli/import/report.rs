@@ -20,7 +20,7 @@ const FOR_ALL: [&str; 7] = [
     "Cron mails job output. cronlatch logs it and stores its last part with the run (`cronlatch runs show JOB`).",
     "Processes that a job leaves behind are stopped after 5s. Set `linger` to change this.",
     "Commands run with `LANG=C.UTF-8`, not with the environment that PAM sets for cron.",
-    "Remove these entries from the crontabs on all hosts before you start the daemons, or the jobs will run twice.",
+    "Remove these entries from the crontabs on all hosts before you activate the jobs, or they will run twice.",
 ];
 
 /// The whole report. `width` is the terminal's, if there is one.

@@ -1,9 +1,12 @@
 use std::ffi::OsStr;
 
+use chrono::Utc;
+
 use super::super::when;
 use crate::clock::human;
 use crate::lock::Resource;
 use crate::operator::history::run_of;
+use crate::operator::restored;
 use crate::operator::told::whose;
 use crate::run::ErrandNews;
 use crate::shim::Survivors;
@@ -20,6 +23,9 @@ pub(super) fn shown(program: &OsStr) -> String {
 
 /// Who holds a lock, since when and how long yet. What more the tables say is left out if they don't answer.
 pub(super) async fn held(store: &SharedStore, resource: &Resource, holder: &Holder) -> String {
+    if let Some(reason) = restore_in_progress(store, holder).await {
+        return format!("cannot acquire lock {resource}: {reason}");
+    }
     let by = match holder.run {
         Some(run) => run_of(store, run).await.ok().flatten().map(|row| format!("job {}, run {run}", row.job)),
         None => store.holdings().await.ok().and_then(|mut all| all.remove(&holder.token)).as_ref().map(whose),
@@ -32,6 +38,16 @@ pub(super) async fn held(store: &SharedStore, resource: &Resource, holder: &Hold
         human(holder.held),
         human(holder.remaining)
     )
+}
+
+/// A database that needs or has just had a repair refuses every lock, and reports a placeholder holder with token 0.
+async fn restore_in_progress(store: &SharedStore, holder: &Holder) -> Option<String> {
+    if holder.token.get() != 0 {
+        return None;
+    }
+    let counter = store.counter().await.ok()?;
+    let behind = restored::behind(&counter).map(|behind| format!("{behind}; {}", restored::REMEDY));
+    behind.or_else(|| restored::held_back(&counter, Utc::now()))
 }
 
 /// What a caller is told while the command runs, or ends.
