@@ -374,7 +374,7 @@ pub(super) fn say_held(label: RunLabel<'_>, holder: Option<&Holder>, became: Bec
         Became::Skipped(reason) => format!("it is skipped ({reason})"),
         Became::Waiting { until } => format!("it waits until {}", at(until)),
         Became::Replacing { until } => {
-            format!("it replaces the current run and waits until {} for it to stop", at(until))
+            format!("it replaces that run, and waits for its end until {}", at(until))
         }
     };
     if let Some(holder) = holder {

@@ -224,7 +224,8 @@ pub fn database_lost(error: &str, times: u32) {
 pub fn database_not_reached(error: &str) {
     event!(error, "database.not_reached", {
         reason = error,
-    }, "Waiting for the database. No jobs run until it is available. Cause: {}", with_period(error));
+    }, "Waiting for the database. Until then, only jobs with `when_unreachable = \"run\"` can run. \
+        Cause: {}", with_period(error));
 }
 
 /// The database still doesn't answer: a reminder.

@@ -78,7 +78,9 @@ pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     let state = match by.holder.forced_by() {
         Some(user) => format!("was force-released by {user} and will be free in at most {remaining}"),
         None => {
-            format!("has been held by {} for {held} and expires in {remaining} unless renewed", by.holder.in_words())
+            let (host, run) = (by.holder.in_words(), by.holder_run.map(|run| format!("run {} on ", run.short())));
+            let run = run.unwrap_or_default();
+            format!("has been held by {run}{host} for {held} and expires in {remaining} unless renewed")
         }
     };
     event!(warn, "lock.contended", {

@@ -18,7 +18,16 @@ pub enum OutputDropped {
 }
 
 impl OutputDropped {
+    /// The value of the `reason` field. Log filters may match it, so it stays as released.
     fn as_str(self) -> &'static str {
+        match self {
+            Self::LogIsBehind => "the log does not take it that fast",
+            Self::WriterIsStuck => "its file takes nothing",
+            Self::WriterIsGone => "the writer of its file is gone",
+        }
+    }
+
+    fn explanation(self) -> &'static str {
         match self {
             Self::LogIsBehind => "the job writes faster than the log can accept",
             Self::WriterIsStuck => "writing to the output file has stalled",
@@ -47,8 +56,8 @@ pub fn run_output_dropped(label: RunLabel<'_>, count: u64, bytes: u64, why: Outp
     let reason = why.as_str();
     run_event!(
         warn, "run.output_dropped", label, { count, bytes, reason, },
-        "Dropped {} ({}) of output from job {}: {reason}. The job continues.",
-        count_of(count, "line"), count_of(bytes, "byte"), label.trigger.job
+        "Dropped {} ({}) of output from job {}: {}. The job continues.",
+        count_of(count, "line"), count_of(bytes, "byte"), label.trigger.job, why.explanation()
     );
 }
 

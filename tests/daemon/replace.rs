@@ -44,7 +44,7 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
         .flat_map(|daemon| daemon.log().events("lock.contended"))
         .find(|event| event["holder_run"] == replaced.id.as_str())
         .expect("a trigger was held off");
-    assert!(said["became"].as_str().unwrap().starts_with("it replaces the current run and waits until"), "{said}");
+    assert!(said["became"].as_str().unwrap().starts_with("it replaces that run, and waits for its end"), "{said}");
     fleet.drain(PATIENCE);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();

@@ -125,7 +125,7 @@ async fn a_writer_that_hangs_holds_the_job_up_for_a_while_and_then_output_is_dro
     // One line feed was put in, if a line had been torn.
     let missing = given - (text.len() - "it goes on\n".len());
     assert!((missing..=missing + 1).contains(&usize::try_from(sum("bytes")).unwrap()), "{missing} {dropped:?}");
-    assert_eq!(dropped[0]["reason"], "writing to the output file has stalled");
+    assert_eq!(dropped[0]["reason"], "its file takes nothing");
 }
 
 #[tokio::test]
@@ -143,7 +143,7 @@ async fn a_writer_that_is_gone_or_was_never_there_stops_no_job_and_is_told() {
         let dropped = events(said, "run.output_dropped");
         let sum = |field: &str| dropped.iter().map(|event| event[field].as_u64().unwrap()).sum::<u64>();
         assert_eq!((sum("count"), sum("bytes")), (20_000, 200_000), "{dropped:?}");
-        assert_eq!(dropped[0]["reason"], "the process that writes the output file is not running");
+        assert_eq!(dropped[0]["reason"], "the writer of its file is gone");
     }
 }
 
