@@ -336,3 +336,29 @@ fn why_names_the_upstream_run_that_kept_a_downstream_job_from_running() {
     let without_runs = why(&config, "load", "2020-01-01 00:00");
     assert!(without_runs[0].1.ends_with("runs only after extract and transform succeed."), "{without_runs:?}");
 }
+
+#[test]
+fn a_frequent_upstream_job_does_not_hide_the_runs_of_its_downstream_job() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("often", EVERY_SECOND, "true", &[]);
+    fleet.configure("a", &schedule.bare("load", "true", &["after = [\"often\"]"]).on("a"));
+    let config = fleet.config_path("a");
+    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    // 200 upstream runs, half of them failed, and then the one run of the downstream job.
+    database.execute(
+        "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < 200), \
+         times AS (SELECT n, printf('2026-01-01T12:%02d:%02d.000Z', n / 60, n % 60) AS at FROM numbers) \
+         INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, start_by) \
+         SELECT printf('00000000-%04x-7000-8000-000000000000', n), iif(n = 200, 'load', 'often'), at, 'schedule', \
+         iif(n % 2, 'failed', 'succeeded'), at, 'l', 1, at FROM times",
+    );
+    let findings = why(&config, "load", "2026-01-01");
+    let (last, earlier) = findings.split_last().unwrap();
+    assert_eq!(last.0, "ran", "{findings:?}");
+    assert!(
+        earlier.len() == 49 && earlier.iter().all(|(_, sentence)| sentence.contains("often failed")),
+        "{earlier:?}"
+    );
+    assert!(ask(&config, &["why", "load", "2026-01-01"]).stdout.contains("Only 50 triggers are shown"));
+}

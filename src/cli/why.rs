@@ -20,6 +20,7 @@ use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{Evidence, Finding, Standing, local, upstream_attempts};
 use crate::store::{Attempt, Silence};
+use crate::trigger::RunState;
 
 /// So many triggers of a day are explained.
 const MOST: usize = 50;
@@ -66,8 +67,9 @@ impl Why {
         let attempts = opened.ask(async |store| store.attempts(&name, &within).await)?;
         let mut attempts = by_instant(attempts);
         let mut upstream = by_instant(opened.ask(async |store| upstream_attempts(store, job, &within).await)?);
-        let mut instants = instants(job, &within, attempts.keys().chain(upstream.keys()).copied());
-        let are_more = instants.len() > MOST;
+        let failed_upstream = failure_times(&upstream);
+        let mut instants = instants(job, &within, &attempts, &failed_upstream);
+        let are_more = instants.len() > MOST || failed_upstream.iter().any(|at| !instants.contains(at));
         instants.truncate(MOST);
         let mut all = Vec::with_capacity(instants.len());
         for at in instants {
@@ -91,7 +93,7 @@ impl Why {
             all.chunk_by(Explained::says_as).map(|alike| text_of(alike, &name, zone, standing.now)).collect();
         print(&text.join("\n"))?;
         if are_more {
-            print(&format!("\nOnly the first {MOST} triggers are shown. Specify a time to see a later one.\n"))
+            print(&format!("\nOnly {MOST} triggers are shown. Specify a time to see another one.\n"))
         } else {
             Ok(())
         }
@@ -151,17 +153,27 @@ fn by_instant(attempts: Vec<Attempt>) -> BTreeMap<DateTime<Utc>, Vec<Attempt>> {
     by_instant
 }
 
-/// The times to explain: those of the schedule and those at which the job or an upstream job has an attempt. If there
-/// are none, the requested time. May return more than `MOST`, but is then incomplete.
+/// The scheduled times at which an attempt ended without success.
+fn failure_times(attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>) -> Vec<DateTime<Utc>> {
+    let has_failed = |attempt: &Attempt| attempt.row.state.is_final() && attempt.row.state != RunState::Succeeded;
+    attempts.iter().filter(|(_, attempts)| attempts.iter().any(has_failed)).map(|(at, _)| *at).collect()
+}
+
+/// The times to explain: those of the schedule, those of the job's attempts, and those at which an upstream job did not
+/// succeed. If there are none, the requested time. May return more than `MOST`, but is then incomplete.
 fn instants(
     job: Option<&Job>,
     within: &Range<DateTime<Utc>>,
-    with_attempts: impl Iterator<Item = DateTime<Utc>>,
+    attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>,
+    failed_upstream: &[DateTime<Utc>],
 ) -> Vec<DateTime<Utc>> {
     let first = within.start - TimeDelta::milliseconds(1);
     let next = |after: DateTime<Utc>| job?.schedule.next_after(after).filter(|at| *at < within.end);
     let scheduled = std::iter::successors(next(first), |at| next(*at)).take(MOST + 1);
-    let all: BTreeSet<_> = scheduled.chain(with_attempts).collect();
+    let mut all: BTreeSet<_> = scheduled.chain(attempts.keys().copied()).collect();
+    // An upstream job may run far more often than this one, and must not push its runs off the list.
+    let others: Vec<_> = failed_upstream.iter().filter(|at| !all.contains(at)).copied().collect();
+    all.extend(others.into_iter().take(MOST.saturating_sub(all.len())));
     if all.is_empty() { vec![within.start] } else { all.into_iter().collect() }
 }
 

@@ -21,6 +21,8 @@ pub(super) fn findings(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>
         RunState::Waiting => ("waiting", waits(attempt)),
         RunState::Claimed | RunState::Running => ("running", ran(evidence, attempt, job)),
         RunState::Succeeded | RunState::Failed | RunState::Cancelled => ("ran", ran(evidence, attempt, job)),
+        // A restore also marks waiting runs as lost.
+        RunState::Lost if row.host.is_none() => ("lost", format!("Was waiting for a host, and {}.", end(attempt))),
         RunState::Lost => ("lost", ran(evidence, attempt, job)),
         RunState::Skipped => ("skipped", skipped(attempt)),
         RunState::Missed => ("missed", missed(evidence, attempt)),

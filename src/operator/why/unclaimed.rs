@@ -154,7 +154,7 @@ fn not_an_instant(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<
     let nearest = match nearest.as_slice() {
         [] => "The schedule has no run times.".to_owned(),
         [one] => format!("The nearest is {one}."),
-        both => format!("The nearest are {}.", both.join(" and ")),
+        [previous, next, ..] => format!("The previous one is {previous}. The next is {next}."),
     };
     let sentence = format!("This is not a scheduled time of the job ({}). {nearest}", schedule.words());
     Some(
