@@ -69,10 +69,10 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     done
 }
 
-/// Refuses a SQLite database that this user may not use. Other failures, such as a directory that is not mounted yet,
-/// can pass by themselves, so the daemon waits for those.
+/// Refuses existing SQLite files that this user may not use. A missing or unwritable directory may be a file system
+/// that is not mounted yet, so the daemon waits for that.
 fn require_access(url: &DatabaseUrl) -> Result<(), Failure> {
-    match url.sqlite_path().map(store::check_sqlite_access) {
+    match url.sqlite_path().map(store::check_sqlite_files) {
         Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => Err(Failure::config(error.to_string())),
         _ => Ok(()),
     }

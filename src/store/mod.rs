@@ -69,7 +69,7 @@ pub use runs::Runs;
 pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Due, Silence, Silences, Watched};
-pub(crate) use sqlite::access::check as check_sqlite_access;
+pub(crate) use sqlite::access::check_files as check_sqlite_files;
 pub use starts::{CancelledStart, MissedStart, OpenStart, StartWish, StartedBy, Starts};
 pub(crate) use time_zones::{HostTzdata, RulesRow, RulesStamp, StoredRules, TimeZones, zone_histories};
 pub use timeline::{BriefHolds, LockCount, Timeline, TimelineQuery, Timelines};

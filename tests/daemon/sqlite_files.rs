@@ -80,6 +80,22 @@ fn a_daemon_with_offline_jobs_runs_them_and_logs_which_file_it_cannot_open() {
 }
 
 #[test]
+#[ignore = "needs root"]
+fn a_daemon_waits_for_an_unwritable_directory_which_may_be_a_mount_point() {
+    let fleet = created_by_root(&[]);
+    let mount_point = fleet.folder().join("mount");
+    fs::create_dir(&mount_point).unwrap();
+    let config = fs::read_to_string(fleet.config_path("a")).unwrap();
+    fleet.configure("a", &config.replace("/cronlatch.db", "/mount/cronlatch.db"));
+    let daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
+    let event = daemon.wait_for_event("database.not_reached", |_| true);
+    assert_explains(&fleet, "mount", event["message"].as_str().unwrap());
+
+    give_away(&fleet, &["mount"]);
+    daemon.wait_for_event("run.succeeded", |_| true);
+}
+
+#[test]
 fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());

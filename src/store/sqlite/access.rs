@@ -17,36 +17,43 @@ pub(super) fn companion(database: &Path, suffix: &str) -> PathBuf {
     path.into()
 }
 
-/// Checks that this process may read and write the database's files, and create the ones that are missing.
+/// Checks that this process may read and write those of the database's files that it can see.
 ///
 /// # Errors
-/// The error names the first unusable file or directory, the cause and the fix.
-pub(crate) fn check(database: &Path) -> io::Result<()> {
-    // Never opens the database: closing any descriptor of it would release this process's SQLite locks.
-    let access = |path: &Path, mode| accessat(CWD, path, mode, AtFlags::EACCESS).map_err(io::Error::from);
-    let directory = database.parent().unwrap_or(Path::new("/"));
-    access(directory, Access::EXEC_OK).map_err(|error| explain(directory, &error))?;
+/// The error names the first unusable file, the cause and the fix.
+pub(crate) fn check_files(database: &Path) -> io::Result<()> {
     for suffix in ["", gate::SUFFIX, "-wal", "-shm"] {
         let file = companion(database, suffix);
-        match access(&file, Access::READ_OK | Access::WRITE_OK) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                access(directory, Access::WRITE_OK).map_err(|error| explain(directory, &error))?;
-            }
-            Err(error) => return Err(explain(&file, &error)),
+        let result = if suffix == gate::SUFFIX && file.exists() {
             // With `fs.protected_regular`, even root cannot open another user's gate in a directory like /tmp.
-            Ok(()) if suffix == gate::SUFFIX => drop(gate::open(&file).map_err(|error| explain(&file, &error))?),
-            Ok(()) => {}
+            gate::open(&file).map(drop)
+        } else {
+            // Never opens the database: closing any descriptor of it would release this process's SQLite locks.
+            access(&file, Access::READ_OK | Access::WRITE_OK)
+        };
+        if let (Err(error), true) = (result, file.exists()) {
+            return Err(explain(&file, &error));
         }
     }
     Ok(())
 }
 
-/// Finds the cause of a failure to connect, if the file system shows one.
+/// Finds the cause of a failure to open one of the database's files, if the file system shows one.
 pub(in crate::store) fn diagnose(database: &Path) -> Option<io::Error> {
-    check(database).err().or_else(|| {
+    check_files(database).and_then(|()| check_directory(database)).err().or_else(|| {
         let missing = format!("{} does not exist; if it was deleted, restart the daemons", database.display());
-        matches!(database.try_exists(), Ok(false)).then(|| io::Error::new(ErrorKind::NotFound, missing))
+        (!database.exists()).then(|| io::Error::new(ErrorKind::NotFound, missing))
     })
+}
+
+/// Checks that files can be created beside the database.
+pub(super) fn check_directory(database: &Path) -> io::Result<()> {
+    let directory = database.parent().unwrap_or(Path::new("/"));
+    access(directory, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| explain(directory, &error))
+}
+
+fn access(path: &Path, mode: Access) -> io::Result<()> {
+    Ok(accessat(CWD, path, mode, AtFlags::EACCESS)?)
 }
 
 /// Adds the path and the fix to an error. Keeps its kind.
@@ -85,7 +92,7 @@ mod tests {
     fn a_missing_directory_and_a_missing_file_have_different_advice() {
         let directory = tempfile::tempdir().unwrap();
         let database = directory.path().join("cronlatch.db");
-        check(&database).unwrap();
+        check_files(&database).unwrap();
         assert!(diagnose(&database).unwrap().to_string().contains("cronlatch.db does not exist; if it was deleted"));
         assert_eq!(directory.path().read_dir().unwrap().count(), 0, "checking must create no file");
 

@@ -59,7 +59,7 @@ impl Gate {
         let line = timeout_at(deadline, self.line.lock())
             .await
             .map_err(|_| busy("too many writes are queued in this process".to_owned()))?;
-        let gate = open(&self.path).map_err(|error| failed(access::explain(&self.path, &error)))?;
+        let gate = open(&self.path).map_err(|error| failed(self.explain(&error)))?;
         let passed = match flock(&gate, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Passed(gate),
             Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => {
@@ -69,6 +69,12 @@ impl Gate {
             Err(error) => return Err(failed(error.into())),
         };
         Ok(Turn { _passed: passed, _line: line })
+    }
+
+    /// Explains a failure to open the gate. If it does not exist, the directory is the likely cause.
+    fn explain(&self, error: &io::Error) -> io::Error {
+        let directory = access::check_directory(&self.path).err().filter(|_| !self.path.exists());
+        directory.unwrap_or_else(|| access::explain(&self.path, error))
     }
 
     /// Waits in a thread of its own, which nothing but the gate's opening ends. If the answer is dropped, nobody has passed.
