@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "The database has lost commits, so no host is starting runs."
           description: >-
-            The database was restored from a backup, or a failover lost commits. Review the output of
+            The database was restored from a backup or deleted, or a failover lost commits. Review the output of
             `cronlatch migrate --after-restore --dry-run`, then run it again without `--dry-run`.
 
       # The ratio is 1 when renewals are on time. At 0, the job is stopped.

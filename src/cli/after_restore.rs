@@ -92,7 +92,7 @@ fn judge(unknown: &Unknown, jobs: &BTreeMap<&JobName, &Job>) -> Option<TriggerRa
 
 fn unknown_in_words(unknown: &[(String, Target, TriggerRange)]) -> String {
     if unknown.is_empty() {
-        return "No triggers are unaccounted for.\n".to_owned();
+        return "No trigger has an unknown outcome.\n".to_owned();
     }
     let line = |(job, target, range): &(String, Target, TriggerRange)| {
         let host = match target.as_str() {
@@ -104,7 +104,8 @@ fn unknown_in_words(unknown: &[(String, Target, TriggerRange)]) -> String {
             0 => "unknown number of triggers (the job is not configured on this host)".to_owned(),
             count => counted(usize::try_from(count).unwrap_or(usize::MAX), "trigger"),
         };
-        format!("  {job}{host}: {count}, {from} to {to}\n")
+        let period = if from == to { from } else { format!("{from} to {to}") };
+        format!("  {job}{host}: {count}, {period}\n")
     };
     let listed: String = unknown.iter().take(MOST).map(line).collect();
     format!(
@@ -115,7 +116,8 @@ fn unknown_in_words(unknown: &[(String, Target, TriggerRange)]) -> String {
 
 fn lost_in_words(restored: &Restored) -> String {
     if restored.lost.is_empty() {
-        return "There were no unfinished runs.\n".to_owned();
+        return "No run is marked as lost. A run whose lock is still valid is left to its host, or to expire.\n"
+            .to_owned();
     }
     let line = |(run, job, at): &(crate::trigger::RunId, String, _)| {
         format!("  {job}, due {}, run {}\n", when::people(*at), run.short())

@@ -10,7 +10,6 @@ use super::names::job_meant;
 use super::store::Opened;
 use super::{Failure, print, when};
 use crate::job::JobName;
-use crate::operator::starting::BEHIND;
 use crate::operator::{pausing, reason, restored};
 use crate::store::{Paused, Pausing, Resumed};
 
@@ -35,6 +34,9 @@ pub(super) struct Pause {
 }
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch resume backup
+  cronlatch resume --all")]
 pub(super) struct Resume {
     #[command(flatten)]
     jobs: Jobs,
@@ -151,11 +153,13 @@ fn never_had(job: &JobName) -> Failure {
 pub(super) fn unknown(opened: &Opened, job: &JobName, path: &Path) -> Failure {
     let here = opened.loaded().job(job).is_some();
     // A daemon that starts while the database is behind does not register its jobs.
-    let is_behind = || opened.ask(async |store| store.counter().await).is_ok_and(|it| restored::highest(&it).is_some());
+    let behind = || restored::behind_with_fix(&opened.ask(async |store| store.counter().await).ok()?);
     let (job, path) = (job.as_str(), path.display());
     Failure::usage(match here {
-        true if is_behind() => format!("job {job:?} is in {path} but not in the database; {BEHIND}"),
-        true => format!("job {job:?} is in {path}, but no daemon has loaded it yet; start or reload a daemon"),
+        true => match behind() {
+            Some(behind) => format!("job {job:?} is in {path} but not in the database: {behind}"),
+            None => format!("job {job:?} is in {path}, but no daemon has loaded it yet; start or reload a daemon"),
+        },
         false => {
             let meant = job_meant(opened, job);
             format!("no job {job:?}: it is not in {path}, and no daemon has ever loaded it{meant}")

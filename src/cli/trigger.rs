@@ -14,7 +14,7 @@ use super::{Failure, print, print_json, when};
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::operator::starting::{BEHIND, InFile, Start};
+use crate::operator::starting::{InFile, Start};
 use crate::operator::{reason, restored};
 use crate::store::Counter;
 use crate::trigger::{Particulars, RunState};
@@ -104,6 +104,13 @@ impl Trigger {
             return self.show_planned(&followed, at, row.now);
         }
         following.say(&format!("Requested a run of {}.", self.job));
+        if self.manner.wait {
+            // The request is already recorded, so a failure to look must not fail the command.
+            let counter = opened.ask(async |store| store.counter().await).ok();
+            if let Some(refusal) = counter.as_ref().and_then(restored::refusal) {
+                following.say(&format!("Waiting: {refusal}"));
+            }
+        }
         let within = (!self.manner.wait).then_some(TAKEN_WITHIN);
         following.follow(&mut followed, within)?;
         self.show(opened, &followed, here.map(|job| job.start_deadline))
@@ -156,11 +163,11 @@ impl Trigger {
     /// go by records it.
     fn untaken(&self, counter: Option<&Counter>, deadline: Option<Duration>) -> String {
         let job = &self.job;
-        if counter.and_then(restored::highest).is_some() {
-            return format!("No host has claimed the run: {BEHIND}, then request the run again.\n");
+        if let Some(behind) = counter.and_then(restored::behind_with_fix) {
+            return format!("No host has claimed the run: {behind}, then request the run again.\n");
         }
         let cause = match counter.and_then(|counter| counter.held_until) {
-            Some(until) => format!("Claims are suspended until {} after a database restore.", when::people(until)),
+            Some(until) => format!("The database was repaired, and no jobs start before {}.", when::people(until)),
             None => "The eligible hosts may be unreachable or have no free run slot.".to_owned(),
         };
         let late = deadline.map_or_else(

@@ -20,6 +20,16 @@ pub fn behind(counter: &Counter) -> Option<String> {
     Some(format!("no jobs can start because {}", why_behind(counter.last, highest(counter)?)))
 }
 
+/// The cause and the fix, if the database is behind.
+pub(crate) fn behind_with_fix(counter: &Counter) -> Option<String> {
+    behind(counter).map(|behind| format!("{behind}; {REMEDY}"))
+}
+
+/// Why the database grants no locks at present, if that is so.
+pub(crate) fn refusal(counter: &Counter) -> Option<String> {
+    behind_with_fix(counter).or_else(|| held_back(counter, Utc::now()))
+}
+
 /// What is yet to be waited for, if it is.
 pub fn held_back(counter: &Counter, now: DateTime<Utc>) -> Option<String> {
     let until = counter.held_until?;

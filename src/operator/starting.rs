@@ -9,10 +9,6 @@ use crate::job::{Job, JobName, judge_parameters};
 use crate::store::{HostDrain, JobHost, JobRow, PausedJob, SharedStore, StartWish, StoreError};
 use crate::trigger::Particulars;
 
-/// The cause and the fix of whatever fails because the database is behind.
-pub(crate) const BEHIND: &str =
-    "the database is behind after a restore or failover; run `cronlatch migrate --after-restore`";
-
 /// What somebody wants to be run.
 #[derive(Clone, Debug)]
 pub struct Start {
@@ -70,14 +66,13 @@ impl Start {
         let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
         let meant = match self.judge(row, in_file, Fleet { live: &live, known: &known, drains: &drains }) {
             Ok(meant) => meant,
-            // A daemon that starts while the database is behind does not register, so it looks dead.
-            Err(refusal)
-                if refusal.because == Because::Unavailable && restored::highest(&store.counter().await?).is_some() =>
-            {
-                return Ok(Err(Refusal::unavailable(format!("cannot start job {}: {BEHIND}", self.job))));
-            }
             Err(refusal) => {
-                let text = format!("cannot start job {}: {refusal}", self.job);
+                // A daemon that starts while the database is behind does not register, so it looks dead.
+                let behind = match refusal.because {
+                    Because::Unavailable => restored::behind_with_fix(&store.counter().await?),
+                    _ => None,
+                };
+                let text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
                 return Ok(Err(Refusal { text, ..refusal }));
             }
         };

@@ -4,6 +4,8 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
 use crate::operator::{NEVER, ask, refused};
+use crate::support::asking::command;
+use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
@@ -126,7 +128,7 @@ fn a_trigger_that_only_a_drained_host_may_take_is_refused_though_others_have_the
 
 #[test]
 fn trigger_names_the_fix_while_the_database_is_behind() {
-    const FIX: &str = "the database is behind after a restore or failover; run `cronlatch migrate --after-restore`";
+    const FIX: &str = "has already seen fencing token 1000; run `cronlatch migrate --after-restore`";
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("report", NEVER, "true", &[]);
@@ -137,6 +139,10 @@ fn trigger_names_the_fix_while_the_database_is_behind() {
 
     let unclaimed = ask(&config, &["trigger", "report"]);
     assert!(unclaimed.code == 0 && unclaimed.stdout.contains(FIX), "{unclaimed:?}");
+
+    let waiting = Daemon::from_command("trigger", &command(&config, &["trigger", "report", "--wait"]));
+    eventually("--wait explains the wait", PATIENCE, || waiting.log().stray_lines().concat().contains(FIX));
+    drop(waiting);
 
     fleet.drain(PATIENCE);
     let without_daemon = refused(&config, &["trigger", "report"], 69);

@@ -1,7 +1,5 @@
 use std::ffi::OsStr;
 
-use chrono::Utc;
-
 use super::super::when;
 use crate::clock::human;
 use crate::lock::Resource;
@@ -45,9 +43,7 @@ async fn restore_in_progress(store: &SharedStore, holder: &Holder) -> Option<Str
     if holder.token.get() != 0 {
         return None;
     }
-    let counter = store.counter().await.ok()?;
-    let behind = restored::behind(&counter).map(|behind| format!("{behind}; {}", restored::REMEDY));
-    behind.or_else(|| restored::held_back(&counter, Utc::now()))
+    restored::refusal(&store.counter().await.ok()?)
 }
 
 /// What a caller is told while the command runs, or ends.
