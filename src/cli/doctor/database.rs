@@ -35,7 +35,7 @@ pub(super) fn findings(store: &SharedStore, settings: &Settings, timing: LeaseTi
 async fn ask(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> Vec<Finding> {
     let examined = match store.examine().await {
         Ok(examined) => examined,
-        Err(error) => return vec![unreachable(&error)],
+        Err(error) => return vec![unreachable(&error, settings)],
     };
     let mut findings = match &examined {
         Examined::Postgres(facts) => postgres::findings(facts),
@@ -67,15 +67,16 @@ async fn ask(store: &SharedStore, settings: &Settings, timing: LeaseTiming) -> V
     findings
 }
 
-fn unreachable(error: &StoreError) -> Finding {
+fn unreachable(error: &StoreError, settings: &Settings) -> Finding {
     let text = sentence(error);
     if text.contains("unsupported startup parameter") {
         let remedy = "The server is a connection pooler. Under [database], set `pooler = true`, \
                       and set `direct_url` for migrations.";
         return Finding::fail("pooler", text, remedy);
     }
-    if matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ") {
-        // It says itself what to do.
+    let is_tls = matches!(error, StoreError::NotSent { .. }) && text.contains(": TLS: ");
+    if is_tls || settings.database.url.sqlite_path().is_some() {
+        // These errors include their own advice, and SQLite has no server or password.
         return Finding::fail("database", text, "");
     }
     Finding::fail(

@@ -66,7 +66,7 @@ impl PostgresStore {
     /// second, which keeps it in a transaction, and so gives the first another one.
     async fn keeps_sessions(&self) -> Result<bool, StoreError> {
         const OPERATION: &str = "check for a connection pooler";
-        let mut first = self.work.call(OPERATION).await?;
+        let mut first = self.work.call("connect").await?;
         let before = session(&mut first).await?;
         let mut second = self.work.call(OPERATION).await?;
         second.run(|connection| connection.execute("BEGIN")).await?;

@@ -1,5 +1,6 @@
 //! Opens every connection to PostgreSQL, trying TLS and plain text in the order that libpq does.
 
+use std::io;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -72,7 +73,18 @@ impl Endpoint {
 
     /// Connects. The caller sets the timeout.
     pub(in crate::store) async fn connect(&self) -> Result<PgConnection, sqlx::Error> {
-        self.establish(|options| async move { options.connect().await }).await
+        let connected = self.establish(|options| async move { options.connect().await }).await;
+        connected.map_err(|error| match error {
+            sqlx::Error::Io(error) => io::Error::new(error.kind(), format!("{}: {error}", self.address())).into(),
+            error => error,
+        })
+    }
+
+    /// The server's address, for messages.
+    fn address(&self) -> String {
+        let (host, port) = (self.options.get_host(), self.options.get_port());
+        let host = self.options.get_socket().map_or(host.into(), |directory| directory.to_string_lossy());
+        format!("{host} port {port}")
     }
 
     /// Connects by calling `open`, at most twice, with options that are valid for one connection.
