@@ -372,6 +372,14 @@ fn wrong_arguments_and_files_have_their_exit_codes() {
 }
 
 #[test]
+fn flock_gets_a_warning_because_it_does_not_work_across_hosts() {
+    let text = "0 1 * * * flock -n /run/a.lock a\n0 2 * * * cd /&&/usr/bin/flock b.lock b\n0 3 * * * count-flocks\n";
+    let report = Folder::with("tab", text).import(&["tab", "--user", "root"]).stderr;
+    let warning = report.lines().find(|line| line.starts_with("tab:1: `flock` excludes processes on one host only"));
+    assert!(warning.is_some_and(|line| line.ends_with("(Also on line 2.)")), "{report}");
+}
+
+#[test]
 fn a_crontab_without_entries_is_an_empty_text_and_no_failure() {
     for text in ["", "\n", "# nothing\n\n", "A=1\n"] {
         let said = Folder::with("joe", text).import(&["joe"]);

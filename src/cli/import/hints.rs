@@ -119,7 +119,11 @@ fn of_command(parts: &Parts, typed: &str, note: &mut impl FnMut(Kind, String, St
     if is_cut_short(parts) {
         let what = format!("An unescaped `%` ends the command, so cron ran only `{}`.", shortened(command));
         let meant = document::string(&shortened(&typed.replace("\\%", "%")));
-        note(Kind::Doubtful, what, format!("If the percent signs are part of the command, set `shell = {meant}`."));
+        note(
+            Kind::Doubtful,
+            what,
+            format!("If the percent signs are part of the command, set `shell = {meant}` and remove `stdin`."),
+        );
     }
     if parts.halved {
         let what = r"Debian's cron replaces `\\` with `\` in a command; other crons do not.".to_owned();
@@ -133,6 +137,10 @@ fn of_command(parts: &Parts, typed: &str, note: &mut impl FnMut(Kind, String, St
     if command.contains("/usr/sbin/anacron") {
         let what = "This command does nothing on a host with anacron, because anacron does the work there.".to_owned();
         note(Kind::Doubtful, what, "Keep this line in cron, or disable anacron.".to_owned());
+    }
+    if command.split([' ', '\t', ';', '&', '|', '(']).any(|word| word == "flock" || word.ends_with("/flock")) {
+        let what = "`flock` excludes processes on one host only, but this job can now run on any host.".to_owned();
+        note(Kind::Differs, what, "Set the same `lock` on every job that uses this lock file.".to_owned());
     }
     if command.contains("run-parts") {
         let what =
