@@ -150,7 +150,14 @@ fn an_unusable_address_or_directory_is_reported_with_the_fix() {
         assert!(answer.code == code && answer.stderr.contains(address) && answer.stderr.contains(fix), "{answer:?}");
         assert_eq!(entries(&tmp), [] as [PathBuf; 0]);
     }
-    let answer = Answer::from(Command::new(BINARY).arg("demo").env("TMPDIR", "/no/such/directory").output().unwrap());
-    assert_eq!(answer.code, 71, "{answer:?}");
-    assert!(answer.stderr.contains("/no/such/directory") && answer.stderr.contains("set TMPDIR"), "{answer:?}");
+    let fleet = Fleet::new();
+    fs::create_dir(fleet.folder().join("why?")).unwrap();
+    for name in ["missing", "why?"] {
+        let mut command = Command::new(BINARY);
+        let answer = Answer::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
+        assert!(
+            answer.code == 71 && answer.stderr.contains(name) && answer.stderr.contains("set TMPDIR"),
+            "{answer:?}"
+        );
+    }
 }

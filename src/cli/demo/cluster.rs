@@ -13,6 +13,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::POLL_INTERVAL;
+use crate::config::DatabaseUrl;
 use crate::shim::{Executable, Service};
 
 /// The first host serves the web UI.
@@ -53,9 +54,10 @@ impl Cluster {
         let private = Permissions::from_mode(0o700);
         let directory = tempfile::Builder::new().prefix("cronlatch-demo-").permissions(private).tempdir()?;
         let database = directory.path().join("cronlatch.db");
-        let database = database.to_str().ok_or_else(|| io::Error::other("the path is not valid UTF-8"))?;
+        let url = database.to_str().map(|path| format!("sqlite://{path}"));
+        let url = url.filter(|url| DatabaseUrl::parse(url).is_ok());
         // A JSON string is also a valid TOML string.
-        let url = Value::from(format!("sqlite://{database}"));
+        let url = Value::from(url.ok_or_else(|| io::Error::other("the path cannot be part of a database URL"))?);
         let jobs = jobs(Utc::now().timestamp());
         let hosts = HOSTS.into_iter().map(|name| {
             let http = if name == HOSTS[0] { format!("[http]\nlisten = \"{listen}\"\n\n") } else { String::new() };

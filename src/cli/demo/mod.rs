@@ -33,8 +33,9 @@ const SHOWN_EVENTS: [&str; 5] = ["run.started", "run.succeeded", "run.skipped", 
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Needs no configuration. Starts three daemons, shows jobs competing for a lock, and kills one
-daemon so that another takes over its job. Ctrl-C stops the demo and removes its files.
+Starts three daemons, shows jobs competing for a lock, and kills one daemon so that another
+takes over its job. It reads no configuration and ignores --config. Ctrl-C stops the demo
+and removes its files.
 
 Examples:
   cronlatch demo
@@ -77,7 +78,7 @@ impl Demo {
         let mut signals = signals.map_err(|error| Failure::bug(format!("cannot handle signals: {error}")))?;
         let mut cluster = Cluster::create(self.listen).map_err(|error| {
             let parent = std::env::temp_dir();
-            let fix = "set TMPDIR to a writable directory";
+            let fix = "set TMPDIR to another directory";
             Failure::host(format!("cannot create the demo's files in {}: {error}; {fix}", parent.display()))
         })?;
         let result = tokio::select! {
@@ -162,13 +163,13 @@ fn introduction(address: &str, config: &Path) -> String {
     let config = quoted(config);
     format!(
         "Started three daemons ({}) on a temporary SQLite database.\n\
-         The jobs backup, report and vacuum share one lock. The host that runs {JOB} will crash.\n\n  \
+         The jobs backup, report and vacuum share the lock warehouse. The host that runs {JOB} will crash.\n\n  \
          Web UI:         http://{address}/\n  \
          Lock timeline:  http://{address}/timeline?since=2m\n\n\
          In another terminal, try:\n\n  \
          {alias}export CRONLATCH_CONFIG={config}\n  \
          cronlatch status\n  \
-         cronlatch contention\n  \
+         cronlatch contention --since 2m\n  \
          cronlatch runs {JOB}\n\n\
          Press Ctrl-C to stop. Log times are in UTC.\n\n",
         HOSTS.join(", ")
@@ -183,7 +184,9 @@ fn quoted(path: &Path) -> String {
 /// Formats an event for the terminal, unless it is routine.
 fn log_line(event: &Value) -> Option<String> {
     let field = |name: &str| event[name].as_str();
-    let is_shown = matches!(field("level")?, "WARN" | "ERROR") || SHOWN_EVENTS.contains(&field("event")?);
+    let (name, is_problem) = (field("event")?, matches!(field("level")?, "WARN" | "ERROR"));
+    // The first daemon to start reports `job.stranded` for the jobs of the others.
+    let is_shown = SHOWN_EVENTS.contains(&name) || is_problem && name != "job.stranded";
     let time = field("timestamp")?.get(11..19)?;
     is_shown.then_some(format!("{time}  {}  {}\n", field("host")?, field("message")?))
 }
