@@ -60,8 +60,9 @@ impl Cluster {
     fn run(&self, script: &str) -> String {
         let directory = self.fleet.folder();
         let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
-        let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("exec 2>&1\n{script}")]).current_dir(directory);
+        // The timeout ends a script that waits for something that never happens.
+        let mut shell = Command::new("timeout");
+        shell.args(["120", "sh", "-c", &format!("exec 2>&1\n{script}")]).current_dir(directory);
         shell.env("PATH", path).env("CRONLATCH_CONFIG", self.fleet.config_path("web-1"));
         String::from_utf8(shell.output().unwrap().stdout).unwrap()
     }
@@ -76,7 +77,7 @@ impl Cluster {
         let commands = documented.lines().filter_map(|line| line.strip_prefix("$ "));
         let script = commands.map(|command| {
             let prompt = format!("$ {command}").replace('\'', r"'\''");
-            let wait = if command.ends_with('&') { "until test -e started; do :; done\n" } else { "" };
+            let wait = if command.ends_with('&') { "until test -e started; do sleep 0.05; done\n" } else { "" };
             // `(exit $code)` restores `$?` after the prompt is printed.
             format!("printf '%s\\n' '{prompt}'\n(exit $code)\n{command}\ncode=$?\n{wait}")
         });
@@ -131,7 +132,9 @@ fn parameters_rerun_run_and_env_print_the_documented_output() {
 #[test]
 fn the_lock_command_prints_the_documented_output() {
     let cluster = Cluster::start(&TWO_HOSTS, |schedule| schedule.job("idle", NEVER, "true", &[]));
-    cluster.install("deploy", "touch started; until test -e finished; do sleep 0.05; done");
+    // The process ID is recorded after the command has started.
+    let recorded = "until cronlatch locks | grep -q pid; do sleep 0.05; done";
+    cluster.install("deploy", &format!("{recorded}; touch started; until test -e finished; do sleep 0.05; done"));
     cluster.assert_session(LOCKS, "## Run a command under a lock");
 }
 
@@ -142,7 +145,7 @@ fn status_check_prints_the_documented_output() {
         schedule.job("report", NEVER, "exit 3", &[]).job("sync", NEVER, "true", &[])
     });
     cluster.run("cronlatch trigger backup --wait; cronlatch trigger report --wait; cronlatch pause sync");
-    cluster.run("until cronlatch status --check | grep -q 'is overdue'; do :; done");
+    cluster.run("until cronlatch status --check | grep -q 'is overdue'; do sleep 0.05; done");
     cluster.assert_session(MONITORING, "## Check from a monitoring system");
 }
 
