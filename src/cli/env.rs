@@ -21,6 +21,9 @@ const MASK: &str = "********";
 const TELLING: [&str; 7] = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch env backup
+  cronlatch env backup --reveal")]
 pub(super) struct Env {
     /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]

@@ -48,7 +48,7 @@ pub fn typed(text: &str) -> Result<Typed, String> {
     let meaning = read(text).ok_or_else(|| {
         format!(
             "{text:?} is not a valid time; use a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02 08:00, \
-             2026-12-02, 08:00 or yesterday 08:00) or a duration from now (24h)"
+             2026-12-02, 08:00 or yesterday 08:00) or a duration before or after now (24h)"
         )
     })?;
     Ok(Typed { text: text.to_owned(), meaning })

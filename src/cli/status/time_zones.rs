@@ -8,7 +8,7 @@ use super::super::table::{Column, Fit, table, width};
 use super::super::when;
 use crate::operator::time_zones::TzdataReport;
 
-const ZONES: [Column<'static>; 3] = [("TIME ZONE", Fit::Wraps), ("TZDATA", Fit::Whole), ("SINCE", Fit::Whole)];
+const ZONES: [Column<'static>; 3] = [("TIME ZONE", Fit::Wraps), ("TZDATA", Fit::Whole), ("EFFECTIVE FROM", Fit::Whole)];
 
 pub(super) fn text(report: &TzdataReport) -> String {
     let rows = report.zones.iter().map(|history| {
