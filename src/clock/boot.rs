@@ -13,7 +13,25 @@ pub struct BootInstant(Duration);
 
 impl BootInstant {
     /// Reads the clock.
+    #[cfg(not(test))]
     pub fn now() -> Self {
+        Self::read_kernel_clock()
+    }
+
+    /// In unit tests the clock follows tokio's, so that pausing the runtime also pauses deadlines.
+    #[cfg(test)]
+    pub fn now() -> Self {
+        use std::sync::LazyLock;
+        use std::time::Instant;
+
+        static ORIGIN: LazyLock<(Instant, BootInstant)> =
+            LazyLock::new(|| (Instant::now(), BootInstant::read_kernel_clock()));
+        let (origin, boot) = *ORIGIN;
+        let now = tokio::time::Instant::now().into_std();
+        boot + now.saturating_duration_since(origin) - origin.saturating_duration_since(now)
+    }
+
+    fn read_kernel_clock() -> Self {
         let now = clock_gettime(ClockId::Boottime);
         let secs = u64::try_from(now.tv_sec).expect("CLOCK_BOOTTIME counts up from zero");
         let nanos = u32::try_from(now.tv_nsec).expect("nanoseconds are less than one second");

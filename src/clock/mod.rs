@@ -10,12 +10,14 @@
 //! Rust's `Instant` is `CLOCK_MONOTONIC`, which stands still in suspend
 //! (`clock_gettime(2)`); a lease that was measured with it would outlive its row.
 
+mod backoff;
 mod boot;
 mod database;
 mod human;
 mod pulse;
 mod timer;
 
+pub(crate) use backoff::Backoff;
 pub use boot::BootInstant;
 pub use database::{CarriedClock, DatabaseClock, Expected, Sample, Trust};
 pub use human::{counted, human};

@@ -7,7 +7,9 @@ use crate::clock::{BootInstant, Timer};
 use crate::shim;
 
 /// Wakes to the moment. The runtime's own timers come up to two milliseconds late: they count whole ones, and round up.
-#[derive(Debug)]
+///
+/// `Alarm::default()` uses only the runtime's timers, which a test can pause.
+#[derive(Debug, Default)]
 pub(crate) struct Alarm {
     /// `None` where the kernel had no descriptor left.
     timer: Option<AsyncFd<OwnedFd>>,
