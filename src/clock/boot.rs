@@ -1,18 +1,20 @@
+//! A monotonic clock that keeps running while the machine is suspended.
+
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
-/// An instant of `CLOCK_BOOTTIME`: monotonic, and running while the machine is suspended.
+/// A reading of `CLOCK_BOOTTIME`, which is monotonic and keeps running during suspend.
 ///
-/// It means the same to every process of this machine, and nothing on another one or after a restart.
-/// Subtraction saturates at zero.
+/// Values are comparable between the processes of one machine, but not across machines or reboots. Subtraction
+/// saturates at zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BootInstant(Duration);
 
 impl BootInstant {
-    /// Reads the clock.
+    /// Returns the current time.
     #[cfg(not(test))]
     pub fn now() -> Self {
         Self::read_kernel_clock()
@@ -38,36 +40,32 @@ impl BootInstant {
         Self(Duration::new(secs, nanos))
     }
 
-    /// An instant that never comes.
+    /// A deadline that is never reached.
     pub const NEVER: Self = Self(Duration::MAX);
 
-    /// Time since the machine was started.
+    /// Returns the time elapsed between boot and `self`.
     pub fn since_boot(self) -> Duration {
         self.0
     }
 
-    /// Time passed since `earlier`; zero if `earlier` lies ahead.
+    /// Returns the time elapsed from `earlier` to `self`, or zero if `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// Time left until this instant; zero once it has come.
+    /// Returns the time left until `self`, or zero if it has passed.
     pub fn remaining(self) -> Duration {
         self.since(Self::now())
     }
 
-    /// Whether this instant has come.
+    /// Returns whether `self` has been reached.
     pub fn has_passed(self) -> bool {
         self <= Self::now()
     }
 
-    /// Waits until this instant, however long the machine sleeps in between.
+    /// Waits until `self` is reached. Cancel safe.
     ///
-    /// The wait is cut into slices of at most one second, because the timers of the runtime
-    /// stand still in suspend.
-    ///
-    /// # Cancel safety
-    /// Safe: it holds no state.
+    /// Tokio's timers stop during suspend, so this sleeps for at most one second at a time.
     pub async fn reached(self) {
         loop {
             let left = self.remaining();

@@ -1,29 +1,32 @@
-use std::sync::{Mutex, PoisonError};
+//! Tracks the database server's clock and detects when it steps.
+
+use std::panic::RefUnwindSafe;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::BootInstant;
 
-/// How far a reading may lie from the extrapolation before the database's clock counts as stepped.
-const TOLERANCE: Duration = Duration::from_secs(1);
+/// A sample that deviates from the extrapolated time by more than this indicates a clock step.
+const STEP_TOLERANCE: Duration = Duration::from_secs(1);
 
-/// From which round trip on a reading says too little.
-const VAGUE: Duration = Duration::from_secs(1);
+/// A sample with a longer round trip is too imprecise to detect a step.
+const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
 
-/// One reading of the database's clock.
+/// One reading of the database clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
-    /// Before the request was sent.
+    /// Local time just before the request was sent.
     pub sent: BootInstant,
-    /// When the answer was there.
+    /// Local time at which the response arrived.
     pub received: BootInstant,
-    /// What the database said, somewhere between the two.
+    /// The time that the database reported, read between `sent` and `received`.
     pub at: DateTime<Utc>,
 }
 
-/// The database's now as a host extrapolates it, to be read at the moment of use.
+/// The database time that this host expects. Evaluate it with [`Self::at()`] just before use.
 #[derive(Clone, Copy, Debug)]
 pub struct Expected {
     at: DateTime<Utc>,
@@ -31,141 +34,142 @@ pub struct Expected {
 }
 
 impl Expected {
-    /// An expectation that is true now.
+    /// Creates an expectation that the database clock currently reads `at`.
     pub fn new(at: DateTime<Utc>) -> Self {
         Self { at, as_of: BootInstant::now() }
     }
 
-    /// What it comes to at an instant of this host.
+    /// Returns the expected database time at the local time `boot`.
     pub fn at(self, boot: BootInstant) -> DateTime<Utc> {
         extrapolate((self.as_of, self.at), boot)
     }
 }
 
-/// What a new sample says about the database's clock.
+/// The result of comparing a new sample with the extrapolated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// It goes on as extrapolated.
+    /// No new step was detected.
     Steady,
-    /// It stepped by this many milliseconds (positive: forwards); take-overs of locks that nobody
-    /// released are held back for one longest TTL.
+    /// The clock stepped by this many milliseconds (positive means forward). Takeovers of unreleased locks are
+    /// suspended for the longest TTL.
     Stepped(i64),
 }
 
-/// The database's clock as this host knows it: the last sample and the time since.
+/// An estimate of the database clock: the latest sample plus the time elapsed since.
 ///
-/// Triggers fire by it, so that hosts whose wall clocks differ agree. Before any sample it is the
-/// host's wall clock. Shared by the tick loop (reads), the claims (read) and every call that
-/// brings a sample home (writes).
+/// Triggers fire by this clock, so hosts agree even if their system clocks differ. The scheduler and claims read it,
+/// and every database call that returns a sample updates it.
 #[derive(Debug, Default)]
 pub struct DatabaseClock {
     state: Mutex<State>,
 }
 
+// Every update leaves the state consistent, so it remains usable after a panic.
+impl RefUnwindSafe for DatabaseClock {}
+
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct State {
-    /// The newest sample: what triggers fire by.
-    fire: Option<(BootInstant, DateTime<Utc>)>,
-    /// What a take-over is judged by: left behind on purpose while a step is not believed yet.
-    base: Option<(BootInstant, DateTime<Utc>)>,
-    /// Set by a step; past it the newest sample becomes the base.
-    doubt_until: Option<BootInstant>,
+    /// The latest sample. Triggers fire by it.
+    #[serde(rename = "fire")]
+    latest: Option<(BootInstant, DateTime<Utc>)>,
+    /// The sample that takeovers are checked against. It is not updated while the clock is untrusted.
+    #[serde(rename = "base")]
+    trusted: Option<(BootInstant, DateTime<Utc>)>,
+    /// Set when a step is detected. After this deadline, the next steady sample becomes trusted.
+    #[serde(rename = "doubt_until")]
+    untrusted_until: Option<BootInstant>,
 }
 
 impl DatabaseClock {
-    /// A clock without a sample.
+    /// Creates a clock without a sample.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The clock that this process had when it was another program.
-    pub fn again(CarriedClock(state): CarriedClock) -> Self {
+    /// Restores the clock after a live upgrade.
+    pub fn from_snapshot(ClockSnapshot(state): ClockSnapshot) -> Self {
         Self { state: Mutex::new(state) }
     }
 
-    /// What the next program goes on with.
-    pub fn carried(&self) -> CarriedClock {
-        CarriedClock(*self.lock())
+    /// Returns the state to hand over in a live upgrade.
+    pub fn snapshot(&self) -> ClockSnapshot {
+        ClockSnapshot(*self.state.lock())
     }
 
-    /// Takes a sample in. `longest_ttl` is how long a step is not believed for take-overs. One whose
-    /// answer took longer than a second says too little, unless there is no other.
+    /// Records a sample. If it reveals a step, the clock is untrusted for takeovers for `longest_ttl`.
+    ///
+    /// A sample with a round trip of more than a second is used only if there is no other.
     pub fn sample(&self, sample: Sample, longest_ttl: Duration) -> Trust {
         let round_trip = sample.received.since(sample.sent);
-        let middle = sample.sent + round_trip / 2;
-        let mut state = self.lock();
-        if round_trip > VAGUE {
-            state.fire.get_or_insert((middle, sample.at));
+        let midpoint = sample.sent + round_trip / 2;
+        let mut state = self.state.lock();
+        if round_trip > MAX_ROUND_TRIP {
+            state.latest.get_or_insert((midpoint, sample.at));
             return Trust::Steady;
         }
-        let last = state.fire.replace((middle, sample.at));
-        let goes_on = last.is_none_or(|last| is_within(sample.at - extrapolate(last, middle), round_trip));
-        if goes_on && state.doubt_until.is_some_and(|until| until <= sample.received) {
-            state.doubt_until = None;
-            state.base = None;
+        let last = state.latest.replace((midpoint, sample.at));
+        let is_continuous =
+            last.is_none_or(|last| is_within_tolerance(sample.at - extrapolate(last, midpoint), round_trip));
+        if is_continuous && state.untrusted_until.is_some_and(|until| until <= sample.received) {
+            state.untrusted_until = None;
+            state.trusted = None;
         }
-        let Some(base) = state.base else {
-            state.base = Some((middle, sample.at));
+        let Some(trusted) = state.trusted else {
+            state.trusted = Some((midpoint, sample.at));
             return Trust::Steady;
         };
-        let off = sample.at - extrapolate(base, middle);
-        if is_within(off, round_trip) {
-            state.base = Some((middle, sample.at));
-            state.doubt_until = None;
+        let deviation = sample.at - extrapolate(trusted, midpoint);
+        if is_within_tolerance(deviation, round_trip) {
+            state.trusted = Some((midpoint, sample.at));
+            state.untrusted_until = None;
             return Trust::Steady;
         }
-        if goes_on && state.doubt_until.is_some() {
+        if is_continuous && state.untrusted_until.is_some() {
             return Trust::Steady;
         }
-        let stepped = last.map_or(off, |last| sample.at - extrapolate(last, middle));
-        // A second step makes the wait begin anew.
-        state.doubt_until = Some(sample.received + longest_ttl);
+        let stepped = last.map_or(deviation, |last| sample.at - extrapolate(last, midpoint));
+        // A further step restarts the wait.
+        state.untrusted_until = Some(sample.received + longest_ttl);
         Trust::Stepped(stepped.num_milliseconds())
     }
 
-    /// Whether the clock has stepped, and is not believed yet.
-    pub fn is_doubted(&self) -> bool {
-        self.lock().doubt_until.is_some()
+    /// Returns whether the clock has stepped and is not yet trusted again.
+    pub fn is_untrusted(&self) -> bool {
+        self.state.lock().untrusted_until.is_some()
     }
 
-    /// The database's now, as well as this host can tell; the wall clock before any sample.
+    /// Returns the estimated database time, or the system time before the first sample.
     pub fn now(&self) -> DateTime<Utc> {
-        let fire = self.lock().fire;
-        fire.map_or_else(Utc::now, |base| extrapolate(base, BootInstant::now()))
+        let latest = self.state.lock().latest;
+        latest.map_or_else(Utc::now, |trusted| extrapolate(trusted, BootInstant::now()))
     }
 
-    /// What a claim sends along for the database to compare its own clock with; `None` before any
-    /// sample.
+    /// Returns the time that a claim sends for the database to compare with its own clock, or `None` before the first
+    /// precise sample.
     pub fn expected(&self) -> Option<Expected> {
-        let base = self.lock().base;
-        base.map(|(as_of, at)| Expected { at, as_of })
+        let trusted = self.state.lock().trusted;
+        trusted.map(|(as_of, at)| Expected { at, as_of })
     }
 
-    /// This host's wall clock less the database's clock; `None` before any sample.
+    /// Returns the system time minus the database time, or `None` before the first sample.
     pub fn offset(&self) -> Option<TimeDelta> {
-        let fire = self.lock().fire;
-        fire.map(|base| Utc::now() - extrapolate(base, BootInstant::now()))
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        // Every write leaves the state whole, so a panic elsewhere does not spoil it.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        let latest = self.state.lock().latest;
+        latest.map(|trusted| Utc::now() - extrapolate(trusted, BootInstant::now()))
     }
 }
 
-/// A clock on its way to the program that comes after this one.
+/// The state of a [`DatabaseClock`], serialized for a live upgrade.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct CarriedClock(State);
+pub struct ClockSnapshot(State);
 
-/// Whether a reading goes on as extrapolated.
-fn is_within(off: TimeDelta, round_trip: Duration) -> bool {
-    off.abs().to_std().unwrap_or_default() <= TOLERANCE + round_trip / 2
+fn is_within_tolerance(deviation: TimeDelta, round_trip: Duration) -> bool {
+    deviation.abs().to_std().unwrap_or_default() <= STEP_TOLERANCE + round_trip / 2
 }
 
 fn extrapolate((boot, at): (BootInstant, DateTime<Utc>), now: BootInstant) -> DateTime<Utc> {
-    let forth = TimeDelta::from_std(now.since(boot)).unwrap_or(TimeDelta::MAX);
-    let back = TimeDelta::from_std(boot.since(now)).unwrap_or(TimeDelta::MAX);
-    at.checked_add_signed(forth - back).unwrap_or(at)
+    let forward = TimeDelta::from_std(now.since(boot)).unwrap_or(TimeDelta::MAX);
+    let backward = TimeDelta::from_std(boot.since(now)).unwrap_or(TimeDelta::MAX);
+    at.checked_add_signed(forward - backward).unwrap_or(at)
 }
 
 #[cfg(test)]
@@ -179,17 +183,17 @@ mod tests {
     }
 
     #[test]
-    fn a_wall_clock_that_is_off_does_not_move_the_fire_clock() {
+    fn now_follows_the_database_and_not_the_system_clock() {
         let clock = DatabaseClock::new();
         let ahead = Utc::now() + TimeDelta::hours(3);
         clock.sample(sample(BootInstant::now(), ahead), TTL);
-        let off = clock.now() - ahead;
-        assert!(off >= TimeDelta::zero() && off < TimeDelta::seconds(5), "{off}");
-        assert!(clock.offset().is_some_and(|off| off < TimeDelta::hours(-2)));
+        let deviation = clock.now() - ahead;
+        assert!(deviation >= TimeDelta::zero() && deviation < TimeDelta::seconds(5), "{deviation}");
+        assert!(clock.offset().is_some_and(|deviation| deviation < TimeDelta::hours(-2)));
     }
 
     #[test]
-    fn a_step_is_not_believed_for_take_overs_until_one_ttl_has_gone() {
+    fn a_step_is_untrusted_for_one_ttl() {
         let clock = DatabaseClock::new();
         let boot = BootInstant::now();
         let at = Utc::now();
@@ -206,13 +210,13 @@ mod tests {
     }
 
     #[test]
-    fn a_second_step_makes_the_wait_begin_anew() {
+    fn a_second_step_restarts_the_wait() {
         let clock = DatabaseClock::new();
         let boot = BootInstant::now();
         let at = Utc::now();
-        let read = |after: u64, off: i64| {
+        let read = |after: u64, deviation: i64| {
             let after = Duration::from_secs(after);
-            let on = at + TimeDelta::from_std(after).expect("short") + TimeDelta::seconds(off);
+            let on = at + TimeDelta::from_std(after).expect("short") + TimeDelta::seconds(deviation);
             clock.sample(sample(boot + after, on), TTL)
         };
         assert_eq!(read(0, 0), Trust::Steady);
@@ -220,22 +224,25 @@ mod tests {
         assert_eq!(read(20, 600), Trust::Steady);
         assert_eq!(read(50, 1_200), Trust::Stepped(600_000));
         assert_eq!(read(80, 1_200), Trust::Steady);
-        assert!(clock.is_doubted(), "one TTL after the first step is not enough");
+        assert!(clock.is_untrusted(), "one TTL after the first step is not enough");
         assert_eq!(read(111, 1_200), Trust::Steady);
-        assert!(!clock.is_doubted());
+        assert!(!clock.is_untrusted());
     }
 
     #[test]
-    fn a_sample_whose_answer_took_long_is_only_better_than_none() {
+    fn a_slow_sample_is_used_only_if_there_is_no_other() {
         let clock = DatabaseClock::new();
         let sent = BootInstant::now();
-        let vague = |at| Sample { sent, received: sent + Duration::from_secs(4), at };
-        clock.sample(vague(Utc::now() + TimeDelta::hours(3)), TTL);
-        assert!(clock.offset().is_some_and(|off| off < TimeDelta::hours(-2)), "better than this host's own");
-        assert!(clock.expected().is_none(), "nothing is judged by it");
+        let slow = |at| Sample { sent, received: sent + Duration::from_secs(4), at };
+        clock.sample(slow(Utc::now() + TimeDelta::hours(3)), TTL);
+        assert!(
+            clock.offset().is_some_and(|deviation| deviation < TimeDelta::hours(-2)),
+            "preferred to the system clock"
+        );
+        assert!(clock.expected().is_none(), "not used for takeovers");
         clock.sample(sample(sent, Utc::now()), TTL);
-        clock.sample(vague(Utc::now() + TimeDelta::hours(3)), TTL);
-        assert!(clock.offset().is_some_and(|off| off.abs() < TimeDelta::minutes(1)));
-        assert!(!clock.is_doubted());
+        clock.sample(slow(Utc::now() + TimeDelta::hours(3)), TTL);
+        assert!(clock.offset().is_some_and(|deviation| deviation.abs() < TimeDelta::minutes(1)));
+        assert!(!clock.is_untrusted());
     }
 }

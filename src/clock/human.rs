@@ -1,6 +1,8 @@
+//! Formats durations and counts for messages.
+
 use std::time::Duration;
 
-/// A duration as people read it: one unit with a tenth, or two units; cut off, not rounded.
+/// Formats a duration as `999ms`, `1.2s` or `1h 01m`. The value is truncated, not rounded.
 pub fn human(duration: Duration) -> String {
     let millis = duration.as_millis();
     if millis < 1_000 {
@@ -12,17 +14,17 @@ pub fn human(duration: Duration) -> String {
         return if tenth == 0 { format!("{seconds}s") } else { format!("{seconds}.{tenth}s") };
     }
     let (days, hours, minutes) = (seconds / 86_400, seconds / 3_600 % 24, seconds / 60 % 60);
-    let two = |large: u64, unit: char, small: u64, next: char| {
+    let two_units = |large: u64, unit: char, small: u64, next: char| {
         if small == 0 { format!("{large}{unit}") } else { format!("{large}{unit} {small:02}{next}") }
     };
     match (days, hours) {
-        (0, 0) => two(minutes, 'm', seconds % 60, 's'),
-        (0, _) => two(hours, 'h', minutes, 'm'),
-        _ => two(days, 'd', hours, 'h'),
+        (0, 0) => two_units(minutes, 'm', seconds % 60, 's'),
+        (0, _) => two_units(hours, 'h', minutes, 'm'),
+        _ => two_units(days, 'd', hours, 'h'),
     }
 }
 
-/// A number with its noun, which makes its plural with an s.
+/// Formats a count with a noun that has a regular plural: `1 job`, `2 jobs`.
 pub fn counted(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }

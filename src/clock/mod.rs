@@ -1,25 +1,28 @@
-//! Floor 0: the clocks that the house reads, and nothing else.
+//! Clocks and timers.
 //!
-//! | clock | what it is for |
+//! | Type | Purpose |
 //! |---|---|
-//! | [`BootInstant`] | every local deadline: it is monotonic and goes on while the machine sleeps |
-//! | [`DatabaseClock`] | when triggers fire and whether a take-over may be believed: the last sample of the database's clock, extrapolated by `BootInstant` |
-//! | [`Timer`] | to wake at an instant, not a millisecond or two after it |
-//! | [`Pulse`] | whether a loop still comes round |
+//! | [`BootInstant`] | Local deadlines. Monotonic, and keeps running during suspend. |
+//! | [`DatabaseClock`] | Estimates the database's time, which decides when triggers fire and locks can be taken over. |
+//! | [`Timer`] | Wakes at a deadline without the millisecond or two of delay that other timers add. |
+//! | [`LoopWatchdog`] | Detects a stalled loop. |
 //!
-//! Rust's `Instant` is `CLOCK_MONOTONIC`, which stands still in suspend
-//! (`clock_gettime(2)`); a lease that was measured with it would outlive its row.
+//! Do not measure leases with `std::time::Instant`. It uses `CLOCK_MONOTONIC`, which stops during suspend (see
+//! `clock_gettime(2)`), so a host could consider a lease valid after it has expired in the database.
 
 mod backoff;
 mod boot;
+mod compat;
 mod database;
 mod human;
-mod pulse;
 mod timer;
+mod watchdog;
 
 pub(crate) use backoff::Backoff;
 pub use boot::BootInstant;
-pub use database::{CarriedClock, DatabaseClock, Expected, Sample, Trust};
+#[doc(hidden)]
+pub use compat::*;
+pub use database::{ClockSnapshot, DatabaseClock, Expected, Sample, Trust};
 pub use human::{counted, human};
-pub use pulse::Pulse;
 pub use timer::Timer;
+pub use watchdog::LoopWatchdog;

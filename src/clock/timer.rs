@@ -1,3 +1,5 @@
+//! A pollable timer on `CLOCK_BOOTTIME`.
+
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
@@ -6,34 +8,33 @@ use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, 
 
 use super::BootInstant;
 
-/// A descriptor that is readable from an instant of `CLOCK_BOOTTIME` on: the time-outs of `poll(2)` stand
-/// still while the machine sleeps.
+/// A timerfd that becomes readable at a [`BootInstant`]. Unlike a `poll(2)` timeout, it counts time in suspend.
 #[derive(Debug)]
 pub struct Timer(OwnedFd);
 
 impl Timer {
-    /// One that is not set.
+    /// Creates a disarmed timer.
     pub fn new() -> io::Result<Self> {
         Ok(Self(timerfd_create(TimerfdClockId::Boottime, TimerfdFlags::CLOEXEC | TimerfdFlags::NONBLOCK)?))
     }
 
-    /// Sets the instant; `None` or one that never comes for no instant at all.
+    /// Sets the deadline. `None` or [`BootInstant::NEVER`] disarms the timer.
     pub fn set(&self, at: Option<BootInstant>) -> io::Result<()> {
         Self::set_descriptor(&self.0, at)
     }
 
-    /// The same for one that is in other hands.
+    /// Like [`Self::set`], for a timerfd that is owned elsewhere.
     pub fn set_descriptor(timer: impl AsFd, at: Option<BootInstant>) -> io::Result<()> {
-        const NOTHING: Timespec = Timespec { tv_sec: 0, tv_nsec: 0 };
+        const ZERO: Timespec = Timespec { tv_sec: 0, tv_nsec: 0 };
         let spec = |at: BootInstant| {
             let since = at.since_boot();
+            // `NEVER` overflows `i64`, which disarms the timer.
             let tv_sec = i64::try_from(since.as_secs()).ok()?;
-            // All zeros would switch it off.
+            // An all-zero value would disarm it too.
             Some(Timespec { tv_sec, tv_nsec: i64::from(since.subsec_nanos()).max(1) })
         };
-        let it_value = at.and_then(spec).unwrap_or(NOTHING);
-        let it_value = if at == Some(BootInstant::NEVER) { NOTHING } else { it_value };
-        timerfd_settime(timer, TimerfdTimerFlags::ABSTIME, &Itimerspec { it_interval: NOTHING, it_value })?;
+        let it_value = at.and_then(spec).unwrap_or(ZERO);
+        timerfd_settime(timer, TimerfdTimerFlags::ABSTIME, &Itimerspec { it_interval: ZERO, it_value })?;
         Ok(())
     }
 }
