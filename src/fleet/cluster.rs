@@ -1,27 +1,26 @@
+//! Cluster names.
+
 use std::fmt;
 
 use super::label::{InvalidLabel, Label};
 
-/// The name of a cluster: all hosts that share one set of tables. It is written as a [`Label`] is.
+/// The name shared by all hosts that use the same database. It has the syntax of a [`Label`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterName(Label);
 
-/// Why a text can't name a cluster.
+/// The reason a string is not a valid cluster name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidClusterName {
-    /// Nothing there, or more than [`Label::MAX_CHARS`].
+    /// It is empty or longer than [`Label::MAX_CHARS`].
     #[error("A cluster name must have 1 to 64 characters, but this one has {0}.")]
     Length(usize),
-    /// A character that lists and metrics could not show.
+    /// It contains a character that lists and metrics cannot represent.
     #[error("A cluster name cannot contain {0:?}. Use only letters, digits, '-', '_', '.', ':' and '='.")]
     Forbidden(char),
 }
 
 impl ClusterName {
-    /// Checks a name.
-    ///
-    /// # Errors
-    /// [`InvalidClusterName`] says what is wrong with it.
+    /// Validates a cluster name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidClusterName> {
         Label::new(name).map(Self).map_err(|error| match error {
             InvalidLabel::Length(chars) => InvalidClusterName::Length(chars),
@@ -29,7 +28,7 @@ impl ClusterName {
         })
     }
 
-    /// The name.
+    /// Returns the name.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }

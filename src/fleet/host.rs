@@ -1,3 +1,5 @@
+//! Host names, daemon instance IDs and rows of the `hosts` table.
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -8,32 +10,29 @@ use uuid::Uuid;
 
 use super::Label;
 
-/// The name of a host: 1 to 64 characters, no `/`, `@`, white space or control characters.
+/// A host name: 1 to 64 characters, without `/`, `@`, whitespace or control characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HostName(String);
 
-/// Why a text can't name a host.
+/// The reason a string is not a valid host name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHostName {
-    /// Nothing there.
+    /// It is empty.
     #[error("A host name cannot be empty.")]
     Empty,
-    /// More than [`HostName::MAX_CHARS`].
+    /// It is longer than [`HostName::MAX_CHARS`].
     #[error("A host name can have at most 64 characters, but this one has {0}.")]
     TooLong(usize),
-    /// A character that owners and targets use as a separator, or that can't be shown.
+    /// It contains an unprintable character, or one that is a separator in lock owners and targets.
     #[error("A host name cannot contain {0:?}. Do not use '/', '@', whitespace or control characters.")]
     Forbidden(char),
 }
 
 impl HostName {
-    /// The longest name, in characters.
+    /// The maximum length in characters.
     pub const MAX_CHARS: usize = 64;
 
-    /// Checks a name.
-    ///
-    /// # Errors
-    /// [`InvalidHostName`] says what is wrong with it.
+    /// Validates a host name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidHostName> {
         let name = name.into();
         if name.is_empty() {
@@ -49,7 +48,7 @@ impl HostName {
         Ok(Self(name))
     }
 
-    /// The name.
+    /// Returns the name.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -61,23 +60,22 @@ impl fmt::Display for HostName {
     }
 }
 
-/// One start of the daemon on one host.
+/// Identifies one start of the daemon on one host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InstanceId(Uuid);
 
 impl InstanceId {
-    /// A new one, different from all others, and greater than those that were there before, as far as clocks agree
-    /// (RFC 9562, version 7).
+    /// Generates a unique ID. It is a version 7 UUID (RFC 9562), so later IDs sort higher as far as clocks agree.
     pub fn generate() -> Self {
         Self(Uuid::now_v7())
     }
 
-    /// Wraps what a table holds.
+    /// Wraps an ID read from the database.
     pub fn from_uuid(id: Uuid) -> Self {
         Self(id)
     }
 
-    /// The UUID.
+    /// Returns the UUID.
     pub fn as_uuid(&self) -> &Uuid {
         &self.0
     }
@@ -89,37 +87,37 @@ impl fmt::Display for InstanceId {
     }
 }
 
-/// A live daemon as the table `hosts` shows it.
+/// A daemon as recorded in the `hosts` table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostRow {
-    /// Which start of the daemon.
+    /// The daemon instance.
     pub instance: InstanceId,
-    /// Its host's name.
+    /// The name of its host.
     pub name: HostName,
-    /// Its version of cronlatch.
+    /// Its cronlatch version.
     pub version: String,
-    /// What it can do, as far as this version takes the words.
+    /// Its labels, omitting any that are not valid in this version.
     pub labels: BTreeSet<Label>,
-    /// What its schedule hashes to: hosts that differ here read different files.
+    /// The digest of its jobs. Hosts with different digests have different job definitions.
     pub schedule_digest: String,
-    /// Its wall clock less the database's, in milliseconds; `None` before its first sample.
+    /// Its system time minus the database time, in milliseconds. `None` before its first clock sample.
     pub clock_offset_ms: Option<i64>,
-    /// Whether it takes no new runs.
+    /// Whether it has stopped accepting new runs.
     pub draining: bool,
-    /// When it started, by the database's clock.
+    /// Its start time, by the database clock.
     pub started_at: DateTime<Utc>,
-    /// Its last beat, by the database's clock.
+    /// The time of its last heartbeat, by the database clock.
     pub seen_at: DateTime<Utc>,
-    /// How long after a beat it counts as living.
+    /// How long after a heartbeat it is considered alive.
     pub stale_after: Duration,
 }
 
 impl HostRow {
-    /// Whether it counted as living at an instant, as far as its last beat tells.
-    pub fn lived_at(&self, at: DateTime<Utc>) -> bool {
-        // Negative, and so no length, if it was seen later.
-        let unseen = (at - self.seen_at).to_std().unwrap_or_default();
-        self.started_at <= at && unseen < self.stale_after
+    /// Returns whether the daemon was alive at `at`, based on its start time and last heartbeat.
+    pub fn was_alive_at(&self, at: DateTime<Utc>) -> bool {
+        // If the last heartbeat is later than `at`, the negative difference becomes zero.
+        let since_heartbeat = (at - self.seen_at).to_std().unwrap_or_default();
+        self.started_at <= at && since_heartbeat < self.stale_after
     }
 }
 
@@ -128,13 +126,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_two_instances_the_later_one_is_greater() {
+    fn instance_ids_increase() {
         let instances: Vec<_> = (0..100).map(|_| InstanceId::generate()).collect();
         assert!(instances.is_sorted_by(|a, b| a < b));
     }
 
     #[test]
-    fn separators_are_refused() {
+    fn rejects_separators_and_long_names() {
         assert_eq!(HostName::new("a/b"), Err(InvalidHostName::Forbidden('/')));
         assert_eq!(HostName::new("a@b"), Err(InvalidHostName::Forbidden('@')));
         assert_eq!(HostName::new("ä".repeat(65)), Err(InvalidHostName::TooLong(65)));

@@ -1,30 +1,29 @@
+//! Host labels, which jobs use to select hosts.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A word that says what a host can do: letters, digits, `-`, `_`, `.`, `:` and `=`.
+/// A tag that describes a host's capabilities. It consists of letters, digits, `-`, `_`, `.`, `:` and `=`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Label(String);
 
-/// Why a text is no label.
+/// The reason a string is not a valid label.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLabel {
-    /// Nothing there, or more than [`Label::MAX_CHARS`].
+    /// It is empty or longer than [`Label::MAX_CHARS`].
     #[error("A label must have 1 to 64 characters, but this one has {0}.")]
     Length(usize),
-    /// A character that lists and metrics could not show.
+    /// It contains a character that lists and metrics cannot represent.
     #[error("A label cannot contain {0:?}. Use only letters, digits, '-', '_', '.', ':' and '='.")]
     Forbidden(char),
 }
 
 impl Label {
-    /// The longest label, in characters.
+    /// The maximum length in characters.
     pub const MAX_CHARS: usize = 64;
 
-    /// Checks a label.
-    ///
-    /// # Errors
-    /// [`InvalidLabel`] says what is wrong with it.
+    /// Validates a label.
     pub fn new(label: impl Into<String>) -> Result<Self, InvalidLabel> {
         let label = label.into();
         let chars = label.chars().count();
@@ -37,7 +36,7 @@ impl Label {
         }
     }
 
-    /// The word.
+    /// Returns the label.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,10 +1,11 @@
-//! Floor 1: the words of the hosts. Pure.
+//! Types that identify and select hosts. This module does no I/O.
 //!
-//! A *host* is a machine by name, an *instance* one start of the daemon on it; several daemons of one
-//! name are normal with SQLite, so nothing rests on the host's name. A *cluster* is all hosts that share one set of
-//! tables; it may have a name, so that no host of another one takes part by mistake.
+//! A *host* is a named machine, and an *instance* is one start of the daemon on it. Host names are not unique: with
+//! SQLite, several daemons normally share one, so correctness never depends on them. A *cluster* is all hosts that
+//! share a database. Naming it keeps a host of another cluster from joining by mistake.
 
 mod cluster;
+mod compat;
 mod host;
 mod label;
 mod pattern;

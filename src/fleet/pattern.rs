@@ -1,21 +1,23 @@
+//! Wildcard patterns for a job's `hosts` key.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use wildmatch::WildMatch;
 
 use super::HostName;
 
-/// Names of hosts as a job asks for them: a name in which `*` stands for any characters, none
-/// included, and `?` for one. Case counts, as it does in names.
+/// A case-sensitive host name pattern. `*` matches zero or more characters, and `?` matches exactly one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HostPattern(String);
 
-/// Why a text can't match hosts.
+/// The reason a string is not a valid host pattern.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHostPattern {
-    /// Nothing there, or more than [`HostPattern::MAX_CHARS`].
+    /// It is empty or longer than [`HostPattern::MAX_CHARS`].
     #[error("A host pattern must have 1 to 128 characters, but this one has {0}.")]
     Length(usize),
-    /// A character that no host name holds, so that it would never match.
+    /// It contains a character that is not allowed in host names, or unsupported glob syntax (brackets or braces).
     #[error(
         "This pattern can never match because host names cannot contain {0:?}. Use a host name, with `*` and `?` as \
          wildcards."
@@ -24,13 +26,10 @@ pub enum InvalidHostPattern {
 }
 
 impl HostPattern {
-    /// The longest pattern, in characters.
+    /// The maximum length in characters.
     pub const MAX_CHARS: usize = 128;
 
-    /// Checks a pattern.
-    ///
-    /// # Errors
-    /// [`InvalidHostPattern`] says what is wrong with it.
+    /// Validates a pattern.
     pub fn new(pattern: impl Into<String>) -> Result<Self, InvalidHostPattern> {
         let pattern = pattern.into();
         let chars = pattern.chars().count();
@@ -45,37 +44,14 @@ impl HostPattern {
         }
     }
 
-    /// The pattern as typed.
+    /// Returns the pattern as written.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether a host is meant.
+    /// Returns whether the pattern matches the whole host name.
     pub fn matches(&self, host: &HostName) -> bool {
-        let pattern: Vec<char> = self.0.chars().collect();
-        let name: Vec<char> = host.as_str().chars().collect();
-        let (mut at, mut seen) = (0, 0);
-        // Where the last star stands, and how much of the name it has taken so far.
-        let mut star: Option<(usize, usize)> = None;
-        while seen < name.len() {
-            match pattern.get(at) {
-                Some('*') => {
-                    star = Some((at, seen));
-                    at += 1;
-                }
-                Some(c) if *c == '?' || *c == name[seen] => {
-                    at += 1;
-                    seen += 1;
-                }
-                _ => {
-                    let Some((place, taken)) = star else { return false };
-                    star = Some((place, taken + 1));
-                    at = place + 1;
-                    seen = taken + 1;
-                }
-            }
-        }
-        pattern[at..].iter().all(|c| *c == '*')
+        WildMatch::new(&self.0).matches(host.as_str())
     }
 }
 
@@ -102,6 +78,7 @@ mod tests {
             ("*-eu-*", "web-us-eu-3"),
             ("db?", "db1"),
             ("*a*b", "xaxbxb"),
+            ("a**?", "aä"),
         ] {
             assert!(matches(pattern, host), "{pattern} {host}");
         }
@@ -113,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_match_no_host_is_refused() {
+    fn rejects_invalid_patterns() {
         for pattern in ["", "web 1", "web/1", "web-[12]", "{a,b}"] {
             assert!(HostPattern::new(pattern).is_err(), "{pattern}");
         }
