@@ -1,60 +1,64 @@
+//! Validates database URLs and redacts the passwords in them.
+
 use std::borrow::Cow;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-/// The shared database. `Debug` and `Display` never show a password.
+use super::document::closest_match;
+
+/// The location of the shared database. `Debug` and `Display` never show a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DatabaseUrl {
     /// A PostgreSQL server, for any number of hosts.
     Postgres(PostgresUrl),
-    /// A SQLite file, for the daemons of one machine; an absolute path.
+    /// The absolute path of a SQLite file, for the daemons of one machine.
     Sqlite(PathBuf),
 }
 
-/// The URL of a PostgreSQL server; it may hold a password.
+/// The URL of a PostgreSQL server. It may contain a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PostgresUrl(String);
 
-/// Why a text is no database. The messages quote nothing of it but the name of a parameter.
+/// The reason a database URL is invalid. Messages quote at most a parameter name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidDatabaseUrl {
-    /// Neither of the two databases.
+    /// The scheme is missing or unsupported.
     #[error("This is not a PostgreSQL or SQLite URL.")]
     Scheme,
-    /// Nothing behind the scheme.
+    /// Nothing follows the scheme.
     #[error("The URL does not specify a database.")]
     Empty,
-    /// A space, a line feed, NUL.
+    /// The URL contains whitespace or a control character.
     #[error("The URL contains whitespace or control characters.")]
     Space,
-    /// Not a number where the port belongs: as a rule a password with a `/` or `#` in it.
+    /// The port is not a number, usually because the password contains `/` or `#`.
     #[error("The port is not a valid number.")]
     Port,
-    /// `@`, `#`, `/` or `?` where it ends the user and password too early or too late.
+    /// An unescaped `@`, `#`, `/` or `?` makes the end of the credentials ambiguous.
     #[error("The user name, the password or a parameter contains an unescaped '@', '#', '/' or '?'.")]
     Unescaped,
-    /// A parameter that the driver would ignore, and with it what the writer relies on.
+    /// A parameter is unknown. The driver would silently ignore it.
     #[error("Unknown URL parameter `{0}`.")]
     Parameter(String),
-    /// A parameter without a name that can be shown: it may be a piece of a password.
+    /// A parameter is malformed. It is not quoted because it may be part of a password.
     #[error("A URL parameter is not in the form `NAME=VALUE`.")]
     NoParameter,
-    /// A path that starts at the current directory, which is another one for each caller.
+    /// The SQLite path is relative, so it would depend on each caller's working directory.
     #[error("The database path must be absolute.")]
     Relative,
-    /// SQLite in memory.
+    /// The URL names an in-memory SQLite database.
     #[error("An in-memory database cannot be shared between processes.")]
     Memory,
-    /// `?mode=...`.
+    /// A SQLite URL has parameters, such as `?mode=...`.
     #[error("A SQLite URL cannot have parameters, because cronlatch sets them itself.")]
     SqliteParameters,
 }
 
 impl InvalidDatabaseUrl {
-    /// What to do about it.
+    /// Returns the suggested fix.
     pub fn remedy(&self) -> Cow<'static, str> {
         let remedy = match self {
-            Self::Parameter(name) => return Cow::Owned(remedy_of_parameter(name)),
+            Self::Parameter(name) => return Cow::Owned(parameter_remedy(name)),
             Self::Scheme | Self::Empty => "Use \"postgres://USER@HOST/DATABASE\" or \"sqlite:///PATH/TO/FILE.db\".",
             Self::Space => "Remove them. In a password, encode a space as %20.",
             Self::Port => "Use `HOST:PORT`. In a password, encode / as %2F, # as %23, ? as %3F, : as %3A and @ as %40.",
@@ -69,7 +73,7 @@ impl InvalidDatabaseUrl {
 }
 
 impl DatabaseUrl {
-    /// Whether it holds a password.
+    /// Returns whether the URL contains a password.
     pub fn has_password(&self) -> bool {
         match self {
             Self::Postgres(url) => {
@@ -80,25 +84,30 @@ impl DatabaseUrl {
         }
     }
 
-    /// Checks a URL.
-    ///
-    /// # Errors
-    /// [`InvalidDatabaseUrl`] says what is wrong with it.
+    /// Parses and validates a URL.
     pub fn parse(url: &str) -> Result<Self, InvalidDatabaseUrl> {
         if url.starts_with("sqlite:") && url.contains(":memory:") {
             return Err(InvalidDatabaseUrl::Memory);
         }
         let (scheme, rest) = url.split_once("://").ok_or(InvalidDatabaseUrl::Scheme)?;
         match scheme {
-            "sqlite" => sqlite(rest),
-            "postgres" | "postgresql" => postgres(url, rest),
+            "sqlite" => parse_sqlite(rest),
+            "postgres" | "postgresql" => parse_postgres(url, rest),
             _ => Err(InvalidDatabaseUrl::Scheme),
+        }
+    }
+
+    /// Returns the path of a SQLite database, or `None` for PostgreSQL.
+    pub fn sqlite_path(&self) -> Option<&Path> {
+        match self {
+            Self::Sqlite(path) => Some(path),
+            Self::Postgres(_) => None,
         }
     }
 }
 
-/// The path is taken as it stands: `%20` is not a space.
-fn sqlite(path: &str) -> Result<DatabaseUrl, InvalidDatabaseUrl> {
+/// The path is not percent-decoded.
+fn parse_sqlite(path: &str) -> Result<DatabaseUrl, InvalidDatabaseUrl> {
     match path {
         "" => Err(InvalidDatabaseUrl::Empty),
         path if path.contains('?') => Err(InvalidDatabaseUrl::SqliteParameters),
@@ -108,27 +117,27 @@ fn sqlite(path: &str) -> Result<DatabaseUrl, InvalidDatabaseUrl> {
     }
 }
 
-fn postgres(url: &str, rest: &str) -> Result<DatabaseUrl, InvalidDatabaseUrl> {
+fn parse_postgres(url: &str, rest: &str) -> Result<DatabaseUrl, InvalidDatabaseUrl> {
     if rest.is_empty() {
         return Err(InvalidDatabaseUrl::Empty);
     }
     if rest.chars().any(|c| c.is_whitespace() || c.is_control()) {
         return Err(InvalidDatabaseUrl::Space);
     }
-    // A password with an unescaped `/`, `?` or `#` ends the authority; what is left of it can look
-    // like HOST:PORT, and its end like a path or a parameter.
-    let (authority, behind) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    if rest.contains('#') || behind.contains('@') || authority.matches('@').count() > 1 {
+    // An unescaped `/`, `?` or `#` in a password ends the authority early. The first part can then look like HOST:PORT,
+    // and the rest like a path or a parameter.
+    let (authority, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    if rest.contains('#') || tail.contains('@') || authority.matches('@').count() > 1 {
         return Err(InvalidDatabaseUrl::Unescaped);
     }
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     match port_of(host) {
         Some(port) if port.parse::<u16>().is_err() => Err(InvalidDatabaseUrl::Port),
-        _ => refuse_parameters(behind).map(|()| DatabaseUrl::Postgres(PostgresUrl(url.to_owned()))),
+        _ => validate_parameters(tail).map(|()| DatabaseUrl::Postgres(PostgresUrl(url.to_owned()))),
     }
 }
 
-/// What the driver (sqlx 0.9) knows, without other spellings of the same.
+/// The parameters that the driver (sqlx 0.9) supports and that messages list.
 const PARAMETERS: [&str; 12] = [
     "sslmode",
     "sslrootcert",
@@ -146,9 +155,9 @@ const PARAMETERS: [&str; 12] = [
 const OTHER_PARAMETERS: [&str; 6] =
     ["ssl-mode", "ssl-root-cert", "ssl-ca", "ssl-cert", "ssl-key", "statement-cache-capacity"];
 
-/// The driver ignores what it doesn't know: `ssl_mode=verify-full` would verify nothing.
-fn refuse_parameters(behind: &str) -> Result<(), InvalidDatabaseUrl> {
-    let query = behind.split_once('?').map_or("", |(_, query)| query);
+/// The driver ignores unknown parameters, so a typo such as `ssl_mode=verify-full` would disable verification.
+fn validate_parameters(tail: &str) -> Result<(), InvalidDatabaseUrl> {
+    let query = tail.split_once('?').map_or("", |(_, query)| query);
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         match parameter.split_once('=') {
             Some((name, _)) if is_known_parameter(name) => {}
@@ -161,40 +170,29 @@ fn refuse_parameters(behind: &str) -> Result<(), InvalidDatabaseUrl> {
     Ok(())
 }
 
-/// `options[NAME]` is one setting of the server.
+/// `options[NAME]` sets one server parameter.
 fn is_known_parameter(name: &str) -> bool {
     let is_option = name.strip_prefix("options[").and_then(|name| name.strip_suffix(']')).is_some_and(is_harmless);
     is_option || PARAMETERS.contains(&name) || OTHER_PARAMETERS.contains(&name)
 }
 
-fn remedy_of_parameter(name: &str) -> String {
-    // One far longer than any is near to none, and would take long to compare.
+fn parameter_remedy(name: &str) -> String {
+    // A very long name is not a typo, and would be slow to compare.
     let known = PARAMETERS.iter().chain(&OTHER_PARAMETERS).filter(|_| name.len() <= 64);
-    let near = known.map(|known| (strsim::osa_distance(known, name), known)).min_by_key(|(distance, _)| *distance);
-    match near {
-        Some((distance, near)) if distance <= name.chars().count().div_ceil(3) => format!("Did you mean `{near}`?"),
-        _ => format!("Remove it. Supported parameters: {}.", PARAMETERS.join(", ")),
+    match closest_match(name, known.copied()) {
+        Some(near) => format!("Did you mean `{near}`?"),
+        None => format!("Remove it. Supported parameters: {}.", PARAMETERS.join(", ")),
     }
 }
 
-/// What stands behind the colon of `HOST:PORT`; the colons of `[::1]` are the host's.
+/// Returns the port of `HOST:PORT`, ignoring the colons in an IPv6 address such as `[::1]`.
 fn port_of(host: &str) -> Option<&str> {
-    let behind = host.rsplit_once(']').map_or(host, |(_, behind)| behind);
-    behind.rsplit_once(':').map(|(_, port)| port)
-}
-
-impl DatabaseUrl {
-    /// The file, if it is SQLite.
-    pub fn sqlite_path(&self) -> Option<&Path> {
-        match self {
-            Self::Sqlite(path) => Some(path),
-            Self::Postgres(_) => None,
-        }
-    }
+    let tail = host.rsplit_once(']').map_or(host, |(_, tail)| tail);
+    tail.rsplit_once(':').map(|(_, port)| port)
 }
 
 impl PostgresUrl {
-    /// The whole URL, password included. For opening connections only.
+    /// Returns the full URL, including the password. Use it only to open connections.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -221,10 +219,9 @@ impl fmt::Display for DatabaseUrl {
     }
 }
 
-/// A URL with nothing in it that could be a password, also if it is not a URL at all.
+/// Hides everything that could be a password, even if `url` is malformed.
 ///
-/// It goes by what is known to be harmless, not by where a password belongs: people put them
-/// unescaped where they spoil the syntax.
+/// Only parts that are known to be harmless are kept, because an unescaped password can end up anywhere in the URL.
 pub(super) fn redact(url: &str) -> String {
     const HIDDEN: &str = "***";
     let Some((scheme, rest)) = url.split_once("://") else {
@@ -239,16 +236,16 @@ pub(super) fn redact(url: &str) -> String {
         None if is_harmless(user) => format!("{user}@"),
         _ => format!("{HIDDEN}@"),
     });
-    let (place, query) = rest.split_once('?').map_or((rest, None), |(place, query)| (place, Some(query)));
-    let host = place.split('/').next().unwrap_or_default();
-    let clear = port_of(host).is_none_or(|port| port.parse::<u16>().is_ok()) && !place.contains('#');
-    let place = if clear || scheme == "sqlite" { place } else { HIDDEN };
+    let (address, query) = rest.split_once('?').map_or((rest, None), |(address, query)| (address, Some(query)));
+    let host = address.split('/').next().unwrap_or_default();
+    let is_safe = port_of(host).is_none_or(|port| port.parse::<u16>().is_ok()) && !address.contains('#');
+    let address = if is_safe || scheme == "sqlite" { address } else { HIDDEN };
     let query = query.map(|query| format!("?{}", query.split('&').map(redact_parameter).collect::<Vec<_>>().join("&")));
-    format!("{scheme}://{}{place}{}", user.unwrap_or_default(), query.unwrap_or_default())
+    format!("{scheme}://{}{address}{}", user.unwrap_or_default(), query.unwrap_or_default())
 }
 
-fn is_harmless(user: &str) -> bool {
-    user.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '%'))
+fn is_harmless(text: &str) -> bool {
+    text.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '%'))
 }
 
 fn redact_parameter(parameter: &str) -> String {
@@ -266,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_databases_are_known() {
+    fn accepts_postgres_and_sqlite() {
         for url in ["postgres://u@h/d", "postgresql:///d?host=/run/postgresql", "postgres://u:p@[::1]:5432/d"] {
             assert!(matches!(DatabaseUrl::parse(url), Ok(DatabaseUrl::Postgres(_))), "{url}");
         }
@@ -274,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn rejects_invalid_urls() {
         use InvalidDatabaseUrl::{
             Empty, Memory, NoParameter, Port, Relative, Scheme, Space, SqliteParameters, Unescaped,
         };
@@ -305,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_that_the_driver_would_ignore_is_refused_without_its_value() {
+    fn rejects_an_unknown_parameter_without_showing_its_value() {
         for (parameter, remedy) in [
             ("ssl_mode", "Did you mean `sslmode`?"),
             ("sslmod", "Did you mean `sslmode`?"),
@@ -324,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn no_spelling_of_a_password_is_shown() {
+    fn never_shows_a_password() {
         for url in [
             "postgres://u:hunter2@h/d",
             "postgres://u:hun@ter2:hunter2@h:5432/d?sslmode=require",
@@ -347,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_secret_stays_readable() {
+    fn redaction_keeps_harmless_parts() {
         let url = "postgres://cronlatch:x@db.internal:5432/cronlatch?sslmode=verify-full";
         assert_eq!(redact(url), "postgres://cronlatch:***@db.internal:5432/cronlatch?sslmode=verify-full");
     }

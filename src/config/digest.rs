@@ -1,3 +1,8 @@
+//! Hashes job definitions so that hosts can detect that their configurations differ.
+//!
+//! Hosts of different versions compare digests, so the digest of an existing job must never change. A key that is
+//! introduced later is therefore hashed only if it differs from its default.
+
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 use std::hash::Hasher;
@@ -10,79 +15,79 @@ use crate::job::{
     PingUrl, ProcessSetup, Retries, RunOn, Stdin, SuccessCodes, Umask,
 };
 
-/// A short name for what something says: equal on all hosts that say the same.
+/// A hash of one or more job definitions, equal on all hosts with the same definitions.
 ///
-/// It serves to notice a difference, not to resist one that was made on purpose.
+/// It detects accidental differences and does not resist deliberate collisions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Digest(u64);
 
-/// The keys of the hash. Hosts of different versions compare digests: never change them.
+/// The SipHash keys. Never change them.
 const KEYS: (u64, u64) = (0x6372_6f6e_6c61_7463, 0x685f_6469_6765_7374);
 
 impl Digest {
-    /// The digest of everything that changes what a job does or when: not its description, and not the
-    /// default of `catch_up_max_age`, which depends on the moment of reading, so that `max_age` is only
-    /// there if it was typed.
+    /// Hashes everything that affects what a job does or when it runs, which excludes its description.
+    ///
+    /// Pass `max_age` only if `catch_up_max_age` is set explicitly, because its default depends on the load time.
     pub fn of_job(job: &Job, max_age: Option<Duration>) -> Self {
-        let mut canon = Canon::of_a_job();
-        canon.add("name", &job.name);
-        canon.add("enabled", job.enabled);
-        job.schedule.canon().iter().for_each(|(name, value)| canon.add(name, value));
-        job.command.argv().iter().for_each(|argument| canon.add("argument", argument));
-        canon.add("lock", &job.resource);
-        canon.add("ttl_ms", job.timing.ttl().as_millis());
-        canon.add("heartbeat_ms", job.timing.heartbeat().as_millis());
-        canon.add("kill_grace_ms", job.timing.kill_grace().as_millis());
+        let mut builder = DigestBuilder::for_job();
+        builder.add("name", &job.name);
+        builder.add("enabled", job.enabled);
+        job.schedule.canon().iter().for_each(|(name, value)| builder.add(name, value));
+        job.command.argv().iter().for_each(|argument| builder.add("argument", argument));
+        builder.add("lock", &job.resource);
+        builder.add("ttl_ms", job.timing.ttl().as_millis());
+        builder.add("heartbeat_ms", job.timing.heartbeat().as_millis());
+        builder.add("kill_grace_ms", job.timing.kill_grace().as_millis());
         match job.overlap {
-            Overlap::Skip => canon.add("overlap", "skip"),
-            Overlap::Wait(wait_for) => canon.add("wait_for_ms", wait_for.as_millis()),
-            Overlap::Replace(wait_for) => canon.add("replace_within_ms", wait_for.as_millis()),
+            Overlap::Skip => builder.add("overlap", "skip"),
+            Overlap::Wait(wait_for) => builder.add("wait_for_ms", wait_for.as_millis()),
+            Overlap::Replace(wait_for) => builder.add("replace_within_ms", wait_for.as_millis()),
         }
-        job.timeout.iter().for_each(|timeout| canon.add("timeout_ms", timeout.as_millis()));
+        job.timeout.iter().for_each(|timeout| builder.add("timeout_ms", timeout.as_millis()));
         for (name, value) in &job.env {
-            canon.add("variable", name);
-            canon.add("value", value);
+            builder.add("variable", name);
+            builder.add("value", value);
         }
-        job.directory.iter().for_each(|directory| canon.add("directory", directory.display()));
+        job.directory.iter().for_each(|directory| builder.add("directory", directory.display()));
         match job.on_crash {
-            OnCrash::Record => canon.add("on_crash", "record"),
-            OnCrash::Rerun { max } => canon.add("max_reruns", max),
+            OnCrash::Record => builder.add("on_crash", "record"),
+            OnCrash::Rerun { max } => builder.add("max_reruns", max),
         }
-        canon.add("start_deadline_ms", job.start_deadline.as_millis());
-        canon.add_catch_up(job.catch_up);
-        max_age.iter().for_each(|age| canon.add("catch_up_max_age_ms", age.as_millis()));
-        canon.add_placement(job);
-        canon.add_parameters(&job.parameters);
-        canon.add_process(&job.process);
-        canon.add_outcome(job);
-        canon.add_output(&job.output);
-        job.notices.iter().for_each(|notices| canon.add_notices(notices));
-        canon.add_some("alert_if_no_success_ms", job.alert_if_no_success.map(|after| after.as_millis()));
-        canon.digest()
+        builder.add("start_deadline_ms", job.start_deadline.as_millis());
+        builder.add_catch_up(job.catch_up);
+        max_age.iter().for_each(|age| builder.add("catch_up_max_age_ms", age.as_millis()));
+        builder.add_placement(job);
+        builder.add_parameters(&job.parameters);
+        builder.add_process(&job.process);
+        builder.add_outcome(job);
+        builder.add_output(&job.output);
+        job.notices.iter().for_each(|notices| builder.add_notices(notices));
+        builder.add_some("alert_if_no_success_ms", job.alert_if_no_success.map(|after| after.as_millis()));
+        builder.digest()
     }
 }
 
-/// Collects what a digest stands for.
+/// Builds the canonical text that is hashed.
 #[derive(Debug, Default)]
-pub struct Canon {
+pub struct DigestBuilder {
     text: String,
-    /// The value that is being added; there are thousands in a schedule.
+    /// A scratch buffer, reused because a configuration has thousands of values.
     value: String,
 }
 
-impl Canon {
-    /// With room for what most jobs say.
-    fn of_a_job() -> Self {
+impl DigestBuilder {
+    /// Preallocates enough for most jobs.
+    fn for_job() -> Self {
         Self { text: String::with_capacity(1_024), value: String::with_capacity(128) }
     }
 
-    /// Adds a named value. Its length stands before it, so that no two lists of values look alike.
+    /// Appends a named value. The length prefix makes the encoding unambiguous.
     pub fn add(&mut self, name: &str, value: impl fmt::Display) {
-        const TAKEN: &str = "writing to a String cannot fail";
+        const INFALLIBLE: &str = "writing to a String cannot fail";
         self.value.clear();
-        write!(self.value, "{value}").expect(TAKEN);
+        write!(self.value, "{value}").expect(INFALLIBLE);
         self.text.push_str(name);
-        write!(self.text, " {} ", self.value.len()).expect(TAKEN);
+        write!(self.text, " {} ", self.value.len()).expect(INFALLIBLE);
         self.text.push_str(&self.value);
         self.text.push('\n');
     }
@@ -98,7 +103,6 @@ impl Canon {
         }
     }
 
-    /// Only what differs from a plain job, whose digest is as old as the first version.
     fn add_placement(&mut self, job: &Job) {
         if !job.start_delay.is_zero() {
             self.add("start_delay_ms", job.start_delay.as_millis());
@@ -128,18 +132,17 @@ impl Canon {
         }
     }
 
-    /// As [`add_placement`](Self::add_placement), what differs from the defaults alone.
     fn add_process(&mut self, process: &ProcessSetup) {
         self.add_some("user", process.user.as_ref());
         self.add_some("group", process.group.as_ref());
-        self.add_other("umask", process.umask.0, Umask::default().0);
+        self.add_unless_default("umask", process.umask.0, Umask::default().0);
         self.add_some("env_file", process.env_file.as_ref().map(|file| file.display()));
         match &process.stdin {
             Stdin::Empty => {}
             Stdin::Text(text) => self.add("stdin", text),
             Stdin::File(file) => self.add("stdin_file", file.display()),
         }
-        self.add_other("nice", process.nice, 0);
+        self.add_unless_default("nice", process.nice, 0);
         let Limits { memory, cpu_time, open_files, processes } = process.limits;
         self.add_some("limit_memory", memory);
         self.add_some("limit_cpu_time_ms", cpu_time.map(|time| time.as_millis()));
@@ -151,7 +154,7 @@ impl Canon {
         if job.success_codes != SuccessCodes::default() {
             job.success_codes.iter().for_each(|code| self.add("success_code", code));
         }
-        // The pauses mean nothing to a job that has no retries.
+        // The delays have no effect without retries.
         if job.retries.most > 0 {
             let Retries { most, delay, longest_delay } = job.retries;
             self.add("retries", most);
@@ -182,7 +185,7 @@ impl Canon {
             let argv = command.as_ref().map(Command::argv).unwrap_or_default();
             argv.iter().for_each(|argument| self.add(name, argument));
         }
-        self.add_other("failures_before_notice", notices.failures_before_notice, 1);
+        self.add_unless_default("failures_before_notice", notices.failures_before_notice, 1);
         self.add_some("ping_url", notices.ping_url.as_ref().map(PingUrl::as_secret));
     }
 
@@ -190,13 +193,12 @@ impl Canon {
         value.iter().for_each(|value| self.add(name, value));
     }
 
-    fn add_other<T: fmt::Display + PartialEq>(&mut self, name: &str, value: T, default: T) {
+    fn add_unless_default<T: fmt::Display + PartialEq>(&mut self, name: &str, value: T, default: T) {
         if value != default {
             self.add(name, value);
         }
     }
 
-    /// The digest of all that was added, in its order.
     pub fn digest(&self) -> Digest {
         let mut hasher = SipHasher13::new_with_keys(KEYS.0, KEYS.1);
         hasher.write(self.text.as_bytes());
@@ -215,18 +217,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_digest_stays_the_same_in_every_version() {
-        let mut canon = Canon::default();
-        canon.add("command", "/usr/bin/true");
-        assert_eq!(canon.digest().to_string(), "42e3822a80c6ed0b");
+    fn digests_are_stable_across_versions() {
+        let mut builder = DigestBuilder::default();
+        builder.add("command", "/usr/bin/true");
+        assert_eq!(builder.digest().to_string(), "42e3822a80c6ed0b");
     }
 
     #[test]
-    fn moving_a_character_from_one_value_to_the_next_changes_it() {
+    fn value_boundaries_affect_the_digest() {
         let of = |values: [&str; 2]| {
-            let mut canon = Canon::default();
-            values.iter().for_each(|value| canon.add("argument", value));
-            canon.digest()
+            let mut builder = DigestBuilder::default();
+            values.iter().for_each(|value| builder.add("argument", value));
+            builder.digest()
         };
         assert_ne!(of(["ab", "c"]), of(["a", "bc"]));
     }

@@ -1,89 +1,83 @@
-use std::collections::BTreeSet;
+//! Parses the `[http]` table and the token file that it names.
+
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use super::document::{Field, Refused, Section, Value};
-use super::password_file::{UnfitPasswordFile, read_secret};
+use super::document::{Field, InvalidValue, Section, Value};
+use super::password_file::{InvalidPasswordFile, read_secret};
 use super::settings::{HttpSettings, Listen};
 
-/// A request and a heartbeat need one each.
-const LEAST_CONNECTIONS: u32 = 2;
-const MOST_CONNECTIONS: u32 = 100;
+/// One for requests and one for heartbeats.
+const MIN_CONNECTIONS: u32 = 2;
+const MAX_CONNECTIONS: u32 = 100;
 
-/// Reads `[http]`; no settings without `listen`. Also where `token_file` stands, for a look at it.
+/// Returns the settings (`None` without `listen`) and the `token_file` field, which `check` inspects.
 pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, Field<PathBuf>) {
     let listen = section.field("listen", read_listen);
     let token_file = section.field("token_file", Value::absolute_path);
     let writers = section.field("writers", |value| value.list_of(Value::string));
-    let max_connections =
-        section.field("max_connections", |value| value.whole_number(LEAST_CONNECTIONS..=MOST_CONNECTIONS));
-    if let Some(typed) = listen.typed()
-        && let Listen::Tcp(address) = &typed.value
+    let max_connections = section.field("max_connections", |value| value.integer(MIN_CONNECTIONS..=MAX_CONNECTIONS));
+    if let Some(located) = listen.located()
+        && let Listen::Tcp(address) = &located.value
         && !address.ip().is_loopback()
         && token_file.is_absent()
     {
         let remedy = "Set `token_file = \"/etc/cronlatch/http-token\"` in [http], or listen on `127.0.0.1`.";
-        section.push(
-            typed
-                .place
-                .problem("Other machines could connect to this address without authentication.", remedy)
-                .resting_on_others(),
-        );
+        let message = "Other machines could connect to this address without authentication.";
+        section.push(located.location.problem(message, remedy).cross_key());
     }
-    if let Some(typed) = writers.typed()
+    if let Some(located) = writers.located()
         && matches!(listen.value(), Some(Listen::Tcp(_)))
     {
         let remedy = "Remove it, or set `listen = \"unix:/run/cronlatch/http.sock\"`.";
-        section.push(typed.place.problem("This key applies only to a Unix socket.", remedy).resting_on_others());
+        section.push(located.location.problem("This key applies only to a Unix socket.", remedy).cross_key());
     }
-    let writers = writers.value_or(Vec::new()).into_iter().map(|user| user.value).collect::<BTreeSet<_>>();
     let settings = listen.value().map(|listen| HttpSettings {
         listen,
         token_file: token_file.value(),
-        writers,
-        max_connections: max_connections.value_or(LEAST_CONNECTIONS),
+        writers: writers.value_or(Vec::new()).into_iter().collect(),
+        max_connections: max_connections.value_or(MIN_CONNECTIONS),
     });
     (settings, token_file)
 }
 
-fn read_listen(value: &Value<'_>) -> Result<Listen, Refused> {
+fn read_listen(value: &Value<'_>) -> Result<Listen, InvalidValue> {
     const REMEDY: &str = "Use `listen = \"127.0.0.1:8470\"` or `listen = \"unix:/run/cronlatch/http.sock\"`.";
-    // `sun_path` holds 108 bytes with its NUL (unix(7)).
-    const LONGEST_PATH: usize = 107;
+    // `sun_path` holds 108 bytes including the NUL; see unix(7).
+    const MAX_PATH_BYTES: usize = 107;
     let text = value.c_string()?;
     let Some(path) = text.strip_prefix("unix:") else {
         let address = text.parse::<SocketAddr>();
         return address
             .map(Listen::Tcp)
-            .map_err(|_| value.refuse("Expected an IP address with a port, or a Unix socket.", REMEDY));
+            .map_err(|_| value.reject("Expected an IP address with a port, or a Unix socket.", REMEDY));
     };
     if !path.starts_with('/') {
-        return Err(value.refuse("The socket path must be absolute.", REMEDY));
+        return Err(value.reject("The socket path must be absolute.", REMEDY));
     }
-    if path.len() > LONGEST_PATH {
-        return Err(
-            value.refuse(format!("The socket path is longer than {LONGEST_PATH} bytes."), "Use a shorter path.")
-        );
+    if path.len() > MAX_PATH_BYTES {
+        let message = format!("The socket path is longer than {MAX_PATH_BYTES} bytes.");
+        return Err(value.reject(message, "Use a shorter path."));
     }
     Ok(Listen::Unix(PathBuf::from(path)))
 }
 
-/// What a token is good for.
+/// The access that a token grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HttpScope {
-    /// Looking.
+    /// Read-only access.
     Read,
-    /// Looking and changing.
+    /// Read and write access.
     Write,
 }
 
-/// A token with its scope. Never shown.
+/// A bearer token. Its `Debug` output omits the secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct HttpToken {
-    /// What it is good for.
+    /// The access that it grants.
     pub scope: HttpScope,
-    /// What stands behind `Bearer`.
+    /// The value that follows `Bearer` in the `Authorization` header.
     pub secret: String,
 }
 
@@ -93,36 +87,36 @@ impl fmt::Debug for HttpToken {
     }
 }
 
-/// Those of a token file; at least one.
+/// The tokens of a token file. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpTokens(Vec<HttpToken>);
 
-/// Why a token file can't be used. The messages quote nothing of it.
+/// The reason a token file cannot be used. Messages never quote its contents.
 #[derive(Debug, thiserror::Error)]
-pub enum UnfitTokenFile {
-    /// The file as such.
+pub enum InvalidTokenFile {
+    /// The file is unreadable or has unsafe permissions.
     #[error(transparent)]
-    File(#[from] UnfitPasswordFile),
-    /// A line that is neither empty, nor a comment, nor `read TOKEN` or `write TOKEN`.
+    File(#[from] InvalidPasswordFile),
+    /// This line is not blank, a comment, `read TOKEN` or `write TOKEN`.
     #[error("Line {0} of the token file is malformed.")]
     Line(usize),
-    /// A token that may be guessed, or that no header can hold.
+    /// The token on this line is short enough to guess, or is not valid in an HTTP header.
     #[error("The token on line {0} must be 16 to 512 characters long and contain only letters, digits and `-._~+/=`.")]
     Token(usize),
-    /// Comments at most.
+    /// The file contains no tokens.
     #[error("The file contains no tokens.")]
     Empty,
 }
 
-impl UnfitTokenFile {
-    /// What to do about it.
+impl InvalidTokenFile {
+    /// Returns the suggested fix.
     pub fn remedy(&self, path: &Path) -> String {
         match self {
-            Self::File(UnfitPasswordFile::Unreadable(error)) if error.kind() == std::io::ErrorKind::NotFound => {
+            Self::File(InvalidPasswordFile::Unreadable(error)) if error.kind() == std::io::ErrorKind::NotFound => {
                 "Create it with the line \"write TOKEN\", using a token from `openssl rand -hex 32`.".to_owned()
             }
-            Self::File(UnfitPasswordFile::Irregular) => "Specify a file that contains one token per line.".to_owned(),
-            Self::File(unfit) => unfit.remedy(path),
+            Self::File(InvalidPasswordFile::Irregular) => "Specify a file that contains one token per line.".to_owned(),
+            Self::File(error) => error.remedy(path),
             Self::Line(_) | Self::Empty => "Use lines of the form \"read TOKEN\" or \"write TOKEN\".".to_owned(),
             Self::Token(_) => "Generate one with `openssl rand -hex 32`.".to_owned(),
         }
@@ -130,39 +124,36 @@ impl UnfitTokenFile {
 }
 
 impl HttpTokens {
-    /// Reads a token file.
-    ///
-    /// # Errors
-    /// [`UnfitTokenFile`] says why there are none.
-    pub fn read(path: &Path) -> Result<Self, UnfitTokenFile> {
+    /// Reads and validates a token file.
+    pub fn read(path: &Path) -> Result<Self, InvalidTokenFile> {
         Self::parse(&read_secret(path)?)
     }
 
-    fn parse(text: &str) -> Result<Self, UnfitTokenFile> {
+    fn parse(text: &str) -> Result<Self, InvalidTokenFile> {
         let lines = text.lines().map(str::trim).enumerate().map(|(index, line)| (index + 1, line));
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-        let tokens: Vec<_> = lines.map(|(number, line)| token(number, line)).collect::<Result<_, _>>()?;
-        if tokens.is_empty() { Err(UnfitTokenFile::Empty) } else { Ok(Self(tokens)) }
+        let tokens: Vec<_> = lines.map(|(number, line)| parse_token(number, line)).collect::<Result<_, _>>()?;
+        if tokens.is_empty() { Err(InvalidTokenFile::Empty) } else { Ok(Self(tokens)) }
     }
 
-    /// All of them.
+    /// Iterates over the tokens.
     pub fn iter(&self) -> std::slice::Iter<'_, HttpToken> {
         self.0.iter()
     }
 }
 
-fn token(number: usize, line: &str) -> Result<HttpToken, UnfitTokenFile> {
-    let (word, secret) = line.split_once(char::is_whitespace).ok_or(UnfitTokenFile::Line(number))?;
-    let scope = match word {
+fn parse_token(number: usize, line: &str) -> Result<HttpToken, InvalidTokenFile> {
+    let (scope, secret) = line.split_once(char::is_whitespace).ok_or(InvalidTokenFile::Line(number))?;
+    let scope = match scope {
         "read" => HttpScope::Read,
         "write" => HttpScope::Write,
-        _ => return Err(UnfitTokenFile::Line(number)),
+        _ => return Err(InvalidTokenFile::Line(number)),
     };
     let secret = secret.trim();
-    // `b64token` of RFC 6750, section 2.1.
-    let is_fit = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
-    if !(16..=512).contains(&secret.len()) || !secret.bytes().all(is_fit) {
-        return Err(UnfitTokenFile::Token(number));
+    // The `b64token` syntax of RFC 6750, section 2.1.
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
+    if !(16..=512).contains(&secret.len()) || !secret.bytes().all(is_valid) {
+        return Err(InvalidTokenFile::Token(number));
     }
     Ok(HttpToken { scope, secret: secret.to_owned() })
 }
@@ -172,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_file_says_what_each_token_is_good_for() {
+    fn parses_tokens_with_their_scopes() {
         let text = "# for the dashboard\nread 0123456789abcdef\n\n  write\tAB.~+/=_-0123456789  \n";
         let tokens = HttpTokens::parse(text).unwrap();
         let read: Vec<_> = tokens.iter().map(|token| (token.scope, token.secret.as_str())).collect();
@@ -181,14 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_not_fit_is_told_by_its_number_and_not_quoted() {
-        let unfit = |text: &str| HttpTokens::parse(text).unwrap_err().to_string();
-        assert_eq!(unfit("# none\n"), "The file contains no tokens.");
-        assert_eq!(unfit("\n0123456789abcdef0"), "Line 2 of the token file is malformed.");
-        assert!(unfit("admin 0123456789abcdef").starts_with("Line 1 of the token file is malformed"));
+    fn reports_an_invalid_line_by_number_without_quoting_it() {
+        let error = |text: &str| HttpTokens::parse(text).unwrap_err().to_string();
+        assert_eq!(error("# none\n"), "The file contains no tokens.");
+        assert_eq!(error("\n0123456789abcdef0"), "Line 2 of the token file is malformed.");
+        assert!(error("admin 0123456789abcdef").starts_with("Line 1 of the token file is malformed"));
         for token in ["short", "0123456789abcdef with", "0123456789abcdefä"] {
-            let said = unfit(&format!("write {token}"));
-            assert!(said.starts_with("The token on line 1") && !said.contains(token), "{said}");
+            let message = error(&format!("write {token}"));
+            assert!(message.starts_with("The token on line 1") && !message.contains(token), "{message}");
         }
     }
 }

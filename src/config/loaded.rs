@@ -1,80 +1,81 @@
+//! The result of loading the configuration.
+
 use std::sync::Arc;
 
-use super::digest::{Canon, Digest};
+use super::digest::{Digest, DigestBuilder};
 use super::problem::{Problem, Scope};
+use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
-use super::ticking::InWords;
 use crate::job::{Job, JobName};
 use crate::lock::Ttl;
 
-/// What a loading brought.
+/// The settings, jobs and problems found in the configuration files.
 #[derive(Debug)]
 pub struct Loaded {
-    /// The settings; `None` if something is wrong with them. Jobs that are wrong don't take them away,
-    /// so that commands which need the database alone go on working.
+    /// The settings, or `None` if they are invalid. Invalid jobs do not affect them, so commands that need only the
+    /// database keep working.
     pub settings: Option<Settings>,
-    /// The jobs, in the order of their names. Those of a file with a problem are left out, all of them:
-    /// half of a file may not be what its author meant.
+    /// The jobs, sorted by name. If a file has a problem, all its jobs are omitted, because running only some of them
+    /// may not be what its author intended.
     pub jobs: Vec<Arc<Job>>,
-    /// All that is wrong, in the order of the files and of their lines.
+    /// All errors, ordered by file and line.
     pub problems: Vec<Problem>,
-    /// What may be wrong on this host; only a check-up looks for it.
+    /// Likely mistakes. Only [`check`](super::check) collects them.
     pub warnings: Vec<Problem>,
-    /// What the jobs' keys say about when and where they run; only a check-up puts it in words. In the
-    /// order of the files, and of the names in each.
-    pub words: Vec<InWords>,
-    /// What each of the jobs says, in their order.
+    /// When and where each job runs, ordered by file and then by name. Only [`check`](super::check) fills this in.
+    pub words: Vec<ScheduleSummary>,
+    /// Parallel to `jobs`.
     digests: Vec<Digest>,
 }
 
 impl Loaded {
-    pub(super) fn new(settings: Option<Settings>, mut jobs: Vec<(Arc<Job>, Digest)>, problems: Vec<Problem>) -> Self {
+    pub(super) fn new(
+        settings: Option<Settings>,
+        mut jobs: Vec<(Arc<Job>, Digest)>,
+        problems: Vec<Problem>,
+        warnings: Vec<Problem>,
+        words: Vec<ScheduleSummary>,
+    ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
         let (jobs, digests) = jobs.into_iter().unzip();
-        Self { settings, jobs, problems, warnings: Vec::new(), words: Vec::new(), digests }
+        Self { settings, jobs, problems, warnings, words, digests }
     }
 
-    /// The same, with what a check-up found.
-    pub(super) fn checked(self, warnings: Vec<Problem>, words: Vec<InWords>) -> Self {
-        Self { warnings, words, ..self }
-    }
-
-    /// Whether a daemon can run with it: nothing is wrong with the main file, and there is a job.
+    /// Returns whether a daemon can start: the main file is valid and there is at least one job.
     ///
-    /// Problems of job files may remain; a check-up and a reload refuse those too.
+    /// Job files may still have problems. `cronlatch check` and a reload reject those too.
     pub fn is_usable(&self) -> bool {
         let fatal = self.problems.iter().any(|problem| problem.scope == Scope::Settings);
         !fatal && self.settings.is_some() && !self.jobs.is_empty()
     }
 
-    /// The longest TTL of any job: after that long, every lease of a daemon that is gone has ended.
-    /// `None` without a job.
+    /// Returns the longest TTL of any job. After that time, all leases of a dead daemon have expired.
     pub fn longest_ttl(&self) -> Option<Ttl> {
         self.jobs.iter().map(|job| job.timing.ttl()).max()
     }
 
-    /// What all jobs together say: hosts that differ here run different schedules.
+    /// Returns a digest of all jobs. Hosts with different digests run different schedules.
     pub fn schedule_digest(&self) -> Digest {
-        let mut canon = Canon::default();
-        self.digests.iter().for_each(|digest| canon.add("job", digest));
-        canon.digest()
+        let mut builder = DigestBuilder::default();
+        self.digests.iter().for_each(|digest| builder.add("job", digest));
+        builder.digest()
     }
 
-    /// What one job says, its description apart; `None` for a job that is not there.
+    /// Returns the digest of a job, or `None` if there is no such job.
     pub fn digest_of(&self, job: &JobName) -> Option<Digest> {
-        self.digests.get(self.place_of(job)?).copied()
+        self.digests.get(self.index_of(job)?).copied()
     }
 
-    /// The job of that name.
+    /// Returns the job with this name.
     pub fn job(&self, name: &JobName) -> Option<&Job> {
-        Some(&self.jobs[self.place_of(name)?])
+        Some(&self.jobs[self.index_of(name)?])
     }
 
-    fn place_of(&self, name: &JobName) -> Option<usize> {
+    fn index_of(&self, name: &JobName) -> Option<usize> {
         self.jobs.binary_search_by(|known| known.name.cmp(name)).ok()
     }
 
-    /// The jobs, each with what it says.
+    /// Returns each job with its digest.
     pub fn into_jobs(self) -> impl Iterator<Item = (Arc<Job>, Digest)> {
         self.jobs.into_iter().zip(self.digests)
     }

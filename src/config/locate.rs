@@ -1,33 +1,94 @@
-use std::ffi::OsString;
-use std::path::PathBuf;
+//! Finds the main configuration file and the job files in the `jobs.d` directory next to it.
 
-/// Where the main file is unless somebody says otherwise.
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use super::document::check_root_ownership;
+use super::problem::{Problem, Scope};
+
+/// The default path of the main file.
 pub const DEFAULT_PATH: &str = "/etc/cronlatch/cronlatch.toml";
 
-/// The variable that names the main file.
-pub const VARIABLE: &str = "CRONLATCH_CONFIG";
+/// The environment variable that overrides [`DEFAULT_PATH`].
+pub const PATH_VARIABLE: &str = "CRONLATCH_CONFIG";
 
-/// The main file: the one named on the command line, else by `CRONLATCH_CONFIG`, else
-/// [`DEFAULT_PATH`]. It may not exist.
+pub const JOBS_DIR: &str = "jobs.d";
+
+/// Returns the first of `cli`, `CRONLATCH_CONFIG` and [`DEFAULT_PATH`] that is set. The file might not exist.
 pub fn locate(cli: Option<PathBuf>) -> PathBuf {
-    choose(cli, std::env::var_os(VARIABLE))
+    choose(cli, std::env::var_os(PATH_VARIABLE))
 }
 
-/// An empty variable is an unset one, as scripts clear it that way.
 fn choose(cli: Option<PathBuf>, variable: Option<OsString>) -> PathBuf {
+    // Scripts often clear a variable by setting it to the empty string.
     let variable = variable.filter(|path| !path.is_empty()).map(PathBuf::from);
     cli.or(variable).unwrap_or_else(|| PathBuf::from(DEFAULT_PATH))
 }
 
+/// Returns the job files sorted by name, so that all hosts read them in the same order. A missing directory counts as
+/// empty.
+pub fn list_job_files(dir: &Path, is_root: bool) -> (Vec<PathBuf>, Vec<Problem>) {
+    let scope = Scope::JobFile(dir.to_owned());
+    match read_dir(dir) {
+        Ok((metadata, files)) => {
+            (files, if is_root { check_root_ownership(dir, &scope, &metadata) } else { Vec::new() })
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => (Vec::new(), Vec::new()),
+        Err(error) => {
+            let remedy = "Make it readable by the user that runs cronlatch, or remove it.";
+            let message = format!("Cannot read the directory: {error}.");
+            (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
+        }
+    }
+}
+
+fn read_dir(dir: &Path) -> io::Result<(Metadata, Vec<PathBuf>)> {
+    let metadata = fs::metadata(dir)?;
+    let names = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.file_name()));
+    let mut names = names.collect::<io::Result<Vec<_>>>()?;
+    names.retain(|name| is_job_file(name));
+    names.sort();
+    Ok((metadata, names.into_iter().map(|name| dir.join(name)).collect()))
+}
+
+/// Hidden files are skipped because editors and package managers use them for incomplete copies.
+fn is_job_file(name: &OsStr) -> bool {
+    !name.as_bytes().starts_with(b".") && Path::new(name).extension() == Some(OsStr::new("toml"))
+}
+
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+
     use super::*;
 
     #[test]
-    fn the_command_line_wins_over_the_variable_and_that_over_the_default() {
+    fn precedence_is_flag_then_variable_then_default() {
         assert_eq!(choose(Some("a".into()), Some("b".into())), PathBuf::from("a"));
         assert_eq!(choose(None, Some("b".into())), PathBuf::from("b"));
         assert_eq!(choose(None, Some("".into())), PathBuf::from(DEFAULT_PATH));
         assert_eq!(choose(None, None), PathBuf::from(DEFAULT_PATH));
+    }
+
+    #[test]
+    fn skips_hidden_files_and_other_extensions() {
+        assert!(is_job_file(OsStr::new("a.toml")));
+        for other in [".a.toml", "a.toml~", "a.toml.dpkg-new", ".#a.toml", "toml"] {
+            assert!(!is_job_file(OsStr::new(other)), "{other}");
+        }
+    }
+
+    #[test]
+    fn as_root_a_group_writable_directory_disables_all_its_files() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o775)).expect("it is ours");
+        let (_, problems) = list_job_files(dir.path(), true);
+        let owned_by_root = fs::metadata(dir.path()).expect("it is there").uid() == 0;
+        assert_eq!(problems.len(), if owned_by_root { 1 } else { 2 }, "the test might not run as root");
+        assert!(problems[0].scope.contains(&Scope::JobFile(dir.path().join("a.toml"))));
+        assert!(!problems[0].scope.contains(&Scope::Settings));
     }
 }

@@ -1,86 +1,67 @@
-//! Floor 2: the schedule files, from TOML to validated settings and jobs.
+//! Loads the TOML configuration into validated [`Settings`] and [`Job`](crate::job::Job)s.
 //!
-//! Synchronous, and pure but for reading the files and the machine's name.
+//! This is the first step on the path of a trigger: the daemon schedules the jobs that [`load_to_run`] returns. The
+//! configuration consists of the *main file*, which [`locate`] finds, and the *job files* `jobs.d/*.toml` next to it.
+//! Loading is synchronous and has two stages.
 //!
-//! # Two stages
-//! ```text
-//! what was typed                                     what is meant
-//! --------------                                     -------------
-//! document/  files, places, spanned values  ---+
-//! main_file  [database] .. [log]               +---> settings    nothing left to interpret
-//! typed_job  [defaults], [jobs.NAME]           +---> meaning     job::Job, with its digest
-//! timing     ttl, heartbeat, kill_grace        |
-//! ticking/   schedule, every, at, after, ..    |
-//! catch_up   catch_up, catch_up_max_age, ..    |
-//! placement  run_on, hosts, labels             |
-//! process    user, umask, stdin, limits, ..    |
-//! outcome    retries, success_codes, ..        |
-//! output     output, output_keep               |
-//! notices    on_failure, ping_url, ..       ---+
+//! 1. **Parse.** `document` parses the TOML and keeps the location of every value. `main_file` and `raw_job` then
+//!    check each key on its own, for its type and range. For a job, the result is a *raw job*, in which every key is
+//!    set, absent or invalid.
+//! 2. **Validate.** The raw job is merged with `[defaults]`. `validation` checks its keys against each other, applies
+//!    the built-in defaults, and builds the job and its [`Digest`]. After the last file, `cross_job` checks what
+//!    involves several jobs, such as dependency cycles.
 //!
-//! what is judged besides: account (as whom jobs run), doubts, warning and destination (for `check` alone)
-//! ```
-//! serde's `deny_unknown_fields` would stop at the first fault, so the parsed document is walked with
-//! its spans, and **all problems of all files are told at once**: file, line, column, key, value, what
-//! is wrong, and the remedy.
+//! `load` drives both stages. The rules for individual keys are in `job_keys` and `schedule_keys`.
 //!
-//! # Vocabulary
-//! - the *main file* is the one that [`locate`] finds, the *job files* are `jobs.d/*.toml` beside it;
-//! - a [`Problem`] has a [`Scope`]: one of the main file is fatal, one of a job file takes away the
-//!   jobs of that file and nothing else;
-//! - a [`Digest`] is what a job says, made short, so that hosts with different files are noticed.
+//! # Errors
+//! All problems in all files are reported at once, each with its position and a remedy. This is why serde is not used:
+//! it stops at the first error. Each [`Problem`] has a [`Scope`]. A problem in the main file is fatal, while one in a
+//! job file disables only the jobs in that file.
 //!
-//! # What it does not do
-//! It keeps no last good copy and opens no database. Programs, folders, users and the password file are
-//! looked at by [`check`] alone, so that a file can be read where there are none of them; as whom a daemon
-//! may start jobs is judged by [`load_to_run`] alone. A file that passes here can still fail on a host.
+//! # Limitations
+//! This module does not open the database or keep the last valid configuration. Only [`check`] looks at programs,
+//! directories and secret files, so a configuration can be loaded on a machine that lacks them. Only [`load_to_run`]
+//! checks that this process may start jobs as their users. A job that loads can still fail to start on a host.
 
-mod account;
-mod catch_up;
-mod command;
+mod accounts;
+mod compat;
+mod cross_job;
 mod database_url;
-mod destination;
 mod digest;
 mod document;
-mod doubts;
 mod duration;
 mod http;
-mod jobs_folder;
+mod job_keys;
 mod load;
 mod loaded;
 mod locate;
 mod main_file;
-mod meaning;
-mod notices;
-mod outcome;
-mod output;
-mod parameters;
 mod password_file;
-mod placement;
 mod problem;
-mod process;
+mod raw_job;
+mod schedule_keys;
 mod settings;
 mod size;
-mod ticking;
-mod timing;
-mod typed_job;
-mod warning;
+mod validation;
+mod warnings;
 
+#[doc(hidden)]
+pub use compat::*;
 pub use database_url::{DatabaseUrl, InvalidDatabaseUrl, PostgresUrl};
 pub use digest::Digest;
-pub use http::{HttpScope, HttpToken, HttpTokens, UnfitTokenFile};
+pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
-pub use locate::{DEFAULT_PATH, VARIABLE, locate};
-pub use password_file::{UnfitPasswordFile, read_password};
+pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
+pub use password_file::{InvalidPasswordFile, read_password};
 pub use problem::{Position, Problem, Scope};
+pub use schedule_keys::ScheduleSummary;
 pub use settings::{
     DaemonSettings, DatabaseSettings, Drain, HistorySettings, HttpSettings, Listen, LogFormat, LogLevel, LogSettings,
     Migrate, Settings,
 };
-pub use ticking::InWords;
 
-/// Every key of this version: the path of its table, as in `jobs.NAME`, and its name.
+/// Returns every supported key as the path of its table, such as `jobs.NAME`, and its name.
 pub fn known_keys() -> impl Iterator<Item = (&'static str, &'static str)> {
     document::ALL.iter().flat_map(|(table, keys)| keys.known.iter().map(move |key| (*table, *key)))
 }

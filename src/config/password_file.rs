@@ -1,27 +1,29 @@
+//! Reads files that contain secrets, after checking their type and permissions.
+
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-/// Why a password file can't be used. The messages quote nothing of it.
+/// The reason a password file cannot be used. Messages never quote its contents.
 #[derive(Debug, thiserror::Error)]
-pub enum UnfitPasswordFile {
-    /// It is not there, or not for this user.
+pub enum InvalidPasswordFile {
+    /// It does not exist, or this user cannot read it.
     #[error("Cannot read the file: {0}.")]
     Unreadable(#[from] io::Error),
-    /// A folder, a device, a pipe.
+    /// It is a directory, device or pipe.
     #[error("This is not a regular file.")]
     Irregular,
-    /// Every user of the machine could read or change it.
+    /// All users can read or write it. Contains the file mode.
     #[error("The file is readable or writable by all users (mode {:04o}).", .0 & 0o7777)]
     Open(u32),
-    /// No password in its first line.
+    /// Its first line is empty.
     #[error("The first line of the file is empty.")]
     Empty,
 }
 
-impl UnfitPasswordFile {
-    /// What to do about it.
+impl InvalidPasswordFile {
+    /// Returns the suggested fix.
     pub fn remedy(&self, path: &Path) -> String {
         match self {
             Self::Unreadable(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -35,34 +37,26 @@ impl UnfitPasswordFile {
     }
 }
 
-/// More than any password.
 const MAX_BYTES: u64 = 64 * 1024;
 
-/// The first line of a password file.
-///
-/// # Errors
-/// [`UnfitPasswordFile`] says why there is none.
-pub fn read_password(path: &Path) -> Result<String, UnfitPasswordFile> {
+/// Returns the first line of a password file.
+pub fn read_password(path: &Path) -> Result<String, InvalidPasswordFile> {
     match read_secret(path)?.lines().next() {
         Some(password) if !password.is_empty() => Ok(password.to_owned()),
-        _ => Err(UnfitPasswordFile::Empty),
+        _ => Err(InvalidPasswordFile::Empty),
     }
 }
 
-/// The whole of a file that holds secrets.
-///
-/// # Errors
-/// [`UnfitPasswordFile`] says why there is none.
-pub fn read_secret(path: &Path) -> Result<String, UnfitPasswordFile> {
+pub fn read_secret(path: &Path) -> Result<String, InvalidPasswordFile> {
     const OTHERS: u32 = 0o006;
-    // Before it is opened: opening a named pipe would wait for a writer.
+    // Check the type first, because opening a named pipe blocks until it has a writer.
     if !std::fs::metadata(path)?.is_file() {
-        return Err(UnfitPasswordFile::Irregular);
+        return Err(InvalidPasswordFile::Irregular);
     }
     let file = File::open(path)?;
     let mode = file.metadata()?.permissions().mode();
     if mode & OTHERS != 0 {
-        return Err(UnfitPasswordFile::Open(mode));
+        return Err(InvalidPasswordFile::Open(mode));
     }
     let mut text = String::new();
     file.take(MAX_BYTES).read_to_string(&mut text)?;

@@ -1,18 +1,20 @@
+//! Configuration errors and warnings, with their positions.
+
 use std::fmt;
 use std::path::PathBuf;
 
-/// What a problem puts out of use.
+/// The part of the configuration that a problem disables.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Scope {
-    /// The main file: nothing can start.
+    /// The main file. The daemon cannot start.
     Settings,
-    /// One file of `jobs.d`, or that folder itself: its jobs are left out, all others go on.
+    /// A file in `jobs.d`, or that directory. Its jobs are omitted, and other jobs are unaffected.
     JobFile(PathBuf),
 }
 
 impl Scope {
-    /// Whether what this one puts out of use holds the other.
-    pub fn holds(&self, other: &Self) -> bool {
+    /// Returns whether `other` is this scope or a file inside it.
+    pub fn contains(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Settings, Self::Settings) => true,
             (Self::JobFile(path), Self::JobFile(other)) => other.starts_with(path),
@@ -21,64 +23,58 @@ impl Scope {
     }
 }
 
-/// A place in a file, both numbers from 1, the column in characters.
+/// A position in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
-    /// The line.
+    /// The line, starting at 1.
     pub line: usize,
-    /// The column.
+    /// The column in characters, starting at 1.
     pub column: usize,
 }
 
-/// One thing that is wrong with the schedule files, with all that is needed to put it right.
+/// An error or warning in a configuration file, with a suggested fix.
 ///
-/// `Display` is one line, `FILE:LINE:COLUMN: KEY = VALUE: What is wrong. The remedy.`, which editors can
-/// jump to. No part of it ever holds a password.
+/// It is displayed on one line, `FILE:LINE:COLUMN: KEY = VALUE: Message. Remedy.`, which editors can jump to. No field
+/// ever contains a password.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Problem {
-    /// What it puts out of use.
+    /// What the problem disables.
     pub scope: Scope,
-    /// The file.
+    /// The path of the file.
     pub file: PathBuf,
-    /// Where in the file; `None` for the file as a whole.
+    /// The position, or `None` if the problem concerns the whole file.
     pub position: Option<Position>,
-    /// The key with its path, as in `jobs.backup.overlap`.
+    /// The dotted path of the key, such as `jobs.backup.overlap`.
     pub key: Option<String>,
-    /// The value as it was typed, shortened; `None` also where it could be a secret.
+    /// The value as written, truncated. Omitted if it could be a secret.
     pub value: Option<String>,
-    /// What is wrong.
+    /// The message that describes the problem.
     pub wrong: String,
-    /// What to do; `None` where `wrong` says it already.
+    /// The suggested fix, or `None` if the message includes it.
     pub remedy: Option<String>,
-    /// Whether it is about what stands elsewhere, or about what is not there. In a file that is not
-    /// valid TOML such a problem can come from the very text that could not be read, so it is not told.
-    pub(super) rests_on_others: bool,
+    /// Whether the problem depends on another key or on a missing one. Such problems are not reported for a file with
+    /// syntax errors, because the other key may be in the text that could not be parsed.
+    pub(super) is_cross_key: bool,
 }
 
 impl Problem {
-    /// A problem of a file as a whole.
-    pub(super) fn of_file(scope: Scope, file: PathBuf, wrong: impl Into<String>, remedy: impl Into<String>) -> Self {
+    /// Creates a problem that concerns a whole file.
+    pub(super) fn for_file(scope: Scope, file: PathBuf, message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self {
             scope,
             file,
             position: None,
             key: None,
             value: None,
-            wrong: wrong.into(),
+            wrong: message.into(),
             remedy: Some(remedy.into()),
-            rests_on_others: false,
+            is_cross_key: false,
         }
     }
 
-    /// The same, known to be about other places too.
-    pub(super) fn resting_on_others(mut self) -> Self {
-        self.rests_on_others = true;
-        self
-    }
-
-    /// The same, with this in the place of the value.
-    pub(super) fn showing(mut self, value: impl Into<String>) -> Self {
-        self.value = Some(value.into());
+    /// Marks the problem as depending on another key or on a missing one.
+    pub(super) fn cross_key(mut self) -> Self {
+        self.is_cross_key = true;
         self
     }
 }

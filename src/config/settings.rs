@@ -1,3 +1,5 @@
+//! The validated settings of the main file.
+
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -10,163 +12,163 @@ use crate::fleet::{ClusterName, HostName, Label};
 use crate::job::PingUrl;
 use crate::lock::LeaseTiming;
 
-/// All of the main file but its jobs, as it is meant.
+/// The contents of the main file, except for jobs and `[defaults]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// `[database]`.
+    /// The `[database]` table.
     pub database: DatabaseSettings,
-    /// `[daemon]`.
+    /// The `[daemon]` table.
     pub daemon: DaemonSettings,
-    /// `[lock]`: the timing of jobs that set none, and of locks that are no job's.
+    /// The `[lock]` table: lease timing for jobs that do not set their own, and for ad hoc locks.
     pub lock: LeaseTiming,
-    /// `[history]`.
+    /// The `[history]` table.
     pub history: HistorySettings,
-    /// `[log]`.
+    /// The `[log]` table.
     pub log: LogSettings,
-    /// `[http]`; `None`: nothing listens.
+    /// The `[http]` table, or `None` if the HTTP server is disabled.
     pub http: Option<HttpSettings>,
 }
 
 impl Settings {
-    /// How many connections to the database this host opens at most.
+    /// Returns the maximum number of database connections that this host opens.
     pub fn connections(&self) -> u32 {
         self.database.max_connections + self.http.as_ref().map_or(0, |http| http.max_connections)
     }
 }
 
-/// `[database]`: how to reach the tables that all hosts share.
+/// How to connect to the shared database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatabaseSettings {
-    /// Which database.
+    /// The database URL.
     pub url: DatabaseUrl,
-    /// A file that holds the password; read at each connecting, so that it can be rotated.
+    /// A file that contains the password. It is read for each new connection, so the password can be rotated.
     pub password_file: Option<PathBuf>,
-    /// Whether a transaction-mode pooler stands in between: no session state can be used then.
+    /// Whether connections go through a transaction-mode pooler, which rules out session state.
     pub pooler: bool,
-    /// The way around the pooler, for migrations.
+    /// A URL that bypasses the pooler, used for migrations.
     pub direct_url: Option<DatabaseUrl>,
-    /// Who brings the schema up to date.
+    /// How the schema is migrated.
     pub migrate: Migrate,
-    /// How many connections this host opens at most, the heartbeat's included. At least 3; each one
-    /// more costs the server memory on every host.
+    /// The connection limit, including the heartbeat connection. At least 3. Each connection of each host uses memory
+    /// on the server.
     pub max_connections: u32,
-    /// The name of the cluster; tables that have another one are refused, those that have none get it. `None`: no
-    /// check.
+    /// The expected cluster name. A database with a different name is rejected, and an unnamed one is given this name.
+    /// `None` disables the check.
     pub cluster: Option<ClusterName>,
 }
 
-/// Who brings the schema up to date.
+/// How the schema is migrated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Migrate {
-    /// The daemon, when it starts.
+    /// The daemon migrates it at startup.
     Auto,
-    /// An operator, with `cronlatch migrate`.
+    /// An operator runs `cronlatch migrate`.
     Manual,
 }
 
-/// `[daemon]`: this host.
+/// Settings for the daemon on this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DaemonSettings {
-    /// Its name in tables, logs and metrics.
+    /// The host name used in the database, logs and metrics.
     pub host: HostName,
-    /// What it can do, for jobs that ask for it.
+    /// The labels that jobs can select this host by.
     pub labels: BTreeSet<Label>,
-    /// The zone of jobs that name none.
+    /// The default time zone of jobs.
     pub timezone: Tz,
-    /// How many jobs it runs at once; a trigger beyond that is left to other hosts.
+    /// The maximum number of concurrent runs. Further triggers are left to other hosts.
     pub max_running_jobs: u32,
-    /// How long jobs may go on after the first signal to stop.
+    /// How long jobs may keep running after the first stop signal.
     pub drain: Drain,
-    /// Where it keeps what it has to know when it starts again; `None` for the usual place.
+    /// The directory for state that must survive a restart, or `None` for the default.
     pub state_dir: Option<PathBuf>,
-    /// Where it says that it lives while it is well.
+    /// The URL that the daemon pings while it is healthy.
     pub ping_url: Option<PingUrl>,
-    /// How often. Longer than the service's patience, it would be taken for dead.
+    /// The interval between pings. It must be shorter than the monitoring service's timeout.
     pub ping_interval: Duration,
 }
 
-/// How long jobs may go on after the first signal to stop.
+/// How long jobs may keep running after the first stop signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drain {
-    /// Up to this long; then they are told to stop.
+    /// Jobs are stopped after this time.
     Within(Duration),
-    /// Until they end by themselves.
+    /// The daemon waits until they finish.
     Infinite,
 }
 
-/// `[history]`: which finished runs are kept. A run goes when it is beyond either bound.
+/// Retention of finished runs. A run is deleted when it exceeds either limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HistorySettings {
-    /// How long.
+    /// The maximum age.
     pub keep: Duration,
-    /// How many of each job.
+    /// The maximum number of runs per job.
     pub keep_runs: u32,
 }
 
-/// `[http]`: where the daemon answers, and whom.
+/// Settings for the HTTP server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpSettings {
-    /// Where.
+    /// The address to listen on.
     pub listen: Listen,
-    /// A file with a token a line; read again when it changes. `None`: whoever reaches it may read.
+    /// A file with one token per line, reloaded when it changes. If `None`, any client has read access.
     pub token_file: Option<PathBuf>,
-    /// Users who may write over the unix socket without a token, besides root and the daemon's own.
+    /// Users with write access over the Unix socket without a token, in addition to root and the daemon's user.
     pub writers: BTreeSet<String>,
-    /// How many connections to the database it has of its own, besides those of `[database]`.
+    /// The size of the server's own connection pool, in addition to the connections of `[database]`.
     pub max_connections: u32,
 }
 
 /// An address to listen on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listen {
-    /// TCP.
+    /// An IP address and port.
     Tcp(SocketAddr),
-    /// A unix socket.
+    /// The path of a Unix socket.
     Unix(PathBuf),
 }
 
-/// `[log]`: how the daemon speaks.
+/// Settings for the daemon's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogSettings {
-    /// In which form.
+    /// The output format.
     pub format: LogFormat,
-    /// From which level on.
+    /// The least severe level that is logged.
     pub level: LogLevel,
 }
 
-/// The form of log lines.
+/// The format of log records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// The journal under systemd, text on a terminal, JSON elsewhere.
+    /// The journal under systemd, text on a terminal, and JSON otherwise.
     Auto,
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One object a line.
+    /// One JSON object per line.
     Json,
-    /// systemd's journal, with native fields.
+    /// The systemd journal, with native fields.
     Journald,
 }
 
-/// How much is logged, from little to all.
+/// A log level, ordered from least to most verbose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
-    /// Somebody must act.
+    /// An operator must act.
     Error,
-    /// Something is degraded, or a run was lost.
+    /// Service is degraded, or a run was lost.
     Warn,
-    /// One line for each start and end of a run.
+    /// The start and end of each run.
     Info,
-    /// The expected too, as lost races.
+    /// Expected events, such as losing a claim to another host.
     Debug,
     /// Everything.
     Trace,
 }
 
 impl LogLevel {
-    /// Every one, from little to all.
+    /// All levels, from least to most verbose.
     pub const ALL: [Self; 5] = [Self::Error, Self::Warn, Self::Info, Self::Debug, Self::Trace];
 
-    /// The word in the file, which is also what log filters understand.
+    /// Returns the name used in the configuration and in log filters.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Error => "error",

@@ -1,81 +1,72 @@
-use super::Place;
+//! Parsed values that remember their source location.
+
+use super::Location;
 use crate::config::problem::Problem;
 
-/// A value with the place where it was typed.
 #[derive(Clone, Debug)]
-pub struct Typed<T> {
-    /// The value.
+pub struct Located<T> {
     pub value: T,
-    /// The place.
-    pub place: Place,
+    pub location: Location,
 }
 
-/// What became of one key.
+/// The result of parsing one key.
 ///
-/// `Refused` is told apart from `Absent`, so that one fault gives one problem: a key with a bad
-/// value is not missing, and no default is judged in its place.
+/// `Invalid` is distinct from `Absent` so that one mistake causes one problem: a key with a bad value is not also
+/// reported as missing, and its default is not validated in its place.
 #[derive(Clone, Debug, Default)]
 pub enum Field<T> {
-    /// It is not there.
     #[default]
     Absent,
-    /// It is there, and its problem has been told.
-    Refused,
-    /// It is there.
-    Typed(Typed<T>),
+    /// The key is present, and its problem has already been reported.
+    Invalid,
+    Set(Located<T>),
 }
 
 impl<T> Field<T> {
-    /// The value and its place.
-    pub fn typed(&self) -> Option<&Typed<T>> {
+    pub fn located(&self) -> Option<&Located<T>> {
         match self {
-            Self::Typed(typed) => Some(typed),
-            Self::Absent | Self::Refused => None,
+            Self::Set(located) => Some(located),
+            Self::Absent | Self::Invalid => None,
         }
     }
 
-    /// Whether it is not there.
     pub fn is_absent(&self) -> bool {
         matches!(self, Self::Absent)
     }
 
-    /// A problem, if it is there though it means nothing without another key, which is not there.
-    /// `other` is inserted as it is, so the caller puts keys in backticks.
-    pub fn needs(&self, key: &str, other: &str) -> Option<Problem> {
-        let typed = self.typed()?;
-        let (wrong, remedy) =
-            (format!("This key has no effect without {other}."), format!("Set {other}, or remove `{key}`."));
-        Some(typed.place.problem(wrong, remedy).resting_on_others())
+    /// If this key is set, reports that it has no effect without `other`. The caller puts `other` in backticks.
+    pub fn ineffective_without(&self, key: &str, other: &str) -> Option<Problem> {
+        let located = self.located()?;
+        let message = format!("This key has no effect without {other}.");
+        Some(located.location.problem(message, format!("Set {other}, or remove `{key}`.")).cross_key())
     }
 
-    /// Whether its problem has been told.
-    pub fn is_refused(&self) -> bool {
-        matches!(self, Self::Refused)
+    pub fn is_invalid(&self) -> bool {
+        matches!(self, Self::Invalid)
     }
 }
 
 impl<T: Clone> Field<T> {
-    /// This one, or the other where this one is absent.
+    /// Returns `other` if this key is absent.
     pub fn or(&self, other: &Self) -> Self {
         if self.is_absent() { other.clone() } else { self.clone() }
     }
 
-    /// Both where both are there, made one by `merge`, which gets this one first; else the one that is there.
+    /// Like [`Self::or`], but calls `merge(self, other)` if both are set.
     pub fn merged(&self, other: &Self, merge: impl FnOnce(&T, &T) -> T) -> Self {
         match (self, other) {
-            (Self::Typed(own), Self::Typed(others)) => {
-                Self::Typed(Typed { value: merge(&own.value, &others.value), place: own.place.clone() })
+            (Self::Set(own), Self::Set(others)) => {
+                Self::Set(Located { value: merge(&own.value, &others.value), location: own.location.clone() })
             }
             _ => self.or(other),
         }
     }
 
-    /// The value, if there is a good one.
     pub fn value(&self) -> Option<T> {
-        self.typed().map(|typed| typed.value.clone())
+        self.located().map(|located| located.value.clone())
     }
 
-    /// The value, or a default; a refused one gets the default too, for its file is refused anyway.
+    /// Returns the value or `default`. An invalid key also yields `default`, since its file is rejected anyway.
     pub fn value_or(&self, default: T) -> T {
         self.value().unwrap_or(default)
     }

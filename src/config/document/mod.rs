@@ -1,23 +1,23 @@
-//! What was typed: files, places in them, and values that remember where they stand.
+//! A TOML reader that keeps the location of every value and collects all errors.
 //!
-//! A file becomes a [`Source`], its text a table of TOML with spans, and a [`Section`] hands out the
-//! values of one table as [`Field`]s. Nothing here knows what a key means.
+//! A file is read into a [`Source`] and parsed into a table with spans. A [`Section`] then reads the keys of one table
+//! as [`Field`]s. This module knows which keys exist, but not what they mean.
 
 mod field;
 mod keys;
-mod place;
+mod location;
 mod section;
 mod source;
 mod syntax;
 mod value;
 
-pub use field::{Field, Typed};
+pub use field::{Field, Located};
 pub use keys::{
     ALL, BLACKOUT, DAEMON, DATABASE, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOG, MAIN_FILE, OUTPUT_KEEP,
-    PARAMETER, STDIN,
+    PARAMETER, STDIN, closest_match,
 };
-pub use place::Place;
+pub use location::Location;
 pub use section::Section;
-pub use source::{Source, unsafe_as_root};
-pub use syntax::{Taken, Trust, parse, take};
-pub use value::{Refused, Value, all};
+pub use source::{Source, check_root_ownership};
+pub use syntax::{SyntaxErrors, TableEntry, parse};
+pub use value::{InvalidValue, Value, all};

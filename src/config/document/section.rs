@@ -1,92 +1,95 @@
+//! Reads the keys of one TOML table and collects their problems.
+
 use std::rc::Rc;
 
 use toml::de::{DeTable, DeValue};
 
-use super::value::kind_of;
-use super::{Field, Keys, Place, Refused, Source, Taken, Typed, Value};
+use super::value::type_name;
+use super::{Field, InvalidValue, Keys, Located, Location, Source, TableEntry, Value};
 use crate::config::problem::Problem;
 
-/// One table that is being read: hands out its values, collects its problems.
 pub struct Section<'a> {
     keys: &'static Keys,
-    /// `None` for a table that is not there; all its keys are absent then.
+    /// `None` if the table is absent, in which case all its keys are absent.
     table: Option<&'a DeTable<'a>>,
-    place: Place,
-    /// The known keys that are there.
-    typed: Vec<&'static str>,
-    /// The known keys that were probably meant by those that are not.
-    misspelt: Vec<&'static str>,
+    location: Location,
+    /// The known keys that the table contains.
+    present: Vec<&'static str>,
+    /// Known keys that an unknown key resembles. They count as invalid, so they are not also reported as missing.
+    misspelled: Vec<&'static str>,
     problems: Vec<Problem>,
 }
 
 impl<'a> Section<'a> {
-    /// The top of a file.
+    /// Returns the top-level table of a file.
     pub fn top(source: &Rc<Source>, table: &'a DeTable<'a>, keys: &'static Keys) -> Self {
-        Self::new(keys, Some(table), Place::file(source))
+        Self::new(keys, Some(table), Location::file(source))
     }
 
-    fn new(keys: &'static Keys, table: Option<&'a DeTable<'a>>, place: Place) -> Self {
-        let (mut typed, mut misspelt) = (Vec::new(), Vec::new());
+    fn new(keys: &'static Keys, table: Option<&'a DeTable<'a>>, location: Location) -> Self {
+        let (mut present, mut misspelled) = (Vec::new(), Vec::new());
         for key in table.into_iter().flat_map(|table| table.keys()).map(|key| key.get_ref().as_ref()) {
             match keys.known.iter().find(|known| **known == key) {
-                Some(known) => typed.push(*known),
-                None => misspelt.extend(keys.nearest(key)),
+                Some(known) => present.push(*known),
+                None => misspelled.extend(keys.nearest(key)),
             }
         }
-        Self { keys, table, place, typed, misspelt, problems: Vec::new() }
+        Self { keys, table, location, present, misspelled, problems: Vec::new() }
     }
 
-    /// Where the table stands.
-    pub fn place(&self) -> &Place {
-        &self.place
+    pub fn location(&self) -> &Location {
+        &self.location
     }
 
-    /// Whether nothing was wrong so far.
-    pub fn is_clean(&self) -> bool {
+    /// Returns whether no problem has been found so far.
+    pub fn is_valid(&self) -> bool {
         self.problems.is_empty()
     }
 
-    /// Adds a problem.
     pub fn push(&mut self, problem: Problem) {
         self.problems.push(problem);
     }
 
-    /// Reads one key.
-    pub fn field<T>(&mut self, key: &'static str, read: impl FnOnce(&Value<'a>) -> Result<T, Refused>) -> Field<T> {
+    /// Parses one key with `read` and records any problems.
+    pub fn field<T>(
+        &mut self,
+        key: &'static str,
+        read: impl FnOnce(&Value<'a>) -> Result<T, InvalidValue>,
+    ) -> Field<T> {
         let value = self.value(key);
-        self.field_of(key, value, read)
+        self.parse_field(key, value, read)
     }
 
-    /// Reads one key whose value no message may ever show.
+    /// Like [`Self::field`], but messages never show the value.
     pub fn secret_field<T>(
         &mut self,
         key: &'static str,
-        read: impl FnOnce(&Value<'a>) -> Result<T, Refused>,
+        read: impl FnOnce(&Value<'a>) -> Result<T, InvalidValue>,
     ) -> Field<T> {
         let value = self.value(key).map(|value| value.secret());
-        self.field_of(key, value, read)
+        self.parse_field(key, value, read)
     }
 
-    fn field_of<T>(
+    fn parse_field<T>(
         &mut self,
         key: &'static str,
         value: Option<Value<'a>>,
-        read: impl FnOnce(&Value<'a>) -> Result<T, Refused>,
+        read: impl FnOnce(&Value<'a>) -> Result<T, InvalidValue>,
     ) -> Field<T> {
         debug_assert!(self.keys.known.contains(&key), "{key} is read but not listed as known");
         let Some(value) = value else {
-            return if self.misspelt.contains(&key) { Field::Refused } else { Field::Absent };
+            return if self.misspelled.contains(&key) { Field::Invalid } else { Field::Absent };
         };
         match read(&value) {
-            Ok(read) => Field::Typed(Typed { value: read, place: value.place }),
-            Err(refused) => {
-                self.problems.extend(refused.0);
-                Field::Refused
+            Ok(read) => Field::Set(Located { value: read, location: value.location }),
+            Err(invalid) => {
+                self.problems.extend(invalid.0);
+                Field::Invalid
             }
         }
     }
 
-    /// Reads a table below this one; `None` if what is there is no table.
+    /// Parses a subtable. An absent one is read as empty. Returns `None` if the key is misspelled or is not a table.
     pub fn section<T>(
         &mut self,
         key: &'static str,
@@ -94,63 +97,63 @@ impl<'a> Section<'a> {
         read: impl FnOnce(&mut Section<'a>) -> T,
     ) -> Option<T> {
         debug_assert!(self.keys.known.contains(&key), "{key} is read but not listed as known");
-        let (table, place) = match self.value(key) {
-            Some(Value { inner: DeValue::Table(table), place, .. }) => (Some(table), place.of_table()),
+        let (table, location) = match self.value(key) {
+            Some(Value { inner: DeValue::Table(table), location, .. }) => (Some(table), location.without_value()),
             Some(other) => {
-                self.expect_table(other.inner, other.place);
+                self.expect_table(other.inner, other.location);
                 return None;
             }
-            None if self.misspelt.contains(&key) => return None,
-            None => (None, self.place.absent(key)),
+            None if self.misspelled.contains(&key) => return None,
+            None => (None, self.location.absent(key)),
         };
-        Some(self.descend(keys, table, place, read))
+        Some(self.descend(keys, table, location, read))
     }
 
-    /// Reads each table below a key that was taken out of this one and whose names are free, in the
-    /// order of their names. Each is freed before the next is read, as there may be thousands.
+    /// Parses each subtable of an entry that was removed from this table, in name order. There may be thousands, so
+    /// each is freed before the next is parsed.
     pub fn each_section(
         &mut self,
-        (key, value): Taken<'_>,
+        (key, value): TableEntry<'_>,
         keys: &'static Keys,
         mut read: impl FnMut(&str, &mut Section<'_>),
     ) {
-        let outer = self.place.key(key.get_ref(), key.span().start, value.span());
+        let outer = self.location.key(key.get_ref(), key.span().start, value.span());
         let names = match value.into_inner() {
             DeValue::Table(names) => names,
             other => return self.expect_table(&other, outer),
         };
         for (name, value) in names {
-            let place = outer.key(name.get_ref(), name.span().start, value.span());
+            let location = outer.key(name.get_ref(), name.span().start, value.span());
             match value.get_ref() {
                 DeValue::Table(table) => {
-                    self.descend(keys, Some(table), place.of_table(), |section| read(name.get_ref(), section));
+                    self.descend(keys, Some(table), location.without_value(), |section| read(name.get_ref(), section));
                 }
-                other => self.expect_table(other, place),
+                other => self.expect_table(other, location),
             }
         }
     }
 
-    /// A table that is a value, as an element of a list is one, read as a whole.
-    pub(super) fn of_element<T>(
+    /// Parses a table that is used as a value, such as a list element. Any problem invalidates the whole table.
+    pub(super) fn read_inline<T>(
         keys: &'static Keys,
         table: &'a DeTable<'a>,
-        place: Place,
+        location: Location,
         read: impl FnOnce(&mut Section<'a>) -> Option<T>,
-    ) -> Result<T, Refused> {
-        let mut section = Section::new(keys, Some(table), place.of_table());
-        let answer = read(&mut section);
+    ) -> Result<T, InvalidValue> {
+        let mut section = Section::new(keys, Some(table), location.without_value());
+        let result = read(&mut section);
         let problems = section.finish();
-        answer.filter(|_| problems.is_empty()).ok_or(Refused(problems))
+        result.filter(|_| problems.is_empty()).ok_or(InvalidValue(problems))
     }
 
-    /// Ends the reading: all problems, those of unknown keys among them.
+    /// Returns all problems, including one for each unknown key.
     pub fn finish(mut self) -> Vec<Problem> {
         for (key, value) in self.table.into_iter().flatten() {
             if !self.keys.known.contains(&key.get_ref().as_ref()) {
-                let (wrong, remedy) = self.keys.judge_unknown(key.get_ref());
-                // The value stays out: nobody knows whether it is a secret.
-                let place = self.place.key(key.get_ref(), key.span().start, value.span()).secret();
-                self.problems.push(place.problem(wrong, remedy));
+                let (message, remedy) = self.keys.explain_unknown(key.get_ref());
+                // The value of an unknown key could be a secret.
+                let location = self.location.key(key.get_ref(), key.span().start, value.span()).secret();
+                self.problems.push(location.problem(message, remedy));
             }
         }
         self.problems
@@ -160,27 +163,26 @@ impl<'a> Section<'a> {
         &mut self,
         keys: &'static Keys,
         table: Option<&'b DeTable<'b>>,
-        place: Place,
+        location: Location,
         read: impl FnOnce(&mut Section<'b>) -> T,
     ) -> T {
-        let mut section = Section::new(keys, table, place);
-        let answer = read(&mut section);
+        let mut section = Section::new(keys, table, location);
+        let result = read(&mut section);
         self.problems.extend(section.finish());
-        answer
+        result
     }
 
     fn value(&self, key: &'static str) -> Option<Value<'a>> {
-        // Most keys of most jobs are absent.
-        let table = self.table.filter(|_| self.typed.contains(&key))?;
-        let (typed_key, value) = table.get_key_value(key)?;
-        Some(Value::new(key, value.get_ref(), self.place.key(key, typed_key.span().start, value.span())))
+        // Fast path: most keys of most jobs are absent.
+        let table = self.table.filter(|_| self.present.contains(&key))?;
+        let (spanned_key, value) = table.get_key_value(key)?;
+        Some(Value::new(key, value.get_ref(), self.location.key(key, spanned_key.span().start, value.span())))
     }
 
-    /// Tells that there is something else in the place of a table.
-    fn expect_table(&mut self, found: &DeValue<'_>, place: Place) {
-        // `database = "postgres://user:password@..."` is such a fault.
-        let place = place.secret();
-        let remedy = format!("Use a [{}] header with the keys below it.", place.path());
-        self.problems.push(place.problem(format!("Expected a table, found {}.", kind_of(found)), remedy));
+    fn expect_table(&mut self, found: &DeValue<'_>, location: Location) {
+        // The value could be a secret, as in `database = "postgres://user:password@..."`.
+        let location = location.secret();
+        let remedy = format!("Use a [{}] header with the keys below it.", location.path());
+        self.problems.push(location.problem(format!("Expected a table, found {}.", type_name(found)), remedy));
     }
 }

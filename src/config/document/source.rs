@@ -1,3 +1,5 @@
+//! Reads a configuration file, checks its ownership, and maps byte offsets to lines and columns.
+
 use std::cell::OnceCell;
 use std::fs::{self, Metadata};
 use std::io::{self, Read};
@@ -9,48 +11,44 @@ use rustix::fs::OFlags;
 
 use crate::config::problem::{Position, Problem, Scope};
 
-/// One file and its text.
 #[derive(Debug)]
 pub struct Source {
-    /// Its name, as it was given.
     pub path: PathBuf,
-    /// What its problems put out of use.
     pub scope: Scope,
-    /// All of it.
     pub text: String,
-    /// Where each line begins; made when the first place in the text is asked for.
+    /// The byte offset of each line. Computed on first use and cached, because there may be thousands of problems.
     lines: OnceCell<Vec<usize>>,
 }
 
 impl Source {
-    /// More than any schedule needs; a device or a log named by mistake must not fill the memory.
+    /// Far more than any configuration needs. Keeps a file named by mistake, such as a log, from exhausting memory.
     const MAX_BYTES: u64 = 16 * 1024 * 1024;
 
-    /// Reads a file whole. There can be a source *and* problems: a file that is too open is read on,
-    /// so that everything is told at once.
-    pub fn read(path: &Path, scope: Scope, root: bool) -> (Option<Rc<Self>>, Vec<Problem>) {
-        let problem = |wrong: String, remedy: &str| Problem::of_file(scope.clone(), path.to_owned(), wrong, remedy);
+    /// Reads a whole file. A file with unsafe permissions is returned along with those problems, so that its other
+    /// problems are reported too.
+    pub fn read(path: &Path, scope: Scope, is_root: bool) -> (Option<Rc<Self>>, Vec<Problem>) {
+        let problem =
+            |message: String, remedy: &str| Problem::for_file(scope.clone(), path.to_owned(), message, remedy);
         let (metadata, bytes) = match read_bytes(path) {
             Ok(read) => read,
             Err(error) => {
-                let refused = problem(format!("Cannot read the file: {error}."), remedy_of(error.kind(), &scope));
-                return (None, vec![refused]);
+                let unreadable =
+                    problem(format!("Cannot read the file: {error}."), read_error_remedy(error.kind(), &scope));
+                return (None, vec![unreadable]);
             }
         };
-        let mut problems = if root { unsafe_as_root(path, &scope, &metadata) } else { Vec::new() };
+        let mut problems = if is_root { check_root_ownership(path, &scope, &metadata) } else { Vec::new() };
         if bytes.len() as u64 > Self::MAX_BYTES {
-            problems.push(problem(
-                "The file is larger than 16 MiB.".to_owned(),
-                "Check that it is a cronlatch configuration file.",
-            ));
+            let remedy = "Check that it is a cronlatch configuration file.";
+            problems.push(problem("The file is larger than 16 MiB.".to_owned(), remedy));
             return (None, problems);
         }
         match String::from_utf8(bytes) {
-            Ok(text) => (Some(Rc::new(Self::new(path, scope, text))), problems),
+            Ok(text) => (Some(Self::from_text(path, scope, text)), problems),
             Err(error) => {
                 let at = error.utf8_error().valid_up_to();
                 let readable = String::from_utf8_lossy(&error.as_bytes()[..at]).into_owned();
-                let position = Some(Self::new(path, scope.clone(), readable).position(at));
+                let position = Some(Self::from_text(path, scope.clone(), readable).position(at));
                 let not_utf8 = problem("Invalid UTF-8 at this position.".to_owned(), "Save the file as UTF-8.");
                 problems.push(Problem { position, ..not_utf8 });
                 (None, problems)
@@ -58,52 +56,46 @@ impl Source {
         }
     }
 
-    /// A text that lies in no file.
-    pub fn of_text(path: &Path, scope: Scope, text: String) -> Rc<Self> {
-        Rc::new(Self::new(path, scope, text))
+    /// Wraps text that does not come from a file.
+    pub fn from_text(path: &Path, scope: Scope, text: String) -> Rc<Self> {
+        Rc::new(Self { path: path.to_owned(), scope, text, lines: OnceCell::new() })
     }
 
-    fn new(path: &Path, scope: Scope, text: String) -> Self {
-        Self { path: path.to_owned(), scope, text, lines: OnceCell::new() }
-    }
-
-    /// Where a byte of the text stands.
     pub fn position(&self, at: usize) -> Position {
         let line = self.line(at);
         let before = &self.text[self.line_starts()[line - 1]..self.text.floor_char_boundary(at)];
         Position { line, column: 1 + before.chars().count() }
     }
 
-    /// The line of a byte of the text, from one: soon told, however long that line is.
+    /// Returns the 1-based line of a byte offset. Unlike [`Self::position`], the cost does not depend on line length.
     pub fn line(&self, at: usize) -> usize {
         self.line_starts().partition_point(|start| *start <= at)
     }
 
-    /// Thousands of problems may ask, so the lines are counted once.
     fn line_starts(&self) -> &[usize] {
         self.lines.get_or_init(|| {
-            let feeds = self.text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-            std::iter::once(0).chain(feeds.map(|(feed, _)| feed + 1)).collect()
+            let newlines = self.text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
+            std::iter::once(0).chain(newlines.map(|(newline, _)| newline + 1)).collect()
         })
     }
 }
 
-/// What root must not run: whoever owns or writes the file decides what that is.
-pub fn unsafe_as_root(path: &Path, scope: &Scope, metadata: &Metadata) -> Vec<Problem> {
-    let problem = |wrong: String, command: &str| {
+/// Rejects a path that a user other than root owns or can write, because that user could run commands as root.
+pub fn check_root_ownership(path: &Path, scope: &Scope, metadata: &Metadata) -> Vec<Problem> {
+    let problem = |message: String, command: &str| {
         let remedy = format!("Run `{command} {}`.", path.display());
-        Problem::of_file(scope.clone(), path.to_owned(), wrong, remedy)
+        Problem::for_file(scope.clone(), path.to_owned(), message, remedy)
     };
-    let owned = foreign(metadata.uid()).map(|wrong| problem(wrong, "chown root"));
-    let open = too_open(metadata.mode()).map(|wrong| problem(wrong, "chmod go-w"));
+    let owned = non_root_owner(metadata.uid()).map(|message| problem(message, "chown root"));
+    let open = writable_by_others(metadata.mode()).map(|message| problem(message, "chmod go-w"));
     owned.into_iter().chain(open).collect()
 }
 
-fn foreign(uid: u32) -> Option<String> {
+fn non_root_owner(uid: u32) -> Option<String> {
     (uid != 0).then(|| format!("This path is owned by user ID {uid}, who could use it to run jobs as root."))
 }
 
-fn too_open(mode: u32) -> Option<String> {
+fn writable_by_others(mode: u32) -> Option<String> {
     const GROUP_OR_OTHERS: u32 = 0o022;
     (mode & GROUP_OR_OTHERS != 0).then(|| {
         format!(
@@ -113,23 +105,23 @@ fn too_open(mode: u32) -> Option<String> {
     })
 }
 
-/// The metadata, taken from the descriptor that is read and not from a name that can change, and the bytes.
+/// The metadata comes from the open descriptor, so it describes the file that was read even if the path is replaced.
 fn read_bytes(path: &Path) -> io::Result<(Metadata, Vec<u8>)> {
-    // Without it, opening a named pipe waits for a writer for ever. Regular files don't heed it.
+    // Without O_NONBLOCK, opening a named pipe blocks until it has a writer. Regular files ignore the flag.
     let nonblock = i32::try_from(OFlags::NONBLOCK.bits()).expect("open(2) flags fit in an int");
     let file = fs::OpenOptions::new().read(true).custom_flags(nonblock).open(path)?;
     let metadata = file.metadata()?;
     if !metadata.is_file() {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"));
     }
-    // With room for all of it, and one byte more, the end is seen at once.
-    let room = usize::try_from(metadata.len().min(Source::MAX_BYTES)).unwrap_or_default() + 1;
-    let mut bytes = Vec::with_capacity(room);
+    // The extra byte lets `read_to_end` detect the end of the file without reallocating.
+    let capacity = usize::try_from(metadata.len().min(Source::MAX_BYTES)).unwrap_or_default() + 1;
+    let mut bytes = Vec::with_capacity(capacity);
     file.take(Source::MAX_BYTES + 1).read_to_end(&mut bytes)?;
     Ok((metadata, bytes))
 }
 
-fn remedy_of(kind: io::ErrorKind, scope: &Scope) -> &'static str {
+fn read_error_remedy(kind: io::ErrorKind, scope: &Scope) -> &'static str {
     match (kind, scope) {
         (io::ErrorKind::NotFound, Scope::Settings) => "Create it, or specify another file with `--config FILE`.",
         (io::ErrorKind::PermissionDenied, _) => "Make it readable by the user that runs cronlatch.",
@@ -144,7 +136,8 @@ mod tests {
 
     #[test]
     fn columns_count_characters_and_lines_count_from_one() {
-        let position = |text: &str, at| Source::new(Path::new("a"), Scope::Settings, text.to_owned()).position(at);
+        let position =
+            |text: &str, at| Source::from_text(Path::new("a"), Scope::Settings, text.to_owned()).position(at);
         assert_eq!(position("", 0), Position { line: 1, column: 1 });
         assert_eq!(position("a\nüüx\n", 6), Position { line: 2, column: 3 });
         assert_eq!(position("a\nüüx\n", 7), Position { line: 2, column: 4 });
@@ -153,9 +146,9 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_others_own_or_write_is_not_for_root() {
-        assert!(too_open(0o100664).is_some() && too_open(0o100646).is_some());
-        assert!(too_open(0o100644).is_none() && too_open(0o100600).is_none());
-        assert!(foreign(1000).is_some_and(|wrong| wrong.contains("1000")) && foreign(0).is_none());
+    fn root_rejects_files_that_others_own_or_can_write() {
+        assert!(writable_by_others(0o100664).is_some() && writable_by_others(0o100646).is_some());
+        assert!(writable_by_others(0o100644).is_none() && writable_by_others(0o100600).is_none());
+        assert!(non_root_owner(1000).is_some_and(|message| message.contains("1000")) && non_root_owner(0).is_none());
     }
 }

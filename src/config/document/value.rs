@@ -1,3 +1,5 @@
+//! Converts TOML values to Rust types, with an error message and a remedy for each mismatch.
+
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -5,67 +7,59 @@ use std::time::Duration;
 
 use toml::de::DeValue;
 
-use super::{Keys, Place, Section, Typed};
+use super::{Keys, Located, Location, Section};
 use crate::config::problem::Problem;
 use crate::config::{duration, size};
 use crate::job::Moment;
 
-/// Why a value is not what it should be; at least one problem.
+/// The problems that make a value invalid. Never empty.
 #[derive(Debug)]
-pub struct Refused(pub Vec<Problem>);
+pub struct InvalidValue(pub Vec<Problem>);
 
-impl From<Problem> for Refused {
+impl From<Problem> for InvalidValue {
     fn from(problem: Problem) -> Self {
         Self(vec![problem])
     }
 }
 
-/// A value of a known key, before it is known whether it has the right type.
+/// The value of a known key, before its type has been checked.
 pub struct Value<'a> {
-    /// The key.
     pub key: &'static str,
     pub(super) inner: &'a DeValue<'a>,
-    /// Where it stands.
-    pub place: Place,
+    pub location: Location,
 }
 
 impl<'a> Value<'a> {
-    /// Puts the three together.
-    pub fn new(key: &'static str, inner: &'a DeValue<'a>, place: Place) -> Self {
-        Self { key, inner, place }
+    pub fn new(key: &'static str, inner: &'a DeValue<'a>, location: Location) -> Self {
+        Self { key, inner, location }
     }
 
-    /// The same, with a text that no message may show.
+    /// Returns a copy whose text is never shown in messages.
     pub fn secret(&self) -> Self {
-        Self { key: self.key, inner: self.inner, place: self.place.clone().secret() }
+        Self { key: self.key, inner: self.inner, location: self.location.clone().secret() }
     }
 
-    /// A refusal here.
-    pub fn refuse(&self, wrong: impl Into<String>, remedy: impl Into<String>) -> Refused {
-        self.place.problem(wrong, remedy).into()
+    pub fn reject(&self, message: impl Into<String>, remedy: impl Into<String>) -> InvalidValue {
+        self.location.problem(message, remedy).into()
     }
 
-    fn wrong_type(&self, expected: &str, remedy: impl Into<String>) -> Refused {
-        self.refuse(format!("Expected {expected}, found {}.", kind_of(self.inner)), remedy)
+    fn wrong_type(&self, expected: &str, remedy: impl Into<String>) -> InvalidValue {
+        self.reject(format!("Expected {expected}, found {}.", type_name(self.inner)), remedy)
     }
 
-    /// Whether it is a string.
     pub fn is_string(&self) -> bool {
         matches!(self.inner, DeValue::String(_))
     }
 
-    /// Whether it is a table.
     pub fn is_table(&self) -> bool {
         matches!(self.inner, DeValue::Table(_))
     }
 
-    /// Whether it is a whole number.
-    pub fn is_number(&self) -> bool {
+    pub fn is_integer(&self) -> bool {
         matches!(self.inner, DeValue::Integer(_))
     }
 
-    /// A string.
-    pub fn string(&self) -> Result<String, Refused> {
+    pub fn string(&self) -> Result<String, InvalidValue> {
         match self.inner {
             DeValue::String(text) => Ok(text.to_string()),
             DeValue::Array(_) | DeValue::Table(_) => Err(self.wrong_type("a string", "Use one quoted string.")),
@@ -73,34 +67,33 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// A string without NUL, which neither arguments nor paths nor variables can hold.
-    pub fn c_string(&self) -> Result<String, Refused> {
+    /// Returns a string without NUL, which arguments, paths and environment variables cannot contain.
+    pub fn c_string(&self) -> Result<String, InvalidValue> {
         let text = self.string()?;
         if text.contains('\0') {
-            return Err(self.refuse(
-                "The value contains a NUL character, where the operating system would truncate it.",
-                "Remove the character.",
-            ));
+            let message = "The value contains a NUL character, where the operating system would truncate it.";
+            return Err(self.reject(message, "Remove the character."));
         }
         Ok(text)
     }
 
-    /// A string that a newtype accepts.
-    pub fn checked<T, E: std::fmt::Display>(&self, check: impl FnOnce(String) -> Result<T, E>) -> Result<T, Refused> {
+    /// Converts a string with a validating constructor.
+    pub fn checked<T, E: std::fmt::Display>(
+        &self,
+        check: impl FnOnce(String) -> Result<T, E>,
+    ) -> Result<T, InvalidValue> {
         let text = self.string()?;
-        check(text).map_err(|error| self.refuse(error.to_string(), "Use a different value."))
+        check(text).map_err(|error| self.reject(error.to_string(), "Use a different value."))
     }
 
-    /// `true` or `false`.
-    pub fn boolean(&self) -> Result<bool, Refused> {
+    pub fn boolean(&self) -> Result<bool, InvalidValue> {
         match self.inner {
             DeValue::Boolean(value) => Ok(*value),
             _ => Err(self.wrong_type("a boolean", format!("Use `{} = true` or `{0} = false`.", self.key))),
         }
     }
 
-    /// A whole number within bounds.
-    pub fn whole_number<N>(&self, bounds: RangeInclusive<N>) -> Result<N, Refused>
+    pub fn integer<N>(&self, bounds: RangeInclusive<N>) -> Result<N, InvalidValue>
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
@@ -111,47 +104,52 @@ impl<'a> Value<'a> {
         let number = i64::from_str_radix(number.as_str(), number.radix()).ok().and_then(|n| N::try_from(n).ok());
         number
             .filter(|number| bounds.contains(number))
-            .ok_or_else(|| self.refuse("The value is out of range.", remedy()))
+            .ok_or_else(|| self.reject("The value is out of range.", remedy()))
     }
 
-    /// A list of whole numbers within bounds.
-    pub fn whole_numbers<N>(&self, bounds: RangeInclusive<N>) -> Result<Vec<N>, Refused>
+    pub fn integers<N>(&self, bounds: RangeInclusive<N>) -> Result<Vec<N>, InvalidValue>
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
         let remedy = format!("Use `{} = [{}, ...]`.", self.key, bounds.start());
         let elements = self.elements("a list of integers", remedy)?;
-        all(elements.iter().map(|element| element.whole_number(bounds.clone())))
+        all(elements.iter().map(|element| element.integer(bounds.clone())))
     }
 
-    /// A number of bytes with its unit, at least `least`.
-    pub fn size(&self, least: u64) -> Result<u64, Refused> {
+    pub fn size(&self, min: u64) -> Result<u64, InvalidValue> {
         let remedy = || format!("Use a value such as `{} = \"512M\"`.", self.key);
         match self.inner {
-            DeValue::String(text) => size::parse(text, least).map_err(|error| self.refuse(error.to_string(), remedy())),
-            DeValue::Integer(_) | DeValue::Float(_) => Err(self.refuse("The size has no unit.", remedy())),
+            DeValue::String(text) => size::parse(text, min).map_err(|error| self.reject(error.to_string(), remedy())),
+            DeValue::Integer(_) | DeValue::Float(_) => Err(self.reject("The size has no unit.", remedy())),
             _ => Err(self.wrong_type("a size", remedy())),
         }
     }
 
-    /// A duration, at least `least`.
-    pub fn duration(&self, least: Duration) -> Result<Duration, Refused> {
+    pub fn duration(&self, min: Duration) -> Result<Duration, InvalidValue> {
+        let remedy = || format!("Use a value such as `{} = \"30s\"`.", self.key);
         match self.inner {
-            DeValue::String(text) => duration::parse(text, least).map_err(|error| {
-                self.refuse(error.to_string(), format!("Use a value such as `{} = \"30s\"`.", self.key))
-            }),
-            DeValue::Integer(_) | DeValue::Float(_) => {
-                let number = self.place.typed().unwrap_or_default();
-                let remedy = format!("For seconds, use \"{number}s\".");
-                Err(self.refuse("The duration has no unit.", remedy))
+            DeValue::String(text) => {
+                duration::parse(text, min).map_err(|error| self.reject(error.to_string(), remedy()))
             }
-            _ => Err(self.wrong_type("a duration", format!("Use a value such as `{} = \"30s\"`.", self.key))),
+            DeValue::Integer(_) | DeValue::Float(_) => {
+                let number = self.location.source_text().unwrap_or_default();
+                Err(self.reject("The duration has no unit.", format!("For seconds, use \"{number}s\".")))
+            }
+            _ => Err(self.wrong_type("a duration", remedy())),
         }
     }
 
-    /// One of a few words; `later` are those of a later version.
-    pub fn word<T: Copy>(&self, words: &[(&str, T)], later: &[&str]) -> Result<T, Refused> {
-        let quoted: Vec<_> = words.iter().map(|(word, _)| format!("{word:?}")).collect();
+    pub fn whole_seconds(&self, min: Duration) -> Result<Duration, InvalidValue> {
+        let duration = self.duration(min)?;
+        if duration.subsec_nanos() > 0 {
+            return Err(self.reject("Fractional seconds are not supported.", "Use whole seconds."));
+        }
+        Ok(duration)
+    }
+
+    /// Looks up a string in a fixed set of keywords.
+    pub fn keyword<T: Copy>(&self, words: &[(&str, T)]) -> Result<T, InvalidValue> {
+        let quoted: Vec<_> = words.iter().map(|(name, _)| format!("{name:?}")).collect();
         let remedy = match quoted.as_slice() {
             [others @ .., last] if !others.is_empty() => format!("Use {} or {last}.", others.join(", ")),
             _ => format!("Use {}.", quoted.concat()),
@@ -159,109 +157,101 @@ impl<'a> Value<'a> {
         let DeValue::String(text) = self.inner else {
             return Err(self.wrong_type("a string", remedy));
         };
-        if let Some((_, meaning)) = words.iter().find(|(word, _)| *word == text.as_ref()) {
-            return Ok(*meaning);
-        }
-        if later.contains(&text.as_ref()) {
-            return Err(self.refuse("This version of cronlatch does not support this value.", remedy));
-        }
-        Err(self.refuse("Unknown value.", remedy))
+        let found = words.iter().find(|(name, _)| *name == text.as_ref());
+        found.map(|(_, value)| *value).ok_or_else(|| self.reject("Unknown value.", remedy))
     }
 
-    /// An absolute path.
-    pub fn absolute_path(&self) -> Result<PathBuf, Refused> {
+    pub fn absolute_path(&self) -> Result<PathBuf, InvalidValue> {
         let path = PathBuf::from(self.c_string()?);
         if !path.is_absolute() {
-            return Err(self.refuse("The path must be absolute.", format!("Use `{} = \"/...\"`.", self.key)));
+            return Err(self.reject("The path must be absolute.", format!("Use `{} = \"/...\"`.", self.key)));
         }
         Ok(path)
     }
 
-    /// The elements of a list, each with its own place.
-    pub fn list(&self) -> Result<Vec<Value<'a>>, Refused> {
+    pub fn list(&self) -> Result<Vec<Value<'a>>, InvalidValue> {
         self.elements("a list of strings", format!("Use `{} = [\"...\", \"...\"]`.", self.key))
     }
 
-    fn elements(&self, expected: &str, remedy: String) -> Result<Vec<Value<'a>>, Refused> {
+    fn elements(&self, expected: &str, remedy: String) -> Result<Vec<Value<'a>>, InvalidValue> {
         let DeValue::Array(array) = self.inner else { return Err(self.wrong_type(expected, remedy)) };
         let elements = array
             .iter()
             .enumerate()
-            .map(|(index, item)| Value::new(self.key, item.get_ref(), self.place.element(index, item.span())));
+            .map(|(index, item)| Value::new(self.key, item.get_ref(), self.location.element(index, item.span())));
         Ok(elements.collect())
     }
 
-    /// A list, each element read in the same way; all that are bad are told.
-    pub fn list_of<T>(&self, read: impl Fn(&Value<'a>) -> Result<T, Refused>) -> Result<Vec<Typed<T>>, Refused> {
-        all(self.list()?.iter().map(|element| read(element).map(|value| Typed { value, place: element.place.clone() })))
+    /// Parses each element with `read` and reports all invalid ones.
+    pub fn list_of<T>(&self, read: impl Fn(&Value<'a>) -> Result<T, InvalidValue>) -> Result<Vec<T>, InvalidValue> {
+        all(self.list()?.iter().map(read))
     }
 
-    /// A string or a list of strings, each read in the same way.
-    pub fn one_or_more<T>(&self, read: impl Fn(&Value<'a>) -> Result<T, Refused>) -> Result<Vec<Typed<T>>, Refused> {
+    /// Parses a single string or a list of strings.
+    pub fn one_or_more<T>(
+        &self,
+        read: impl Fn(&Value<'a>) -> Result<T, InvalidValue>,
+    ) -> Result<Vec<Located<T>>, InvalidValue> {
+        let read = |item: &Value<'a>| Ok(Located { value: read(item)?, location: item.location.clone() });
         match self.inner {
-            DeValue::String(_) => Ok(vec![Typed { value: read(self)?, place: self.place.clone() }]),
+            DeValue::String(_) => Ok(vec![read(self)?]),
             DeValue::Array(_) => self.list_of(read),
             _ => Err(self.wrong_type("a string or a list of strings", format!("Use `{} = \"...\"`.", self.key))),
         }
     }
 
-    /// A list of tables, each read in the same way; all problems of all are told.
+    /// Parses a list of tables and reports the problems of all of them.
     pub fn tables<T>(
         &self,
         keys: &'static Keys,
         remedy: &str,
         read: impl Fn(&mut Section<'a>) -> Option<T>,
-    ) -> Result<Vec<Typed<T>>, Refused> {
-        let DeValue::Array(array) = self.inner else { return Err(self.wrong_type("a list of tables", remedy)) };
-        all(array.iter().enumerate().map(|(index, item)| {
-            let element = Value::new(self.key, item.get_ref(), self.place.element(index, item.span()));
+    ) -> Result<Vec<Located<T>>, InvalidValue> {
+        all(self.elements("a list of tables", remedy.to_owned())?.into_iter().map(|element| {
             let DeValue::Table(table) = element.inner else { return Err(element.wrong_type("a table", remedy)) };
-            let place = element.place.clone();
-            Section::of_element(keys, table, element.place, &read).map(|value| Typed { value, place })
+            let location = element.location.clone();
+            Section::read_inline(keys, table, element.location, &read).map(|value| Located { value, location })
         }))
     }
 
-    /// A table whose keys are known, read as a whole.
+    /// Parses a table with a fixed set of keys.
     pub fn record<T>(
         &self,
         keys: &'static Keys,
         remedy: &str,
         read: impl FnOnce(&mut Section<'a>) -> T,
-    ) -> Result<T, Refused> {
+    ) -> Result<T, InvalidValue> {
         let DeValue::Table(table) = self.inner else { return Err(self.wrong_type("a table", remedy)) };
-        Section::of_element(keys, table, self.place.clone(), |section| Some(read(section)))
+        Section::read_inline(keys, table, self.location.clone(), |section| Some(read(section)))
     }
 
-    /// A moment: a text, or a date of TOML.
-    pub fn moment(&self) -> Result<Moment, Refused> {
+    /// Parses a date or time, given as a string or as a TOML datetime.
+    pub fn moment(&self) -> Result<Moment, InvalidValue> {
         let text = match self.inner {
             DeValue::String(text) => text.to_string(),
             DeValue::Datetime(date) => date.to_string(),
             _ => {
-                return Err(self.wrong_type(
-                    "a date or time",
-                    format!("Use a value such as `{} = \"2027-01-01T03:00:00+01:00\"`.", self.key),
-                ));
+                let remedy = format!("Use a value such as `{} = \"2027-01-01T03:00:00+01:00\"`.", self.key);
+                return Err(self.wrong_type("a date or time", remedy));
             }
         };
-        Moment::parse(&text).map_err(|error| self.place.problem_with_remedy_inside(error.to_string()).into())
+        Moment::parse(&text).map_err(|error| self.location.problem_from(error).into())
     }
 
-    /// The names and values of a table whose names are free.
-    pub fn table(&self) -> Result<Vec<(String, Value<'a>)>, Refused> {
+    /// Returns the entries of a table with arbitrary keys.
+    pub fn table(&self) -> Result<Vec<(String, Value<'a>)>, InvalidValue> {
         let DeValue::Table(table) = self.inner else {
             return Err(self.wrong_type("a table", format!("Use `{} = {{ NAME = \"...\" }}`.", self.key)));
         };
         let entries = table.iter().map(|(name, value)| {
-            let place = self.place.key(name.get_ref(), name.span().start, value.span());
-            (name.get_ref().to_string(), Value::new(self.key, value.get_ref(), place))
+            let location = self.location.key(name.get_ref(), name.span().start, value.span());
+            (name.get_ref().to_string(), Value::new(self.key, value.get_ref(), location))
         });
         Ok(entries.collect())
     }
 }
 
-/// The type of a value, with an article.
-pub(super) fn kind_of(value: &DeValue<'_>) -> &'static str {
+pub(super) fn type_name(value: &DeValue<'_>) -> &'static str {
     match value {
         DeValue::String(_) => "a string",
         DeValue::Integer(_) => "an integer",
@@ -273,15 +263,15 @@ pub(super) fn kind_of(value: &DeValue<'_>) -> &'static str {
     }
 }
 
-/// All values, or all refusals.
-pub fn all<T>(read: impl IntoIterator<Item = Result<T, Refused>>) -> Result<Vec<T>, Refused> {
+/// Like collecting into a `Result`, but keeps the problems of all items instead of stopping at the first.
+pub fn all<T>(read: impl IntoIterator<Item = Result<T, InvalidValue>>) -> Result<Vec<T>, InvalidValue> {
     let mut values = Vec::new();
     let mut problems = Vec::new();
     for result in read {
         match result {
             Ok(value) => values.push(value),
-            Err(refused) => problems.extend(refused.0),
+            Err(invalid) => problems.extend(invalid.0),
         }
     }
-    if problems.is_empty() { Ok(values) } else { Err(Refused(problems)) }
+    if problems.is_empty() { Ok(values) } else { Err(InvalidValue(problems)) }
 }

@@ -1,0 +1,130 @@
+//! Source locations of keys and values, from which problems are created.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use super::Source;
+use crate::config::problem::Problem;
+
+/// The file, position, dotted path and source text of a key. Every parsed value has one, so it is cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Location(Rc<Inner>);
+
+#[derive(Clone, Debug)]
+struct Inner {
+    source: Rc<Source>,
+    /// The byte offset of the key, or `None` for the whole file.
+    at: Option<usize>,
+    path: String,
+    /// The byte range of the value, if messages may show it.
+    shown: Option<Range<usize>>,
+    /// Whether this value and all values nested in it are hidden.
+    secret: bool,
+}
+
+impl Location {
+    /// Longer values are truncated in messages.
+    const SHOWN_CHARS: usize = 60;
+
+    pub fn file(source: &Rc<Source>) -> Self {
+        let source = Rc::clone(source);
+        Self(Rc::new(Inner { source, at: None, path: String::new(), shown: None, secret: false }))
+    }
+
+    pub fn key(&self, key: &str, at: usize, value: Range<usize>) -> Self {
+        self.child(self.path_of(key), Some(at), Some(value))
+    }
+
+    /// Returns the location for a missing key: its path, at the position of this table.
+    pub fn absent(&self, key: &str) -> Self {
+        self.child(self.path_of(key), self.0.at, None)
+    }
+
+    pub fn element(&self, index: usize, value: Range<usize>) -> Self {
+        self.child(format!("{}[{index}]", self.0.path), Some(value.start), Some(value))
+    }
+
+    fn child(&self, path: String, at: Option<usize>, value: Option<Range<usize>>) -> Self {
+        let Inner { source, secret, .. } = &*self.0;
+        let shown = value.filter(|_| !secret);
+        Self(Rc::new(Inner { source: Rc::clone(source), at, path, shown, secret: *secret }))
+    }
+
+    /// Hides the source text, which for a table is not a useful value to show.
+    pub fn without_value(mut self) -> Self {
+        Rc::make_mut(&mut self.0).shown = None;
+        self
+    }
+
+    /// Hides this value and all values nested in it.
+    pub fn secret(mut self) -> Self {
+        let spot = Rc::make_mut(&mut self.0);
+        (spot.shown, spot.secret) = (None, true);
+        self
+    }
+
+    pub fn path(&self) -> &str {
+        &self.0.path
+    }
+
+    /// Returns the value as written, truncated, unless it is hidden.
+    pub fn source_text(&self) -> Option<String> {
+        self.0.shown.clone().map(|range| self.snippet(range))
+    }
+
+    pub fn file_and_line(&self) -> String {
+        let file = self.0.source.path.display();
+        match self.0.at {
+            Some(at) => format!("{file}:{}", self.0.source.line(at)),
+            None => file.to_string(),
+        }
+    }
+
+    /// Returns `line N` if `other` is in the same file, and `FILE:LINE` otherwise.
+    pub fn relative_to(&self, other: &Self) -> String {
+        match self.0.at {
+            Some(at) if Rc::ptr_eq(&self.0.source, &other.0.source) => {
+                format!("line {}", self.0.source.line(at))
+            }
+            _ => self.file_and_line(),
+        }
+    }
+
+    pub fn problem(&self, message: impl Into<String>, remedy: impl Into<String>) -> Problem {
+        Problem { remedy: Some(remedy.into()), ..self.problem_from(message.into()) }
+    }
+
+    pub fn missing_key(&self, key: &str, remedy: &str) -> Problem {
+        self.absent(key).problem("This key is required.", remedy).cross_key()
+    }
+
+    /// Creates a problem from an error whose message already includes the remedy.
+    pub fn problem_from(&self, error: impl ToString) -> Problem {
+        Problem {
+            scope: self.0.source.scope.clone(),
+            file: self.0.source.path.clone(),
+            position: self.0.at.map(|at| self.0.source.position(at)),
+            key: (!self.0.path.is_empty()).then(|| self.0.path.clone()),
+            value: self.source_text(),
+            wrong: error.to_string(),
+            remedy: None,
+            is_cross_key: false,
+        }
+    }
+
+    fn path_of(&self, key: &str) -> String {
+        let bare = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
+        let key = if bare { key.to_owned() } else { format!("{key:?}") };
+        if self.0.path.is_empty() { key } else { format!("{}.{key}", self.0.path) }
+    }
+
+    /// Returns the first line of the range, truncated and without control characters, so that messages stay on one
+    /// line.
+    fn snippet(&self, range: Range<usize>) -> String {
+        let text = self.0.source.text.get(range).unwrap_or_default();
+        let line = text.lines().next().unwrap_or_default();
+        let clean = |c: char| if c.is_control() { ' ' } else { c };
+        let short: String = line.chars().take(Self::SHOWN_CHARS).map(clean).collect();
+        if short.len() < text.len() { format!("{short}...") } else { short }
+    }
+}

@@ -1,0 +1,70 @@
+//! The `command`, `shell` and `env` keys.
+
+use std::collections::BTreeMap;
+
+use crate::config::document::{Field, InvalidValue, Section, Value, all};
+use crate::job::Command;
+
+/// Parses `command` or `shell`, which are mutually exclusive.
+pub fn read_command(section: &mut Section<'_>) -> Field<Command> {
+    let command = section.field("command", read_command_key);
+    let shell = section.field("shell", read_shell);
+    match (command, shell) {
+        (command, Field::Absent) => command,
+        (Field::Absent, shell) => shell,
+        (Field::Set(_), Field::Set(shell)) => {
+            section
+                .push(shell.location.problem("A job cannot have both `command` and `shell`.", "Remove one of them."));
+            Field::Invalid
+        }
+        _ => Field::Invalid,
+    }
+}
+
+pub fn read_shell(value: &Value<'_>) -> Result<Command, InvalidValue> {
+    let line = value.c_string()?;
+    if line.trim().is_empty() {
+        let remedy = format!("Use `{} = \"PROGRAM | PROGRAM\"`.", value.key);
+        return Err(value.reject("The shell command is empty.", remedy));
+    }
+    Ok(Command::Shell(line))
+}
+
+fn read_command_key(value: &Value<'_>) -> Result<Command, InvalidValue> {
+    if value.is_string() {
+        let remedy = "Use `command = [\"PROGRAM\", \"ARGUMENT\"]`, or `shell = \"...\"` for a /bin/sh command line.";
+        return Err(value.reject("Expected a list of strings, found a string.", remedy));
+    }
+    read_argv(value)
+}
+
+pub fn read_argv(value: &Value<'_>) -> Result<Command, InvalidValue> {
+    let argv = value.list_of(Value::c_string)?;
+    if argv.first().is_none_or(String::is_empty) {
+        let remedy = format!("Use `{} = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]`.", value.key);
+        return Err(value.reject("The program name is missing.", remedy));
+    }
+    Ok(Command::Argv(argv))
+}
+
+/// Values often contain passwords, so messages never show them.
+pub fn read_env(value: &Value<'_>) -> Result<BTreeMap<String, String>, InvalidValue> {
+    let variables = value.secret().table()?.into_iter().map(|(name, value)| {
+        validate_variable_name(&name).map_err(|(message, remedy)| value.reject(message, remedy))?;
+        Ok((name, value.c_string()?))
+    });
+    Ok(all(variables)?.into_iter().collect())
+}
+
+fn validate_variable_name(name: &str) -> Result<(), (&'static str, &'static str)> {
+    match name {
+        "" => Err(("The variable name is empty.", "Give the variable a name.")),
+        name if name.contains(['=', '\0']) => {
+            Err(("A variable name cannot contain '=' or NUL.", "Rename the variable."))
+        }
+        name if name.starts_with("CRONLATCH_") => {
+            Err(("Names that start with `CRONLATCH_` are reserved.", "Rename the variable."))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,92 @@
+//! The keys for success codes, retries and lease loss.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::config::document::{Field, InvalidValue, Section, Value};
+use crate::config::problem::Problem;
+use crate::job::{OnLeaseLost, Retries, SuccessCodes};
+
+/// More retries would hold the lock almost indefinitely.
+const MAX_RETRIES: u32 = 1_000;
+
+#[derive(Clone, Debug, Default)]
+pub struct RawOutcome {
+    pub success_codes: Field<SuccessCodes>,
+    pub retries: Field<u32>,
+    pub retry_delay: Field<Duration>,
+    pub retry_max_delay: Field<Duration>,
+    pub on_lease_lost: Field<OnLeaseLost>,
+}
+
+impl RawOutcome {
+    pub fn read(section: &mut Section<'_>) -> Self {
+        const ON_LEASE_LOST: [(&str, OnLeaseLost); 2] =
+            [("kill", OnLeaseLost::Kill), ("continue", OnLeaseLost::Continue)];
+        Self {
+            success_codes: section.field("success_codes", read_codes),
+            retries: section.field("retries", |value| value.integer(0..=MAX_RETRIES)),
+            retry_delay: section.field("retry_delay", |value| value.duration(Duration::ZERO)),
+            retry_max_delay: section.field("retry_max_delay", |value| value.duration(Duration::ZERO)),
+            on_lease_lost: section.field("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
+        }
+    }
+
+    pub fn with_defaults(&self, defaults: &Self) -> Self {
+        Self {
+            success_codes: self.success_codes.or(&defaults.success_codes),
+            retries: self.retries.or(&defaults.retries),
+            retry_delay: self.retry_delay.or(&defaults.retry_delay),
+            retry_max_delay: self.retry_max_delay.or(&defaults.retry_max_delay),
+            on_lease_lost: self.on_lease_lost.or(&defaults.on_lease_lost),
+        }
+    }
+
+    /// If only one of the two delays is set, the default of the other is adjusted so that they stay in order.
+    pub fn retries(&self) -> Retries {
+        let defaults = Retries::default();
+        let delay = self.retry_delay.value_or(defaults.delay.min(self.retry_max_delay.value_or(defaults.delay)));
+        Retries {
+            most: self.retries.value_or(defaults.most),
+            delay,
+            longest_delay: self.retry_max_delay.value_or(defaults.longest_delay.max(delay)),
+        }
+    }
+
+    /// Rejects retry delays that have no effect or are out of order.
+    pub fn validate(&self, keys: &Self) -> Vec<Problem> {
+        const RETRIES: &str = "`retries`";
+        if keys.retries.value_or(0) == 0 && !keys.retries.is_invalid() {
+            let ineffective = [
+                self.retry_delay.ineffective_without("retry_delay", RETRIES),
+                self.retry_max_delay.ineffective_without("retry_max_delay", RETRIES),
+            ];
+            return ineffective.into_iter().flatten().collect();
+        }
+        self.validate_delay_order(keys).into_iter().collect()
+    }
+
+    /// Rejects a `retry_delay` above `retry_max_delay`. The problem points to the job's own key, if it sets either.
+    fn validate_delay_order(&self, keys: &Self) -> Option<Problem> {
+        let (delay, longest) = (keys.retry_delay.located()?, keys.retry_max_delay.located()?);
+        if delay.value <= longest.value {
+            return None;
+        }
+        let problem = if self.retry_max_delay.is_absent() && !self.retry_delay.is_absent() {
+            let message =
+                format!("This is longer than `retry_max_delay` ({}).", longest.location.relative_to(&delay.location));
+            delay.location.problem(message, "Decrease it, or increase `retry_max_delay`.")
+        } else {
+            let message =
+                format!("This is shorter than `retry_delay` ({}).", delay.location.relative_to(&longest.location));
+            longest.location.problem(message, "Increase it, or decrease `retry_delay`.")
+        };
+        Some(problem.cross_key())
+    }
+}
+
+fn read_codes(value: &Value<'_>) -> Result<SuccessCodes, InvalidValue> {
+    let codes: BTreeSet<u8> = value.integers(0..=u8::MAX)?.into_iter().collect();
+    let remedy = "List at least one exit code, as in `success_codes = [0]`.";
+    SuccessCodes::new(codes).ok_or_else(|| value.reject("The list is empty, so no run could succeed.", remedy))
+}

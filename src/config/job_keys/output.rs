@@ -1,0 +1,137 @@
+//! The `output` and `output_keep` keys.
+
+use std::time::Duration;
+
+use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Section, Value};
+use crate::config::duration::SECOND;
+use crate::config::problem::Problem;
+use crate::job::{OutputFile, OutputKeep, OutputTo};
+
+const PLACEHOLDERS: [&str; 5] = ["job", "host", "run", "date", "time"];
+/// A smaller file would be rotated after almost every line.
+const MIN_SIZE: u64 = 1024;
+const MAX_FILES: u32 = 10_000;
+
+#[derive(Clone, Debug, Default)]
+pub struct RawOutput {
+    pub to: Field<Destination>,
+    /// Boxed because few jobs set it.
+    pub keep: Field<Box<RawOutputKeep>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Destination {
+    Log,
+    Discard,
+    Files(String),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RawOutputKeep {
+    size: Field<u64>,
+    files: Field<u32>,
+    age: Field<Duration>,
+}
+
+impl RawOutput {
+    pub fn read(section: &mut Section<'_>) -> Self {
+        const REMEDY: &str = "Use a value such as `output_keep = { size = \"10M\", files = 5 }`.";
+        Self {
+            to: section.field("output", read_destination),
+            keep: section
+                .field("output_keep", |value| value.record(&OUTPUT_KEEP, REMEDY, RawOutputKeep::read).map(Box::new)),
+        }
+    }
+
+    pub fn with_defaults(&self, defaults: &Self) -> Self {
+        Self {
+            to: self.to.or(&defaults.to),
+            keep: self.keep.merged(&defaults.keep, |own, others| Box::new(own.with_defaults(others))),
+        }
+    }
+
+    pub fn resolve(&self) -> OutputTo {
+        match self.to.value_or(Destination::Log) {
+            Destination::Log => OutputTo::Log,
+            Destination::Discard => OutputTo::Discard,
+            Destination::Files(pattern) => {
+                let keep = self.keep.located().map(|keep| keep.value.resolve()).unwrap_or_default();
+                OutputTo::File(Box::new(OutputFile { pattern, keep }))
+            }
+        }
+    }
+
+    /// Rejects `output_keep` in a job that does not write to files.
+    pub fn validate(&self, keys: &Self) -> Option<Problem> {
+        let has_files = matches!(keys.to.located().map(|to| &to.value), Some(Destination::Files(_)));
+        if has_files || keys.to.is_invalid() {
+            return None;
+        }
+        self.keep.ineffective_without("output_keep", "`output = \"/PATH/TO/{job}.log\"`")
+    }
+}
+
+impl RawOutputKeep {
+    fn read(section: &mut Section<'_>) -> Self {
+        Self {
+            size: section.field("size", |value| value.size(MIN_SIZE)),
+            files: section.field("files", |value| value.integer(0..=MAX_FILES)),
+            age: section.field("age", |value| value.duration(SECOND)),
+        }
+    }
+
+    fn with_defaults(&self, defaults: &Self) -> Self {
+        Self {
+            size: self.size.or(&defaults.size),
+            files: self.files.or(&defaults.files),
+            age: self.age.or(&defaults.age),
+        }
+    }
+
+    fn resolve(&self) -> OutputKeep {
+        let defaults = OutputKeep::default();
+        OutputKeep {
+            size: self.size.value_or(defaults.size),
+            files: self.files.value_or(defaults.files),
+            age: self.age.value().or(defaults.age),
+        }
+    }
+}
+
+fn read_destination(value: &Value<'_>) -> Result<Destination, InvalidValue> {
+    const REMEDY: &str = "Use \"log\", \"discard\" or an absolute path such as \"/PATH/TO/{job}.log\".";
+    match value.c_string()?.as_str() {
+        "log" => Ok(Destination::Log),
+        "discard" => Ok(Destination::Discard),
+        pattern if !pattern.starts_with('/') => Err(value.reject("Invalid output destination.", REMEDY)),
+        // Devices cannot be rotated.
+        "/dev/null" => Err(value.reject("This is not a regular file.", "Use `output = \"discard\"`.")),
+        "/dev/stdout" | "/dev/stderr" => Err(value.reject("This is not a regular file.", "Use `output = \"log\"`.")),
+        pattern => {
+            validate_pattern(pattern).map_err(|(message, remedy)| value.reject(message, remedy))?;
+            Ok(Destination::Files(pattern.to_owned()))
+        }
+    }
+}
+
+/// Validates an absolute path pattern. The error is a message and a remedy.
+fn validate_pattern(pattern: &str) -> Result<(), (String, String)> {
+    let known = || format!("Supported placeholders: {}.", PLACEHOLDERS.map(|name| format!("{{{name}}}")).join(", "));
+    if pattern.split('/').any(|part| part == "..") {
+        return Err(("The path cannot contain \"..\".".to_owned(), "Use a path without it.".to_owned()));
+    }
+    if pattern.ends_with('/') || pattern.ends_with("/.") {
+        return Err(("The path refers to a directory.".to_owned(), "Append a file name.".to_owned()));
+    }
+    let mut rest = pattern;
+    while let Some(at) = rest.find(['{', '}']) {
+        let Some((name, tail)) = rest[at..].strip_prefix('{').and_then(|opened| opened.split_once('}')) else {
+            return Err(("The path has an unmatched brace.".to_owned(), known()));
+        };
+        if !PLACEHOLDERS.contains(&name) {
+            return Err((format!("Unknown placeholder {{{name}}}."), known()));
+        }
+        rest = tail;
+    }
+    Ok(())
+}

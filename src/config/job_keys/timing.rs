@@ -1,0 +1,100 @@
+//! The lease timing keys, which can appear in `[lock]`, `[defaults]` and a job.
+
+use std::time::Duration;
+
+use crate::config::document::{Field, Located, Location, Section};
+use crate::config::problem::Problem;
+use crate::lock::{InvalidTiming, LeaseTiming};
+
+#[derive(Clone, Debug, Default)]
+pub struct RawTiming {
+    ttl: Field<Duration>,
+    heartbeat: Field<Duration>,
+    kill_grace: Field<Duration>,
+}
+
+/// With these defaults, jobs survive a database outage of 110 s, which covers a managed failover.
+const DEFAULT_TTL: Duration = Duration::from_secs(180);
+const DEFAULT_HEARTBEAT: Duration = Duration::from_secs(30);
+const DEFAULT_KILL_GRACE: Duration = Duration::from_secs(15);
+
+impl RawTiming {
+    pub fn read(section: &mut Section<'_>) -> Self {
+        let mut duration = |key| section.field(key, |value| value.duration(Duration::ZERO));
+        Self { ttl: duration("ttl"), heartbeat: duration("heartbeat"), kill_grace: duration("kill_grace") }
+    }
+
+    pub fn with_defaults(&self, others: &Self) -> Self {
+        Self {
+            ttl: self.ttl.or(&others.ttl),
+            heartbeat: self.heartbeat.or(&others.heartbeat),
+            kill_grace: self.kill_grace.or(&others.kill_grace),
+        }
+    }
+
+    /// Returns whether all three keys are absent.
+    pub fn is_absent(&self) -> bool {
+        self.fields().iter().all(|(_, field)| field.is_absent())
+    }
+
+    /// Returns whether any key is invalid on its own, in which case the combination is not checked.
+    pub fn is_invalid(&self) -> bool {
+        self.fields().iter().any(|(_, field)| field.is_invalid())
+    }
+
+    /// Validates these keys merged with `others`. The problem points to a key of `self`, because `others` were
+    /// validated where they are defined.
+    pub fn validate_with(&self, others: &Self) -> Result<LeaseTiming, Box<Problem>> {
+        let merged = self.with_defaults(others);
+        let ttl = merged.ttl.value_or(DEFAULT_TTL);
+        let heartbeat = merged.heartbeat.value_or(DEFAULT_HEARTBEAT);
+        let kill_grace = merged.kill_grace.value_or(DEFAULT_KILL_GRACE);
+        LeaseTiming::new(ttl, heartbeat, kill_grace).map_err(|error| Box::new(self.locate_error(error, &merged)))
+    }
+
+    fn fields(&self) -> [(&'static str, &Field<Duration>); 3] {
+        [("ttl", &self.ttl), ("heartbeat", &self.heartbeat), ("kill_grace", &self.kill_grace)]
+    }
+
+    fn locate_error(&self, error: InvalidTiming, merged: &Self) -> Problem {
+        let culprit = match error {
+            InvalidTiming::Ttl(_) => self.ttl.located(),
+            InvalidTiming::HeartbeatTooShort(_) => self.heartbeat.located(),
+            InvalidTiming::NoRoom { .. } => self.fields().into_iter().find_map(|(_, field)| field.located()),
+        };
+        let anywhere = || merged.fields().into_iter().find_map(|(_, field)| field.located());
+        let culprit: &Located<Duration> =
+            culprit.or_else(anywhere).expect("the default timing is valid, so at least one key is set");
+        let location = &culprit.location;
+        match error {
+            InvalidTiming::NoRoom { .. } => {
+                let origins = merged.origins(location);
+                location.problem_from(format!("{error} Sources: {origins}.")).cross_key()
+            }
+            InvalidTiming::Ttl(_) => location.problem(error.to_string(), "Use a value such as `ttl = \"3m\"`."),
+            InvalidTiming::HeartbeatTooShort(_) => {
+                location.problem(error.to_string(), "Use a value such as `heartbeat = \"30s\"`.")
+            }
+        }
+    }
+
+    /// Describes where each of the three values is set.
+    fn origins(&self, viewpoint: &Location) -> String {
+        let origin = |(key, field): (&str, &Field<Duration>)| match field.located() {
+            Some(located) => format!("`{key}` ({})", located.location.relative_to(viewpoint)),
+            None => format!("`{key}` (default)"),
+        };
+        self.fields().map(origin).join(", ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_timing_is_valid() {
+        let timing = RawTiming::default().validate_with(&RawTiming::default()).expect("the defaults are valid");
+        assert_eq!(timing.survived_outage(), Duration::from_secs(110));
+    }
+}

@@ -1,0 +1,146 @@
+//! The parse stage for the schedule keys.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use chrono::{Datelike, Timelike};
+use chrono_tz::Tz;
+
+use super::blackouts::{RawBlackout, read_blackouts};
+use crate::config::document::{Field, InvalidValue, Located, Section, Value};
+use crate::config::duration::SECOND;
+use crate::job::schedule::{FoldRule, GapRule, parse_zone};
+use crate::job::{JobName, Moment};
+
+/// The range that schedule arithmetic supports.
+const YEARS: std::ops::RangeInclusive<i32> = 1970..=2100;
+
+#[derive(Clone, Debug, Default)]
+pub struct RawSchedule {
+    /// Whichever of `schedule`, `every`, `at` and `after` is set.
+    pub trigger: Field<TriggerKey>,
+    pub offset: Field<Duration>,
+    pub timezone: Field<Tz>,
+    pub dst_gap: Field<GapRule>,
+    pub dst_fold: Field<FoldRule>,
+    pub splay: Field<Duration>,
+    pub active_from: Field<Moment>,
+    pub active_until: Field<Moment>,
+    pub blackouts: Field<Vec<Located<RawBlackout>>>,
+}
+
+/// What triggers a job.
+#[derive(Clone, Debug)]
+pub enum TriggerKey {
+    /// `schedule`. An empty list declares that the job runs only manually.
+    Expressions(Vec<Located<String>>),
+    Every(Duration),
+    At(Moment),
+    /// Never empty.
+    After(Vec<Located<JobName>>),
+}
+
+impl RawSchedule {
+    pub fn read(section: &mut Section<'_>) -> Self {
+        const GAPS: [(&str, GapRule); 2] = [("run", GapRule::Run), ("skip", GapRule::Skip)];
+        const FOLDS: [(&str, FoldRule); 3] =
+            [("first", FoldRule::First), ("second", FoldRule::Second), ("both", FoldRule::Both)];
+        Self {
+            trigger: read_trigger(section),
+            offset: section.field("offset", |value| value.duration(Duration::ZERO)),
+            timezone: section.field("timezone", read_zone),
+            dst_gap: section.field("dst_gap", |value| value.keyword(&GAPS)),
+            dst_fold: section.field("dst_fold", |value| value.keyword(&FOLDS)),
+            splay: section.field("splay", |value| value.whole_seconds(Duration::ZERO)),
+            active_from: section.field("active_from", read_moment),
+            active_until: section.field("active_until", read_moment),
+            blackouts: section.field("blackouts", read_blackouts),
+        }
+    }
+
+    pub fn with_defaults(&self, defaults: &Self) -> Self {
+        Self {
+            trigger: self.trigger.or(&defaults.trigger),
+            offset: self.offset.or(&defaults.offset),
+            timezone: self.timezone.or(&defaults.timezone),
+            dst_gap: self.dst_gap.or(&defaults.dst_gap),
+            dst_fold: self.dst_fold.or(&defaults.dst_fold),
+            splay: self.splay.or(&defaults.splay),
+            active_from: self.active_from.or(&defaults.active_from),
+            active_until: self.active_until.or(&defaults.active_until),
+            blackouts: self.blackouts.or(&defaults.blackouts),
+        }
+    }
+
+    pub fn upstream(&self) -> &[Located<JobName>] {
+        match &self.trigger {
+            Field::Set(Located { value: TriggerKey::After(names), .. }) => names,
+            _ => &[],
+        }
+    }
+
+    /// Returns `false` for a job that runs only manually or after other jobs, and `None` if the trigger key is invalid.
+    pub fn has_scheduled_times(&self) -> Option<bool> {
+        match self.trigger.located().map(|trigger| &trigger.value) {
+            None if self.trigger.is_invalid() => None,
+            None | Some(TriggerKey::After(_)) => Some(false),
+            Some(TriggerKey::Expressions(expressions)) => Some(!expressions.is_empty()),
+            Some(TriggerKey::Every(_) | TriggerKey::At(_)) => Some(true),
+        }
+    }
+}
+
+pub fn read_zone(value: &Value<'_>) -> Result<Tz, InvalidValue> {
+    parse_zone(&value.string()?).map_err(|error| value.location.problem_from(error).into())
+}
+
+/// Parses `schedule`, `every`, `at` and `after`, which are mutually exclusive.
+fn read_trigger(section: &mut Section<'_>) -> Field<TriggerKey> {
+    let found = [
+        ("schedule", section.field("schedule", |value| value.one_or_more(Value::string).map(TriggerKey::Expressions))),
+        ("every", section.field("every", |value| value.duration(SECOND).map(TriggerKey::Every))),
+        ("at", section.field("at", |value| read_moment(value).map(TriggerKey::At))),
+        ("after", section.field("after", |value| read_names(value).map(TriggerKey::After))),
+    ];
+    let mut present = found.into_iter().filter(|(_, field)| !field.is_absent());
+    let Some((key, first)) = present.next() else { return Field::Absent };
+    let others: Vec<_> = present.collect();
+    for (_, other) in &others {
+        if let (Some(first), Some(other)) = (first.located(), other.located()) {
+            let message =
+                format!("This key cannot be combined with `{key}` ({}).", first.location.relative_to(&other.location));
+            section.push(other.location.problem(message, "Remove one of them.").cross_key());
+        }
+    }
+    if others.is_empty() { first } else { Field::Invalid }
+}
+
+fn read_names(value: &Value<'_>) -> Result<Vec<Located<JobName>>, InvalidValue> {
+    let names = value.one_or_more(|name| name.checked(JobName::new))?;
+    if names.is_empty() {
+        let remedy = "Use `after = \"JOB\"`, or `schedule = []` for a job that runs only manually.";
+        return Err(value.reject("The list is empty.", remedy));
+    }
+    let mut seen = BTreeSet::new();
+    let duplicates = names.iter().filter(|name| !seen.insert(&name.value));
+    let problems: Vec<_> =
+        duplicates.map(|name| name.location.problem("This job is listed twice.", "Remove the duplicate.")).collect();
+    if problems.is_empty() { Ok(names) } else { Err(InvalidValue(problems)) }
+}
+
+pub(super) fn read_moment(value: &Value<'_>) -> Result<Moment, InvalidValue> {
+    let moment = value.moment()?;
+    let (year, nanosecond) = match moment {
+        Moment::Instant(at) => (at.year(), at.nanosecond()),
+        Moment::Local(local) => (local.year(), local.nanosecond()),
+        Moment::Day(day) => (day.year(), 0),
+    };
+    if !YEARS.contains(&year) {
+        let remedy = format!("Use a year from {} to {}, or remove the key.", YEARS.start(), YEARS.end());
+        return Err(value.reject("The year is out of range.", remedy));
+    }
+    if nanosecond > 0 {
+        return Err(value.reject("Fractional seconds are not supported.", "Use whole seconds."));
+    }
+    Ok(moment)
+}

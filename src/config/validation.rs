@@ -1,0 +1,195 @@
+//! The validation stage: checks a raw job's keys against each other and builds the [`Job`].
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
+
+use super::digest::Digest;
+use super::document::Field;
+use super::job_keys::catch_up;
+use super::job_keys::parameters::missing_default;
+use super::job_keys::timing::RawTiming;
+use super::problem::Problem;
+use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
+use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
+use crate::job::schedule::Schedule;
+use crate::job::{CatchUp, Command, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, start_delay};
+use crate::lock::{LeaseTiming, Resource};
+
+const DEFAULT_START_DEADLINE: Duration = Duration::from_secs(5 * 60);
+const DEFAULT_MAX_RERUNS: u32 = 2;
+
+/// The values that all jobs inherit from the main file.
+#[derive(Debug, Default)]
+pub struct Inherited {
+    pub defaults: RawJob,
+    /// The timing keys of `[defaults]`, falling back to `[lock]`.
+    pub timing: RawTiming,
+    /// `timezone` in `[daemon]`.
+    pub zone: Field<Tz>,
+    pub cache: ScheduleCache,
+}
+
+/// Builds a job from `keys`, which are the keys of `job` merged with the defaults. A key that has no effect, such as
+/// `wait_for` in a job that never waits, is an error only in the job's own table.
+///
+/// The list of problems is empty if the cause has already been reported.
+pub fn validate_job(
+    job: &JobTable,
+    keys: &RawJob,
+    inherited: &Inherited,
+    now: DateTime<Utc>,
+) -> Result<(Job, Digest), Vec<Problem>> {
+    Validator { job, inherited, now, keys, problems: Vec::new() }.finish()
+}
+
+struct Validator<'a> {
+    job: &'a JobTable,
+    inherited: &'a Inherited,
+    now: DateTime<Utc>,
+    keys: &'a RawJob,
+    problems: Vec<Problem>,
+}
+
+impl Validator<'_> {
+    fn finish(mut self) -> Result<(Job, Digest), Vec<Problem>> {
+        let (schedule, command, timing) = (self.schedule(), self.command(), self.timing());
+        let (overlap, on_crash) = (self.overlap(), self.on_crash());
+        let (catch_up, resource) = (self.catch_up(), self.resource());
+        self.validate_key_groups();
+        let upstream = self.keys.schedule.upstream();
+        let runs_automatically = |schedule: &Schedule| !schedule.is_by_hand() || !upstream.is_empty();
+        if schedule.as_ref().is_some_and(runs_automatically) {
+            self.problems.extend(missing_default(&self.keys.parameters));
+        }
+        let (Some(schedule), Some(command), Some(timing), true) = (schedule, command, timing, self.problems.is_empty())
+        else {
+            return Err(self.problems);
+        };
+        let Self { job, keys, now, inherited, .. } = self;
+        let default_max_age = || catch_up::default_max_age(catch_up, &schedule, now, &inherited.cache);
+        let validated = Job {
+            name: job.name.clone(),
+            description: keys.description.value(),
+            enabled: keys.enabled.value_or(true),
+            command,
+            resource,
+            timing,
+            overlap,
+            timeout: keys.timeout.value(),
+            env: keys.env.value_or(BTreeMap::new()).into_iter().chain(keys.process.linger_variable()).collect(),
+            parameters: keys.parameters.value_or(Vec::new()),
+            directory: keys.directory.value(),
+            process: keys.process.resolve(),
+            success_codes: keys.outcome.success_codes.value_or(SuccessCodes::default()),
+            retries: keys.outcome.retries(),
+            on_lease_lost: match keys.outcome.on_lease_lost.value_or(OnLeaseLost::default()) {
+                // The host-local lock already prevents a second run.
+                _ if keys.placement.runs_offline() => OnLeaseLost::Continue,
+                configured => configured,
+            },
+            output: keys.output.resolve(),
+            notices: keys.notices.resolve(),
+            alert_if_no_success: keys.notices.alert_if_no_success.value().flatten(),
+            on_crash,
+            start_deadline: keys.start_deadline.value_or(DEFAULT_START_DEADLINE),
+            catch_up,
+            catch_up_max_age: keys.catch_up.max_age.value().unwrap_or_else(default_max_age),
+            start_delay: splay_delay(job, keys, &schedule),
+            schedule,
+            after: upstream.iter().map(|name| name.value.clone()).collect(),
+            placement: keys.placement.resolve(),
+        };
+        let digest = Digest::of_job(&validated, keys.catch_up.max_age.value());
+        Ok((validated, digest))
+    }
+
+    fn schedule(&mut self) -> Option<Schedule> {
+        let builder = ScheduleBuilder {
+            job: &self.job.name,
+            own: &self.job.keys.schedule,
+            keys: &self.keys.schedule,
+            zone: self.keys.schedule.timezone.or(&self.inherited.zone).value_or(Tz::UTC),
+            cache: &self.inherited.cache,
+        };
+        builder.build().map_err(|problems| self.problems.extend(problems)).ok()
+    }
+
+    fn command(&mut self) -> Option<Command> {
+        if self.keys.command.is_absent() {
+            let remedy = "Set `command = [\"/PATH/TO/PROGRAM\", \"ARGUMENT\"]` or `shell = \"...\"`.";
+            self.problems.push(self.job.location.missing_key("command", remedy));
+        }
+        self.keys.command.value()
+    }
+
+    /// A job without timing keys reports no problems: those of the inherited timing have already been reported.
+    fn timing(&mut self) -> Option<LeaseTiming> {
+        let own = &self.job.keys.timing;
+        if own.with_defaults(&self.inherited.timing).is_invalid() {
+            return None;
+        }
+        let result = own.validate_with(&self.inherited.timing);
+        if own.is_absent() {
+            return result.ok();
+        }
+        result.map_err(|problem| self.problems.push(*problem)).ok()
+    }
+
+    fn overlap(&mut self) -> Overlap {
+        let start_deadline = self.keys.start_deadline.value_or(DEFAULT_START_DEADLINE);
+        let wait_for = self.keys.wait_for.value_or(start_deadline);
+        match self.keys.overlap.value_or(OverlapPolicy::Skip) {
+            OverlapPolicy::Wait => return Overlap::Wait(wait_for),
+            OverlapPolicy::Replace => return Overlap::Replace(wait_for),
+            OverlapPolicy::Skip => {}
+        }
+        if !self.keys.overlap.is_invalid() {
+            let required = "`overlap = \"wait\"` or `overlap = \"replace\"`";
+            self.problems.extend(self.job.keys.wait_for.ineffective_without("wait_for", required));
+        }
+        Overlap::Skip
+    }
+
+    fn on_crash(&mut self) -> OnCrash {
+        if self.keys.on_crash.value() == Some(CrashPolicy::Rerun) {
+            return OnCrash::Rerun { max: self.keys.max_reruns.value_or(DEFAULT_MAX_RERUNS) };
+        }
+        if !self.keys.on_crash.is_invalid() {
+            self.problems.extend(self.job.keys.max_reruns.ineffective_without("max_reruns", "`on_crash = \"rerun\"`"));
+        }
+        OnCrash::Record
+    }
+
+    fn catch_up(&mut self) -> CatchUp {
+        let (own, keys) = (&self.job.keys.catch_up, &self.keys.catch_up);
+        self.problems.extend(own.validate(keys, self.keys.schedule.has_scheduled_times()));
+        keys.resolve()
+    }
+
+    fn validate_key_groups(&mut self) {
+        let (own, keys) = (&self.job.keys, self.keys);
+        self.problems.extend(own.outcome.validate(&keys.outcome));
+        self.problems.extend(own.output.validate(&keys.output));
+        self.problems.extend(own.notices.validate(&keys.notices));
+        self.problems.extend(own.placement.validate(&keys.placement));
+    }
+
+    fn resource(&mut self) -> Resource {
+        let lock = self.keys.lock.located();
+        let resource = lock.map_or_else(|| self.job.name.own_lock(), |lock| lock.value.clone());
+        let location = || lock.map_or_else(|| self.job.location.absent("lock"), |lock| lock.location.clone());
+        if !self.keys.lock.is_invalid() {
+            self.problems.extend(self.keys.placement.validate_lock(&resource, &location()));
+        }
+        resource
+    }
+}
+
+/// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
+fn splay_delay(job: &JobTable, keys: &RawJob, schedule: &Schedule) -> Duration {
+    let splay = keys.schedule.splay.value().filter(|_| !schedule.is_by_hand());
+    splay.map_or(Duration::ZERO, |splay| start_delay(&job.name, splay))
+}

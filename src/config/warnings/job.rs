@@ -1,0 +1,77 @@
+//! Warnings about risky combinations of keys, within a job or between two jobs.
+
+use std::collections::BTreeMap;
+
+use crate::clock::human;
+use crate::config::document::Location;
+use crate::config::problem::Problem;
+use crate::config::raw_job::RawJob;
+use crate::job::{Job, JobName, OnLeaseLost, OutputTo, Overlap};
+use crate::lock::{Resource, Ttl};
+
+pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
+    let unfenced = keys.outcome.on_lease_lost.located().filter(|lost| lost.value == OnLeaseLost::Continue);
+    let unfenced = unfenced.filter(|_| !job.runs_alone()).map(|lost| {
+        let message = "If the lease is lost, another host can start the job while this run continues.";
+        lost.location
+            .problem(message, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")
+    });
+    unfenced.into_iter().chain(short_replace_wait(job, keys)).collect()
+}
+
+/// Warns if `overlap = "replace"` does not give the replaced run enough time to stop.
+fn short_replace_wait(job: &Job, keys: &RawJob) -> Option<Problem> {
+    let grace = job.timing.kill_grace();
+    let wait_for = keys.wait_for.located().filter(|wait_for| wait_for.value <= grace)?;
+    matches!(job.overlap, Overlap::Replace(_)).then(|| {
+        let message = format!(
+            "The wait can end before the replaced run has stopped, which can take up to `kill_grace` ({}).",
+            human(grace)
+        );
+        wait_for.location.problem(message, "Make `wait_for` longer than `kill_grace`.").cross_key()
+    })
+}
+
+/// The first job that uses each output file pattern.
+#[derive(Default)]
+pub struct OutputUsers(BTreeMap<String, JobName>);
+
+impl OutputUsers {
+    /// Records a job and warns if an earlier job writes to the same files. `location` is that of `output`.
+    pub fn add(&mut self, job: &Job, location: &Location) -> Option<Problem> {
+        let OutputTo::File(file) = &job.output else { return None };
+        if file.pattern.contains("{job}") || file.pattern.contains("{run}") {
+            return None;
+        }
+        let Some(first) = self.0.get(&file.pattern) else {
+            self.0.insert(file.pattern.clone(), job.name.clone());
+            return None;
+        };
+        let message = format!("Jobs {first} and {} write to the same files, and both rotate them.", job.name);
+        Some(location.problem(message, "Add `{job}` to the path."))
+    }
+}
+
+/// The first job that uses each lock, and its TTL.
+#[derive(Default)]
+pub struct LockUsers(BTreeMap<Resource, (JobName, Location, Ttl)>);
+
+impl LockUsers {
+    /// Records a job and warns if an earlier job uses the same lock with a different TTL. How long the lock outlives a
+    /// dead host would then depend on which job held it.
+    pub fn add(&mut self, job: &Job, location: &Location) -> Option<Problem> {
+        let ttl = job.timing.ttl();
+        let Some((first, other_location, other)) = self.0.get(&job.resource) else {
+            self.0.insert(job.resource.clone(), (job.name.clone(), location.clone(), ttl));
+            return None;
+        };
+        (*other != ttl).then(|| {
+            let (own, other) = (human(ttl.get()), human(other.get()));
+            let message = format!(
+                "Job {first} ({}) uses the same lock with a `ttl` of {other}, but this job uses {own}.",
+                other_location.relative_to(location)
+            );
+            location.problem(message, "Give both jobs the same `ttl`.")
+        })
+    }
+}
