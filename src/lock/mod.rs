@@ -1,10 +1,12 @@
-//! Floor 1: the words of a lock. Pure: no clock, no I/O, no async.
+//! The value types of distributed locks. This module has no clock and does no I/O.
 //!
-//! - a [`Resource`] is the name of what is locked, an [`Owner`] the unguessable name of one holder;
-//! - a [`FencingToken`] rises with every new ownership of a resource and never falls;
-//! - a [`Ttl`] is how long a grant lasts unless renewed, and [`LeaseTiming`] the rule that makes a
-//!   holder stop before its grant can pass to somebody else.
+//! A lock is a database row that gives one [`Owner`] exclusive use of a named [`Resource`] until it expires. Each
+//! *grant* of the lock has a new, higher [`FencingToken`] and lasts for one [`Ttl`] unless renewed. [`LeaseTiming`]
+//! ensures that a holder that cannot renew has time to stop its job before the lock expires.
+//!
+//! [`store`](crate::store) acquires and releases locks, and [`lease`](crate::lease) renews them.
 
+mod compat;
 mod owner;
 mod resource;
 mod timing;

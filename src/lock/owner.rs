@@ -1,3 +1,5 @@
+//! The identity of a lock's holder, with and without its secret.
+
 use std::borrow::Cow;
 use std::fmt;
 
@@ -6,42 +8,38 @@ use uuid::Uuid;
 
 use crate::fleet::{HostName, InstanceId};
 
-/// The token that identifies one holder: 1 to 255 characters, not blank, no control characters.
+/// Identifies one holder of a lock: 1 to 255 characters, not blank, without control characters.
 ///
-/// It is a secret: whoever knows it can renew and release. `Debug` masks it, and only the store
-/// reads it whole.
+/// The value is a secret, because it is sufficient to renew or release the lock. `Debug` masks it.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Owner(String);
 
-/// The part of an owner that may be shown: everything but the secret last part.
+/// An [`Owner`] without its secret, safe to log and display.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PublicOwner(String);
 
-/// How the owner of a tombstone begins. No host's name does: it has white space.
-const FORCED: &str = "released by force by ";
+/// The prefix of a placeholder owner. It cannot match a host name, because it contains spaces.
+const FORCED_PREFIX: &str = "released by force by ";
 
-/// Why a text can't be an owner.
+/// The reason why a string is not a valid [`Owner`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidOwner {
-    /// Empty, or white space only.
+    /// The string is empty or contains only white space.
     #[error("An owner cannot be blank.")]
     Blank,
-    /// More than [`Owner::MAX_CHARS`].
+    /// The string has this many characters, which exceeds [`Owner::MAX_CHARS`].
     #[error("An owner can have at most 255 characters, but this one has {0}.")]
     TooLong(usize),
-    /// NUL, a line feed, or another control character.
+    /// The string has a control character at this position, counted from 1.
     #[error("An owner cannot contain control characters (found at position {0}).")]
     Control(usize),
 }
 
 impl Owner {
-    /// The longest owner, in characters.
+    /// The maximum length in characters.
     pub const MAX_CHARS: usize = 255;
 
-    /// Checks an owner that somebody else made.
-    ///
-    /// # Errors
-    /// [`InvalidOwner`] says what is wrong with it.
+    /// Validates an owner supplied by a client.
     pub fn new(owner: impl Into<String>) -> Result<Self, InvalidOwner> {
         let owner = owner.into();
         if owner.trim().is_empty() {
@@ -57,80 +55,80 @@ impl Owner {
         Ok(Self(owner))
     }
 
-    /// Makes a new owner for one run: `HOST/INSTANCE/SECRET`, the last a random UUID, so that two
-    /// runs on one host are two owners and nobody guesses one.
+    /// Generates the owner for one run: `HOST/INSTANCE/SECRET`. The secret is a random UUID, so it cannot be guessed,
+    /// and two runs on one host cannot renew or release each other's locks.
     pub fn generate(host: &HostName, instance: InstanceId) -> Self {
         Self(format!("{host}/{instance}/{}", Uuid::new_v4()))
     }
 
-    /// Makes the tombstone of a lock that `by` takes away from its holder: an owner whose secret nobody keeps, so
-    /// that nobody holds the lock until it is free.
+    /// Generates the placeholder owner (tombstone) for a lock that `by` force-releases. Its secret is discarded, so the
+    /// lock cannot be renewed, but stays unavailable while the evicted job stops.
     pub fn forced(by: &str) -> Self {
-        const MOST: usize = 120;
-        let shown = |c: char| if c.is_control() || c == '/' { '_' } else { c };
-        let by: String = by.chars().map(shown).take(MOST).collect();
-        Self(format!("{FORCED}{by}/{}/{}", Uuid::nil(), Uuid::new_v4()))
+        const MAX_USER_CHARS: usize = 120;
+        let sanitize = |c: char| if c.is_control() || c == '/' { '_' } else { c };
+        let by: String = by.chars().map(sanitize).take(MAX_USER_CHARS).collect();
+        Self(format!("{FORCED_PREFIX}{by}/{}/{}", Uuid::nil(), Uuid::new_v4()))
     }
 
-    /// The whole text, secret included. For the store's statements only.
+    /// Returns the full string, including the secret. Use it only as a parameter of SQL statements.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// The part that may be shown. An owner that we did not make is shown whole.
+    /// Removes the secret. An owner that cronlatch did not generate is returned unchanged.
     pub fn public(&self) -> PublicOwner {
         PublicOwner(mask(&self.0).to_owned())
     }
 }
 
 impl PublicOwner {
-    /// Masks a stored owner: cuts the secret off if it has the shape of one that we made.
+    /// Removes the secret from an owner read from the database, if it has the form of a generated owner.
     pub fn of(stored: &str) -> Self {
         Self(mask(stored).to_owned())
     }
 
-    /// The text.
+    /// Returns the owner as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Who took the lock away, if this is a tombstone: nobody holds the lock.
+    /// Returns who force-released the lock, if this is a placeholder owner.
     pub fn forced_by(&self) -> Option<&str> {
-        self.place()?.strip_prefix(FORCED)
+        self.host_part()?.strip_prefix(FORCED_PREFIX)
     }
 
-    /// The host in it, if it is one that we made and no tombstone.
+    /// Returns the host name, if this owner came from [`Owner::generate`].
     pub fn host(&self) -> Option<&str> {
-        self.place().filter(|place| !place.starts_with(FORCED))
+        self.host_part().filter(|host_part| !host_part.starts_with(FORCED_PREFIX))
     }
 
-    fn place(&self) -> Option<&str> {
-        let (place, instance) = self.0.split_once('/')?;
-        Uuid::try_parse(instance).is_ok().then_some(place)
+    fn host_part(&self) -> Option<&str> {
+        let (host_part, instance) = self.0.split_once('/')?;
+        Uuid::try_parse(instance).is_ok().then_some(host_part)
     }
 
-    /// Who holds the lock, for a sentence: the host, or the owner itself where that is no host's.
-    pub fn in_words(&self) -> Cow<'_, str> {
+    /// Describes the holder for a message: its host name, the forced release, or else the owner itself.
+    pub fn describe(&self) -> Cow<'_, str> {
         match self.forced_by() {
-            Some(by) => Cow::Owned(Self::nobody(by)),
+            Some(by) => Cow::Owned(Self::describe_forced(by)),
             None => Cow::Borrowed(self.host().unwrap_or(&self.0)),
         }
     }
 
-    /// Who holds a lock that somebody took away, for a sentence.
-    pub fn nobody(forced_by: &str) -> String {
+    /// Describes the holder of a force-released lock for a message.
+    pub fn describe_forced(forced_by: &str) -> String {
         format!("no host (force-released by {forced_by})")
     }
 }
 
-/// `HOST/INSTANCE` of `HOST/INSTANCE/SECRET`; any other shape is not ours and stays as it is.
+/// Strips the secret from `HOST/INSTANCE/SECRET`. Any other string is returned unchanged.
 fn mask(owner: &str) -> &str {
     let Some((public, secret)) = owner.rsplit_once('/') else {
         return owner;
     };
-    let ours = Uuid::try_parse(secret).is_ok()
+    let is_generated = Uuid::try_parse(secret).is_ok()
         && public.split_once('/').is_some_and(|(_, instance)| Uuid::try_parse(instance).is_ok());
-    if ours { public } else { owner }
+    if is_generated { public } else { owner }
 }
 
 impl fmt::Debug for Owner {
@@ -150,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_secret_part_is_shown_nowhere() {
+    fn the_secret_is_never_displayed() {
         let host = HostName::new("web-1").expect("a valid name");
         let owner = Owner::generate(&host, InstanceId::generate());
         let secret = owner.reveal().rsplit('/').next().expect("three parts");
@@ -161,11 +159,11 @@ mod tests {
     }
 
     #[test]
-    fn a_tombstone_says_who_took_the_lock_away_and_keeps_its_secret() {
+    fn a_placeholder_names_the_user_and_has_a_random_secret() {
         let tombstone = Owner::forced("anna@laptop");
         assert_eq!(tombstone.public().forced_by(), Some("anna@laptop"));
-        assert_eq!(tombstone.public().host(), None, "it is no host's");
-        assert_eq!(tombstone.public().in_words(), "no host (force-released by anna@laptop)");
+        assert_eq!(tombstone.public().host(), None, "a placeholder has no host");
+        assert_eq!(tombstone.public().describe(), "no host (force-released by anna@laptop)");
         assert_ne!(Owner::forced("anna"), Owner::forced("anna"));
         let odd = Owner::forced(&"a/\n\u{df}".repeat(100));
         assert!(Owner::new(odd.reveal()).is_ok() && odd.public().forced_by().is_some());
@@ -173,8 +171,8 @@ mod tests {
     }
 
     #[test]
-    fn a_clients_owner_is_shown_whole() {
+    fn a_client_supplied_owner_is_not_masked() {
         assert_eq!(PublicOwner::of("deploy/42").as_str(), "deploy/42");
-        assert_eq!(PublicOwner::of("deploy/42").in_words(), "deploy/42");
+        assert_eq!(PublicOwner::of("deploy/42").describe(), "deploy/42");
     }
 }

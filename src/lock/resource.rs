@@ -1,38 +1,37 @@
+//! Lock names.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::fleet::HostName;
 
-/// The name of what is locked: 1 to 255 characters, not blank, no control characters.
+/// The name of a lock: 1 to 255 characters, not blank, without control characters.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Resource(String);
 
-/// Why a text can't name a resource.
+/// The reason why a string is not a valid [`Resource`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidResource {
-    /// Empty, or white space only.
+    /// The name is empty or contains only white space.
     #[error("A resource name cannot be blank.")]
     Blank,
-    /// More than [`Resource::MAX_CHARS`].
+    /// The name has this many characters, which exceeds [`Resource::MAX_CHARS`].
     #[error("A resource name can have at most 255 characters, but this one has {0}.")]
     TooLong(usize),
-    /// NUL, a line feed, or another control character.
+    /// The name has a control character at this position, counted from 1.
     #[error("A resource name cannot contain control characters (found at position {0}).")]
     Control(usize),
 }
 
 impl Resource {
-    /// The longest name, in characters.
+    /// The maximum length in characters.
     pub const MAX_CHARS: usize = 255;
 
-    /// The longest name, in characters, to which every host adds its own.
+    /// The maximum length for a job with `run_on = "every"`, which leaves space for the `@HOST` suffix.
     pub const MAX_CHARS_OF_EVERY_HOST: usize = Self::MAX_CHARS - 1 - HostName::MAX_CHARS;
 
-    /// Checks a name.
-    ///
-    /// # Errors
-    /// [`InvalidResource`] says what is wrong with it.
+    /// Validates a name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidResource> {
         let name = name.into();
         if name.trim().is_empty() {
@@ -48,16 +47,16 @@ impl Resource {
         Ok(Self(name))
     }
 
-    /// The resource of a job that runs on every host: each host has its own.
+    /// Returns `NAME@HOST`, the per-host lock of a job with `run_on = "every"`.
     ///
     /// # Panics
-    /// When the name has more than [`Self::MAX_CHARS_OF_EVERY_HOST`] characters, which whoever reads
-    /// such a job refuses.
+    /// Panics if the result is too long. Configuration validation prevents this by limiting such names to
+    /// [`Self::MAX_CHARS_OF_EVERY_HOST`].
     pub fn on_host(&self, host: &HostName) -> Self {
         Self::new(format!("{self}@{host}")).expect("the name is short enough to append a host name")
     }
 
-    /// The name.
+    /// Returns the name as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,32 +1,31 @@
+//! The TTL of a lock and the intervals derived from it.
+
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::clock::human;
 
-/// How long a grant lasts unless it is renewed: more than zero, at most seven days.
+/// How long a lock stays valid after a grant or renewal: between 1 ms and seven days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ttl(Duration);
 
-/// Why a duration can't be a TTL.
+/// The reason why a duration is not a valid [`Ttl`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTtl {
-    /// Below a millisecond, the resolution of the tables.
+    /// The duration is less than one millisecond, the database's resolution.
     #[error("A TTL must be at least 1ms.")]
     TooShort,
-    /// More than [`Ttl::MAX`].
+    /// The duration exceeds [`Ttl::MAX`].
     #[error("A TTL can be at most 7d, but this one is {}.", human(*.0))]
     TooLong(Duration),
 }
 
 impl Ttl {
-    /// The longest TTL.
+    /// The maximum TTL.
     pub const MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-    /// Checks a duration; parts below a millisecond are cut off.
-    ///
-    /// # Errors
-    /// [`InvalidTtl`] when it is too short or too long.
+    /// Validates a duration and truncates it to whole milliseconds.
     pub fn new(ttl: Duration) -> Result<Self, InvalidTtl> {
         if ttl > Self::MAX {
             return Err(InvalidTtl::TooLong(ttl));
@@ -38,21 +37,21 @@ impl Ttl {
         Ok(Self(Duration::from_millis(millis)))
     }
 
-    /// The duration.
+    /// Returns the TTL as a duration.
     pub fn get(self) -> Duration {
         self.0
     }
 
-    /// The duration in milliseconds, as the tables have it.
+    /// Returns the TTL in milliseconds, as the database stores it.
     pub fn as_millis(self) -> i64 {
         i64::try_from(self.0.as_millis()).expect("seven days in milliseconds fit in 64 bits")
     }
 }
 
-/// The timing of one lease, with the rule that keeps a job from outliving its lock.
+/// The TTL, renewal interval and kill grace period of a lease, validated so that a job cannot outlive its lock.
 ///
-/// A job is told to stop `slack + kill_grace` before its lock can be taken, and killed `slack`
-/// before. The rule leaves room for two failed renewals and for the kill.
+/// Unless the lease is renewed, the job receives `SIGTERM` at `slack + kill_grace` before the lock expires, and
+/// `SIGKILL` at `slack` before. The TTL must leave time for two failed renewals before that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseTiming {
     ttl: Ttl,
@@ -60,44 +59,41 @@ pub struct LeaseTiming {
     kill_grace: Duration,
 }
 
-/// Why three durations can't guard a job.
+/// The reason why three durations are not a valid [`LeaseTiming`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTiming {
-    /// The TTL itself is out of range.
+    /// The TTL is out of range.
     #[error(transparent)]
     Ttl(#[from] InvalidTtl),
-    /// A heartbeat that would never rest.
+    /// The heartbeat interval is less than 10 ms.
     #[error("The heartbeat must be at least 10ms, but it is {}.", human(*.0))]
     HeartbeatTooShort(Duration),
-    /// The rule is broken.
+    /// The TTL is less than `3 * heartbeat + kill_grace + ttl / 12`.
     #[error(
         "The TTL is too short: 3 * heartbeat ({}) + kill_grace ({}) + ttl / 12 ({}) = {}, which exceeds ttl ({}). \
          Raise `ttl` to {} or more, or shorten `heartbeat` or `kill_grace`.",
         human(*.heartbeat), human(*.kill_grace), human(ttl.get() / 12),
         human(*.heartbeat * 3 + *.kill_grace + ttl.get() / 12), human(ttl.get()),
-        human(least_ttl(*.heartbeat, *.kill_grace))
+        human(min_ttl(*.heartbeat, *.kill_grace))
     )]
     NoRoom {
-        /// The TTL asked for.
+        /// The requested TTL.
         ttl: Ttl,
-        /// The time between renewals asked for.
+        /// The requested interval between renewals.
         heartbeat: Duration,
-        /// The time between TERM and KILL asked for.
+        /// The requested time between `SIGTERM` and `SIGKILL`.
         kill_grace: Duration,
     },
 }
 
-/// The shortest whole number of seconds that the rule allows as TTL.
-fn least_ttl(heartbeat: Duration, kill_grace: Duration) -> Duration {
-    let least = (heartbeat * 3 + kill_grace) * 12 / 11;
-    Duration::from_secs(least.as_secs() + u64::from(least.subsec_nanos() > 0))
+/// Returns the shortest valid TTL, rounded up to whole seconds.
+fn min_ttl(heartbeat: Duration, kill_grace: Duration) -> Duration {
+    let min = (heartbeat * 3 + kill_grace) * 12 / 11;
+    Duration::from_secs(min.as_secs() + u64::from(min.subsec_nanos() > 0))
 }
 
 impl LeaseTiming {
-    /// Checks the rule `3 * heartbeat + kill_grace + ttl / 12 <= ttl`.
-    ///
-    /// # Errors
-    /// [`InvalidTiming`] names the numbers and the remedy.
+    /// Validates the timing: `3 * heartbeat + kill_grace + ttl / 12` must not exceed `ttl`.
     pub fn new(ttl: Duration, heartbeat: Duration, kill_grace: Duration) -> Result<Self, InvalidTiming> {
         let ttl = Ttl::new(ttl)?;
         if heartbeat < Duration::from_millis(10) {
@@ -112,41 +108,42 @@ impl LeaseTiming {
         Ok(timing)
     }
 
-    /// How long a grant lasts.
+    /// Returns how long the lock stays valid after a grant or renewal.
     pub fn ttl(&self) -> Ttl {
         self.ttl
     }
 
-    /// The time between two renewals.
+    /// Returns the interval between renewals.
     pub fn heartbeat(&self) -> Duration {
         self.heartbeat
     }
 
-    /// The time between TERM and KILL.
+    /// Returns the time between `SIGTERM` and `SIGKILL`.
     pub fn kill_grace(&self) -> Duration {
         self.kill_grace
     }
 
-    /// What is kept back from every TTL for clock rates, scheduling delays and the kill itself.
+    /// Returns the safety margin between `SIGKILL` and the lock's expiry. It covers clock drift, scheduling delays and
+    /// the time that killing takes.
     pub fn slack(&self) -> Duration {
         self.ttl.get() / 12
     }
 
-    /// The shortest timeout of a renewal, including the wait for a connection. Retries may take longer.
+    /// Returns the minimum timeout of a renewal, including the wait for a connection. Retries may take longer.
     pub fn call_timeout(&self) -> Duration {
         self.heartbeat / 4
     }
 
-    /// The longest pause after a renewal that brought no answer.
+    /// Returns the maximum delay before a failed renewal is retried.
     pub fn retry_pause(&self) -> Duration {
         self.heartbeat / 12
     }
 
-    /// The longest outage of the database that stops no job: a renewal may be one heartbeat old
-    /// when it begins, and one call may hang, and be followed by a pause, when it ends.
+    /// Returns the longest database outage that a running job is guaranteed to survive. In the worst case, the last
+    /// renewal is one heartbeat old when the outage begins, and one more timeout and retry delay follow its end.
     pub fn survived_outage(&self) -> Duration {
-        let one_try = self.call_timeout() + self.retry_pause();
-        (self.ttl.get() - self.slack() - self.kill_grace - self.heartbeat).saturating_sub(one_try)
+        let one_attempt = self.call_timeout() + self.retry_pause();
+        (self.ttl.get() - self.slack() - self.kill_grace - self.heartbeat).saturating_sub(one_attempt)
     }
 }
 
@@ -159,17 +156,17 @@ mod tests {
     }
 
     #[test]
-    fn both_sets_of_defaults_meet_the_rule() {
-        let short = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("60/15/10 meets it exactly");
+    fn both_default_timings_are_valid() {
+        let short = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("60/15/10 is exactly at the limit");
         assert_eq!(short.slack(), secs(5));
         assert_eq!(short.survived_outage(), secs(25));
-        let long = LeaseTiming::new(secs(180), secs(30), secs(15)).expect("180/30/15 meets it");
+        let long = LeaseTiming::new(secs(180), secs(30), secs(15)).expect("180/30/15 is valid");
         assert_eq!(long.survived_outage(), secs(110));
     }
 
     #[test]
-    fn a_refusal_names_the_numbers_and_a_ttl_that_would_do() {
-        let refused = LeaseTiming::new(secs(30), secs(15), secs(10)).expect_err("no room");
+    fn the_error_shows_the_values_and_suggests_a_ttl() {
+        let refused = LeaseTiming::new(secs(30), secs(15), secs(10)).expect_err("the TTL is too short");
         let text = refused.to_string();
         for part in ["(15s)", "(10s)", "(2.5s)", "57.5s", "Raise `ttl` to 1m"] {
             assert!(text.contains(part), "{part} is missing in: {text}");

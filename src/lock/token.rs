@@ -1,27 +1,30 @@
+//! Fencing tokens, which order the grants of a lock.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A whole number that rises with every new ownership of a resource and never falls.
+/// A number that identifies one grant of a lock. Each new grant has a higher token; a renewal keeps it.
 ///
-/// A system that a job writes to can refuse any token lower than one it has seen; that closes what
-/// no lease can (a frozen machine that wakes up after its lock went to somebody else).
+/// A lease cannot stop a frozen machine from waking up after its lock has passed to another host. A system that the job
+/// writes to can close this gap by rejecting any token lower than the highest that it has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FencingToken(i64);
 
 impl FencingToken {
-    /// Wraps a number that the store drew.
-    pub fn new(drawn: i64) -> Self {
-        Self(drawn)
+    /// Wraps a token that the database issued.
+    pub fn new(token: i64) -> Self {
+        Self(token)
     }
 
-    /// The number of a holder that no store has drawn one for: below all that are drawn, and rising with the time.
-    pub fn undrawn(at_ms: i64) -> Self {
+    /// Returns the token for a run started without the database, at Unix time `at_ms`. Such tokens rise with time, but
+    /// are negative and therefore lower than any that the database issues.
+    pub fn offline(at_ms: i64) -> Self {
         const FAR_AHEAD: i64 = 10_000_000_000_000;
         Self(at_ms.min(FAR_AHEAD - 1) - FAR_AHEAD)
     }
 
-    /// The number.
+    /// Returns the number.
     pub fn get(self) -> i64 {
         self.0
     }

@@ -1,3 +1,5 @@
+//! The identifiers of triggers and runs.
+
 use std::fmt;
 
 use chrono::{DateTime, Utc};
@@ -7,29 +9,30 @@ use uuid::Uuid;
 use crate::fleet::HostName;
 use crate::job::JobName;
 
-/// The name of one run, made by the host that claims it: a UUIDv7, so that names sort by time and
-/// a claim that is sent again is known as the same one.
+/// The ID of a run: a UUIDv7, so IDs sort by creation time.
+///
+/// The claiming host generates it, which lets the database recognize a repeated claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RunId(Uuid);
 
 impl RunId {
-    /// A new one.
+    /// Generates a new ID.
     pub fn generate() -> Self {
         Self(Uuid::now_v7())
     }
 
-    /// Wraps what a table holds.
+    /// Wraps an existing UUID.
     pub fn from_uuid(id: Uuid) -> Self {
         Self(id)
     }
 
-    /// Its last eight digits: enough to tell it from the others of a fleet, as the beginning is not.
+    /// Returns the last eight digits. They are random, whereas the first digits are a timestamp that many runs share.
     pub fn short(&self) -> String {
-        let whole = self.0.simple().to_string();
-        whole[whole.len() - 8..].to_owned()
+        let digits = self.0.simple().to_string();
+        digits[digits.len() - 8..].to_owned()
     }
 
-    /// The UUID.
+    /// Returns the UUID.
     pub fn as_uuid(&self) -> &Uuid {
         &self.0
     }
@@ -41,91 +44,91 @@ impl fmt::Display for RunId {
     }
 }
 
-/// The last digits of a [`RunId`], as people copy them: ids of one moment begin alike.
+/// The last digits of a [`RunId`], which users can give instead of the full ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RunIdEnd(String);
+pub struct RunIdSuffix(String);
 
-impl RunIdEnd {
-    /// Hexadecimal digits without dashes, at most 32; `None` for anything else.
+impl RunIdSuffix {
+    /// Parses 1 to 32 hexadecimal digits without dashes.
     pub fn new(digits: &str) -> Option<Self> {
-        let is_end = (1..=32).contains(&digits.len()) && digits.chars().all(|c| c.is_ascii_hexdigit());
-        is_end.then(|| Self(digits.to_ascii_lowercase()))
+        let is_valid = (1..=32).contains(&digits.len()) && digits.chars().all(|c| c.is_ascii_hexdigit());
+        is_valid.then(|| Self(digits.to_ascii_lowercase()))
     }
 
-    /// The digits, in lower case.
+    /// Returns the digits in lower case.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The last twelve of them, or as many as there are, last first: as the tables' index has the ends of ids. So many
-    /// are drawn at random, the others tell the time.
+    /// Returns up to twelve final digits in reverse order, the form in which the database indexes IDs. Twelve digits
+    /// are random; the earlier ones depend on the time.
     pub fn reversed(&self) -> String {
         self.0.chars().rev().take(12).collect()
     }
 }
 
-/// For whom a trigger is: the whole fleet, or one host of a job that runs on every host.
+/// Where a trigger runs: on any one host of the fleet or, with `run_on = "every"`, on a specific host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Target(String);
 
 impl Target {
-    /// The whole fleet; one host of it runs.
+    /// Returns the target of a trigger that runs once in the whole fleet.
     pub fn fleet() -> Self {
         Self::default()
     }
 
-    /// One host.
+    /// Returns the target of a trigger that belongs to `host`.
     pub fn of_host(host: &HostName) -> Self {
         Self(host.as_str().to_owned())
     }
 
-    /// Wraps what a table holds: empty, or a host's name.
+    /// Wraps a database value: a host name, or an empty string for the fleet.
     pub fn from_column(target: impl Into<String>) -> Self {
         Self(target.into())
     }
 
-    /// The column's text.
+    /// Returns the database value.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// What made a trigger: the schedule, or a request by its id.
+/// The source of a trigger: `schedule`, or the ID of a manual request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Origin(String);
 
 impl Origin {
-    /// The schedule.
+    /// Returns the origin of scheduled triggers.
     pub fn schedule() -> Self {
         Self("schedule".to_owned())
     }
 
-    /// Wraps what a table holds.
+    /// Wraps a database value.
     pub fn from_column(origin: impl Into<String>) -> Self {
         Self(origin.into())
     }
 
-    /// The column's text.
+    /// Returns the database value.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// What may be run once: a job at a nominal instant. With the attempt it is the key of `runs`.
+/// One occasion on which a job is due. Together with the attempt number, it is the unique key of `runs`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Trigger {
-    /// Which job.
+    /// The job that is due.
     pub job: JobName,
-    /// The nominal instant; never moved by delays.
+    /// The scheduled time. Delays do not change it.
     pub scheduled_at: DateTime<Utc>,
-    /// For whom.
+    /// Where the trigger runs.
     pub target: Target,
-    /// What made it.
+    /// The source of the trigger.
     pub origin: Origin,
 }
 
 impl Trigger {
-    /// A trigger that the schedule made, for the whole fleet.
+    /// Returns a scheduled trigger with the target [`Target::fleet`].
     pub fn scheduled(job: JobName, scheduled_at: DateTime<Utc>) -> Self {
         Self { job, scheduled_at, target: Target::fleet(), origin: Origin::schedule() }
     }

@@ -1,32 +1,39 @@
-//! Floor 1: the words of triggers and runs. Pure.
+//! The value types of triggers and runs. This module does no I/O.
 //!
-//! A *trigger* is a job at a nominal instant; a *run* is one attempt at it, a row in `runs`.
+//! A [`Trigger`] is one occasion on which a job is due. A *run* is one attempt at a trigger, stored as a row of `runs`.
+//! Every host computes the same triggers, and [`rank()`] orders the hosts' claims. The database accepts only one run
+//! for each trigger and attempt number.
 //!
-//! ```text
-//!            claim, lock free                    exit 0
-//!  (none) ------------------> claimed -> running --------> succeeded
-//!     |                        ^  |         |  \---------> failed (exit code, signal, time-out)
-//!     | lock held, `wait`      |  |         |  \---------> cancelled
-//!     v                        |  v         v
-//!  waiting --- lock free ------/  given     lost (the host died or its lease ended)
-//!     |   ^                       back         | `on_crash = "rerun"`: the next attempt waits
-//!     |   \-----------------------/            v
-//!     \--> skipped (waited too long)        waiting (attempt + 1)
-//!  waiting -- somebody cancels it --> cancelled     failed -- a retry, same lease --> claimed (attempt + 1)
-//!  waiting -- a later trigger, `replace` --> skipped
-//!  (none) -- lock held, `skip` --> skipped     (none) -- nobody could --> missed
-//!  (none) -- all of `after` succeeded, or it is to run late --> waiting
-//!  waiting -- its job is paused, or nobody took it in time --> missed
-//! ```
+//! A run moves through these [`RunState`]s:
+//!
+//! | From | Event | To |
+//! |---|---|---|
+//! | (new) | Claimed while the lock is free, or retried under the same lock | `claimed` |
+//! | (new) | Claimed while the lock is held | `skipped` or `waiting`, depending on `overlap` |
+//! | (new) | Queued by catch-up, by the jobs in `after`, or as the rerun of a lost run | `waiting` |
+//! | (new) | No host could run it | `missed` |
+//! | `waiting` | A host acquires the lock | `claimed` |
+//! | `waiting` | The wait for the lock times out, or a newer trigger replaces it | `skipped` |
+//! | `waiting` | The job is paused, or no host claims it in time | `missed` |
+//! | `claimed` | The job starts | `running` |
+//! | `claimed` | The host requeues it without starting it | `waiting` |
+//! | `claimed`, `running` | The job exits, times out or cannot start | `succeeded` or `failed` |
+//! | `claimed`, `running` | The host dies or its lease ends | `lost` |
+//! | `waiting`, `claimed`, `running` | A user cancels it | `cancelled` |
+//!
+//! A retry or rerun is a new run with the next attempt number. The store enforces the transitions.
 
+mod compat;
 mod id;
-mod particulars;
+mod manual;
 mod rank;
 mod signal;
 mod state;
 
-pub use id::{Origin, RunId, RunIdEnd, Target, Trigger};
-pub use particulars::{Particulars, RerunOf};
+#[doc(hidden)]
+pub use compat::*;
+pub use id::{Origin, RunId, RunIdSuffix, Target, Trigger};
+pub use manual::{ManualDetails, RerunOf};
 pub use rank::{claim_delay, rank};
-pub use signal::EndingSignal;
+pub use signal::TerminationSignal;
 pub use state::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};

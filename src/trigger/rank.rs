@@ -1,3 +1,7 @@
+//! The order in which hosts try to claim a trigger.
+//!
+//! Ranking spreads runs across hosts and avoids competing claims. Correctness does not depend on it.
+
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
@@ -6,42 +10,42 @@ use siphasher::sip::SipHasher13;
 use super::Trigger;
 use crate::fleet::InstanceId;
 
-/// The longest wait of any rank: a trigger whose first hosts are all dead is late by no more.
-const LONGEST_DELAY: Duration = Duration::from_secs(1);
+/// The maximum claim delay, and so the most that dead higher-ranked hosts can delay a run.
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// The wait between two ranks.
+/// The delay between consecutive ranks.
 const STEP: Duration = Duration::from_millis(250);
 
-/// In a fleet up to this size every rank has a moment of its own.
+/// Up to this fleet size, every rank has its own delay.
 const SMALL_FLEET: usize = 5;
 
-/// How many have one in a larger fleet.
-const VANGUARD: usize = 2;
+/// The number of ranks that have their own delay in a larger fleet.
+const LEADING_RANKS: usize = 2;
 
-/// This instance's place in the order in which the live ones claim a trigger; 0 claims at once.
+/// Returns the position of `me` in the order in which live daemons claim `trigger`. Rank 0 claims immediately.
 ///
-/// Rendezvous hashing: each instance's score depends on itself and the trigger alone, so a host
-/// that comes or goes changes the place of no other pair. All hosts agree as far as they agree
-/// about who is alive; where they don't, the row in `runs` decides. `live` need not hold `me`.
+/// This is rendezvous hashing: a score depends only on the daemon and the trigger, so adding or removing a daemon does
+/// not reorder the others. If hosts disagree about who is alive, the unique key of `runs` decides between their claims.
+/// `live` does not have to contain `me`.
 pub fn rank(trigger: &Trigger, me: InstanceId, live: &[InstanceId]) -> usize {
     let mine = (score(trigger, me), me);
     live.iter().filter(|other| **other != me && (score(trigger, **other), **other) < mine).count()
 }
 
-/// How long the instance of this rank waits before it claims, among `live` instances.
+/// Returns how long a daemon of this rank waits before it claims, in a fleet of `live` daemons.
 ///
-/// In a large fleet all but the first have one wait for all triggers, whatever their rank, so that one look of theirs
-/// serves all that came together; each instance its own, so that the database doesn't hear them all at once.
+/// In a large fleet, all but the first two ranks use a delay that depends only on the daemon. One query then checks all
+/// of its simultaneous triggers, and the daemons do not all query at the same moment.
 pub fn claim_delay(rank: usize, live: usize, me: InstanceId) -> Duration {
-    if live <= SMALL_FLEET || rank < VANGUARD {
-        return STEP.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)).min(LONGEST_DELAY);
+    if live <= SMALL_FLEET || rank < LEADING_RANKS {
+        return STEP.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)).min(MAX_DELAY);
     }
-    let behind = STEP * 2;
-    let spread = (LONGEST_DELAY - behind).as_millis();
-    behind + Duration::from_millis((me.as_uuid().as_u128() % spread) as u64)
+    let base = STEP * 2;
+    let spread = (MAX_DELAY - base).as_millis();
+    base + Duration::from_millis((me.as_uuid().as_u128() % spread) as u64)
 }
 
-/// SipHash with fixed keys: the same on every host and in every version, unlike std's hasher.
+/// Uses SipHash with fixed keys because, unlike the standard hasher, it is stable across hosts and versions.
 fn score(trigger: &Trigger, instance: InstanceId) -> u64 {
     let mut hasher = SipHasher13::new_with_keys(0x6372_6f6e, 0x006c_6174_6368);
     trigger.job.as_str().hash(&mut hasher);
@@ -81,14 +85,14 @@ mod tests {
         assert_eq!([1, 2].map(|rank| claim_delay(rank, 3, me)), [STEP, 2 * STEP]);
         assert_eq!(claim_delay(1, 50, me), STEP);
         for (rank, live) in [(49, 50), (usize::MAX, 50), (usize::MAX, 1), (5, 5)] {
-            assert!(claim_delay(rank, live, me) <= LONGEST_DELAY);
+            assert!(claim_delay(rank, live, me) <= MAX_DELAY);
         }
     }
 
     #[test]
-    fn in_a_large_fleet_one_look_serves_all_triggers_of_an_instant() {
+    fn in_a_large_fleet_later_ranks_share_one_delay() {
         let me = InstanceId::generate();
         assert!((2..50).all(|rank| claim_delay(rank, 50, me) == claim_delay(2, 50, me)));
-        assert!(claim_delay(2, 50, me) > STEP, "those who go first are asked before");
+        assert!(claim_delay(2, 50, me) > STEP, "the leading ranks claim earlier");
     }
 }

@@ -1,14 +1,16 @@
+//! Formatting of the signal that terminated a run.
+
 use std::fmt;
 
-/// A signal that ended a process, as people know it: `signal 9 (SIGKILL)`. Programs are given the number.
+/// The signal that terminated a process, displayed as in `signal 9 (SIGKILL)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EndingSignal(pub i32);
+pub struct TerminationSignal(pub i32);
 
-impl fmt::Display for EndingSignal {
+impl fmt::Display for TerminationSignal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match nix::sys::signal::Signal::try_from(self.0) {
             Ok(signal) => write!(f, "signal {} ({signal})", self.0),
-            // Those for real time have numbers only.
+            // Real-time signals have no names.
             Err(_) => write!(f, "signal {}", self.0),
         }
     }
@@ -20,7 +22,7 @@ mod tests {
 
     #[test]
     fn a_signal_has_its_number_and_its_name() {
-        let said = [9, 24, 15, 40].map(|number| EndingSignal(number).to_string());
-        assert_eq!(said, ["signal 9 (SIGKILL)", "signal 24 (SIGXCPU)", "signal 15 (SIGTERM)", "signal 40"]);
+        let texts = [9, 24, 15, 40].map(|number| TerminationSignal(number).to_string());
+        assert_eq!(texts, ["signal 9 (SIGKILL)", "signal 24 (SIGXCPU)", "signal 15 (SIGTERM)", "signal 40"]);
     }
 }

@@ -1,26 +1,28 @@
+//! Run states and the other enumerations that the database stores as text.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Makes an enum whose variants are words of a column, with the way there and back.
-macro_rules! column_words {
-    ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $word:literal,)+ }) => {
+/// Defines an enum with conversions to and from its database value.
+macro_rules! column_enum {
+    ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $value:literal,)+ }) => {
         $(#[$meta])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         pub enum $name { $($(#[$doc])* $variant,)+ }
 
         impl $name {
-            /// Every one, in the order of their life.
+            /// All variants, in declaration order.
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
-            /// The word in tables, logs and JSON.
+            /// Returns the value used in the database, logs and JSON.
             pub fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => $word),+ }
+                match self { $(Self::$variant => $value),+ }
             }
 
-            /// The way back; `None` for a word that this version doesn't know.
-            pub fn from_column(word: &str) -> Option<Self> {
-                match word { $($word => Some(Self::$variant),)+ _ => None }
+            /// Parses a database value. Returns `None` if this version does not know it.
+            pub fn from_column(value: &str) -> Option<Self> {
+                match value { $($value => Some(Self::$variant),)+ _ => None }
             }
         }
 
@@ -32,119 +34,119 @@ macro_rules! column_words {
     };
 }
 
-column_words! {
-    /// Where a run is in its life.
+column_enum! {
+    /// The state of a run.
     RunState {
-        /// Nobody's yet: the lock is held, or the claim was given back; any eligible host may take it.
+        /// Queued until an eligible host claims it and acquires its lock.
         Waiting = "waiting",
-        /// One host's, with the lock; the job may have been started.
+        /// A host owns the run and holds its lock. The job may already have started.
         Claimed = "claimed",
-        /// Known to be started.
+        /// The job's start has been recorded.
         Running = "running",
-        /// Ended well.
+        /// The job exited with a success code.
         Succeeded = "succeeded",
-        /// Ended badly, or couldn't be started.
+        /// The job failed, timed out or could not be started.
         Failed = "failed",
-        /// Stopped on purpose: a drain, a cancel.
+        /// The run was stopped deliberately, for example by a cancellation request.
         Cancelled = "cancelled",
-        /// Its host died, or its lease ended; how far the job came is unknown.
+        /// The host died or the lease ended. How far the job got is unknown.
         Lost = "lost",
-        /// Not run because of another run.
+        /// The job did not run because of another run. See [`SkipReason`].
         Skipped = "skipped",
-        /// Not run because nobody could.
+        /// No host ran the job. See [`MissedReason`].
         Missed = "missed",
     }
 }
 
 impl RunState {
-    /// Whether the run's story is over.
+    /// Returns whether the run has ended.
     pub fn is_final(self) -> bool {
         !matches!(self, Self::Waiting | Self::Claimed | Self::Running)
     }
 }
 
-column_words! {
-    /// What made a run.
+column_enum! {
+    /// What caused a run.
     TriggerKind {
-        /// The schedule.
+        /// The job's schedule.
         Schedule = "schedule",
-        /// Somebody's request.
+        /// A manual request.
         Manual = "manual",
-        /// The schedule, but late: nobody could at the time.
+        /// Catch-up of a scheduled time that was missed.
         CatchUp = "catch_up",
-        /// The attempt before failed.
+        /// The previous attempt failed.
         Retry = "retry",
-        /// The attempt before was lost.
+        /// The previous attempt was lost.
         Rerun = "rerun",
-        /// The success of another job.
+        /// An upstream job succeeded.
         After = "after",
     }
 }
 
-column_words! {
+column_enum! {
     /// Why a run was skipped.
     SkipReason {
         /// The lock was held by another run.
         LockHeld = "lock_held",
-        /// It waited for the lock as long as it may.
+        /// The wait for the lock timed out.
         WaitTimedOut = "wait_timed_out",
-        /// An earlier trigger of the job waits already.
+        /// An earlier trigger of the job was already waiting.
         AlreadyWaiting = "already_waiting",
-        /// A later trigger of the job took its place.
+        /// A later trigger of the job replaced it.
         Superseded = "superseded",
     }
 }
 
-column_words! {
-    /// What became of a request.
+column_enum! {
+    /// How a request was closed.
     RequestOutcome {
-        /// Its run was told.
+        /// The cancellation was delivered to the run.
         Told = "told",
-        /// Its run was over before it was told.
+        /// The run ended before the cancellation was delivered.
         Over = "over",
-        /// A host has claimed its trigger.
+        /// A host claimed the manual trigger.
         Claimed = "claimed",
-        /// Its trigger was recorded as missed.
+        /// The manual trigger was recorded as missed.
         Missed = "missed",
-        /// Somebody took it back before a host had claimed it.
+        /// The manual trigger was cancelled before a host claimed it.
         Cancelled = "cancelled",
-        /// The database came from a backup: what became of it since is unknown.
+        /// The database was restored from a backup, so the outcome is unknown.
         Restored = "restored",
     }
 }
 
-column_words! {
+column_enum! {
     /// Why a trigger was missed.
     MissedReason {
         /// A later trigger of the job was caught up instead.
         Superseded = "superseded",
         /// It could not be started within `start_deadline`.
         StartDeadline = "start_deadline",
-        /// It is older than the job's catch-up goes back.
+        /// It is older than `catch_up_max_age`.
         TooOld = "too_old",
-        /// The job doesn't catch up.
+        /// Catch-up is disabled for the job.
         NoCatchUp = "no_catch_up",
         /// The job was paused.
         Paused = "paused",
-        /// The job was edited before it was accounted for.
+        /// The job was edited before catch-up accounted for the trigger.
         Edited = "edited",
-        /// A blackout of the job's schedule took it.
+        /// It fell within a blackout.
         Blackout = "blackout",
-        /// The job catches up on so many at most, and later ones came.
+        /// Newer triggers used up the job's limit on catch-up runs.
         TooMany = "too_many",
-        /// No live host may run the job.
+        /// No live host is eligible to run the job.
         NoHost = "no_host",
-        /// It was one host's own, and somebody had drained that.
+        /// It belonged to a specific host, which was drained.
         Drained = "drained",
-        /// No live host has a definition of the job that takes what it was to be given.
+        /// No live host has a definition of the job that accepts the requested parameters.
         Parameters = "parameters",
-        /// The database came from a backup: what became of it since is unknown.
+        /// The database was restored from a backup, so the outcome is unknown.
         Restored = "restored",
     }
 }
 
 impl MissedReason {
-    /// Whether something went wrong; not where it is as somebody wanted, or a later run stands for it.
+    /// Returns whether the miss counts as a failure. It does not if it was intended or a later run replaces it.
     pub fn is_failure(self) -> bool {
         match self {
             Self::StartDeadline | Self::TooOld | Self::NoCatchUp | Self::TooMany | Self::NoHost | Self::Parameters => {
@@ -154,20 +156,20 @@ impl MissedReason {
         }
     }
 
-    /// The words of those where something went wrong.
+    /// Returns the database values of the reasons that count as failures.
     pub fn failures() -> Vec<&'static str> {
         Self::ALL.iter().filter(|reason| reason.is_failure()).map(|reason| reason.as_str()).collect()
     }
 }
 
-column_words! {
-    /// What took triggers that are over without a row each.
+column_enum! {
+    /// Why a range of triggers did not run.
     RangeKind {
-        /// Nobody could run them.
+        /// No host ran them.
         Missed = "missed",
-        /// Somebody had paused the job.
+        /// The job was paused.
         Paused = "paused",
-        /// A blackout of the job's schedule.
+        /// They fell within a blackout.
         Blackout = "blackout",
     }
 }
