@@ -1,47 +1,49 @@
+//! The times at which a job is stopped unless its lease is renewed.
+
 use std::time::Duration;
 
 use crate::clock::BootInstant;
 use crate::lock::LeaseTiming;
 use crate::store::Loss;
 
-/// Until when a holder may act, on this host's clock.
+/// The times, on this host's monotonic clock, at which a job is stopped unless its lease is renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deadline {
-    /// The job is told to stop.
+    /// When the job receives `SIGTERM`: `kill_grace` before `kill_at`.
     pub term_at: BootInstant,
-    /// The job is killed, without grace.
+    /// When the job receives `SIGKILL`: [`LeaseTiming::slack`] before the lock can expire.
     pub kill_at: BootInstant,
 }
 
-/// What is known of a lease.
+/// The state of a lease after its most recent renewal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseState {
-    /// Ours until the deadline.
+    /// No renewal has reported a loss. The holder may act until the deadline, which may already have passed.
     Held(Deadline),
-    /// Gone for good; the deadline that stood when it went.
+    /// The database has reported the lock as lost. Carries the last deadline. This state is final.
     Lost(Loss, Deadline),
 }
 
 impl Deadline {
-    /// The deadline of a grant that ends at `valid_until` on this host's clock.
+    /// Computes the deadline for a grant or renewal that is valid until `valid_until`.
     pub fn of(valid_until: BootInstant, timing: &LeaseTiming) -> Self {
         let kill_at = valid_until - timing.slack();
         Self { term_at: kill_at - timing.kill_grace(), kill_at }
     }
 
-    /// When the grant ends: the way back.
+    /// Returns the end of the grant. This is the inverse of [`Self::of`].
     pub fn valid_until(&self, timing: &LeaseTiming) -> BootInstant {
         self.kill_at + timing.slack()
     }
 
-    /// When a job that is told to stop now is killed: after its grace, but never past `kill_at`.
+    /// Returns when to kill a job that receives `SIGTERM` at `now`: after `grace`, but no later than `kill_at`.
     pub fn kill_after(&self, now: BootInstant, grace: Duration) -> BootInstant {
         self.kill_at.min(now + grace)
     }
 }
 
 impl LeaseState {
-    /// The deadline, whatever the state.
+    /// Returns the current deadline, or the last one if the lease is lost.
     pub fn deadline(&self) -> Deadline {
         match self {
             Self::Held(deadline) | Self::Lost(_, deadline) => *deadline,
@@ -58,8 +60,8 @@ mod tests {
     }
 
     #[test]
-    fn term_and_kill_both_lie_before_the_lock_can_be_taken() {
-        let timing = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("meets the rule");
+    fn both_signals_precede_the_locks_expiry() {
+        let timing = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("a valid timing");
         let sent = BootInstant::now();
         let deadline = Deadline::of(sent + secs(60), &timing);
         assert_eq!(deadline.kill_at, sent + secs(55));
@@ -68,8 +70,8 @@ mod tests {
     }
 
     #[test]
-    fn no_grace_reaches_past_the_kill() {
-        let timing = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("meets the rule");
+    fn the_grace_period_is_capped_at_the_kill_time() {
+        let timing = LeaseTiming::new(secs(60), secs(15), secs(10)).expect("a valid timing");
         let sent = BootInstant::now();
         let deadline = Deadline::of(sent + secs(60), &timing);
         assert_eq!(deadline.kill_after(sent, secs(10)), sent + secs(10));

@@ -1,25 +1,33 @@
-//! Floor 4: our timed hold of a lock.
+//! Leases: keeping a granted lock alive, and knowing when to stop if that fails.
 //!
-//! A grant becomes a [`Lease`]; the one heartbeat task of the daemon, the [`Keeper`], renews all
-//! due leases in one statement over a connection of its own, and publishes what it learned.
+//! The database expires a lock one TTL after its grant or last renewal. A host that is cut off from the database cannot
+//! observe that, so it keeps its own conservative estimate, the *lease*.
 //!
-//! ```text
-//!            renewed (deadline moves)
-//!            +------+
-//!            v      |   zero rows, foreign, expired
-//!  grant -> Held ---+-------------------------------> Lost (terminal, never renewed, never released)
-//!            |  ^   unknown: error, no answer, row locked (deadline stays, tried again at once)
-//!            |  +---+
-//!            v
-//!        stop(): no further renewal is sent; the lock may be released
-//! ```
+//! 1. A claim returns a [`Grant`](crate::store::Grant). [`RenewerHandle::start_renewing`] turns it into a [`Lease`].
+//! 2. The lease has a [`Deadline`]: the times at which the job receives `SIGTERM` and `SIGKILL`. It counts from when
+//!    the request was *sent*, on a monotonic clock, so both come before the database can give the lock to another host.
+//! 3. One task per process, the [`LeaseRenewer`], renews each lease once per heartbeat interval. It batches the due
+//!    leases into one statement on a dedicated connection.
+//! 4. When the job has exited, the holder calls [`Lease::stop`] and then releases the lock in the store.
 //!
-//! Only *lost* or the deadline stops a job; an error never does. The keeper kills nothing: floor 5
-//! watches [`Lease::watch`] and acts by the deadline, however long the keeper is without an answer.
+//! | Result of a renewal | Effect |
+//! |---|---|
+//! | Renewed | The deadline moves forward. |
+//! | Error, timeout or locked row | The deadline stays, and the renewal is retried with backoff. |
+//! | Expired, taken over or released | The state becomes [`LeaseState::Lost`], and renewals end. |
+//!
+//! A database error alone therefore never stops a job; only a loss or the deadline does.
+//!
+//! This module kills nothing. The run's supervisor passes each deadline from [`Lease::watch`] to the shim, which
+//! enforces it even if the daemon is stuck. No lease protects against a whole machine that freezes and later resumes;
+//! that requires the [`FencingToken`](crate::lock::FencingToken).
 
+mod compat;
 mod deadline;
-mod keeper;
+mod renewer;
 mod timeout;
 
+#[doc(hidden)]
+pub use compat::*;
 pub use deadline::{Deadline, LeaseState};
-pub use keeper::{Keeper, KeeperHandle, Lease, StoppedLease, Terms};
+pub use renewer::{Lease, LeaseRenewer, LeaseTerms, RenewerHandle, StoppedLease};
