@@ -1,4 +1,7 @@
-//! Which triggers are accounted for, and what becomes of those that are not.
+//! Types for catch-up, which accounts for scheduled times that no host claimed.
+//!
+//! Each job has one *watermark* per target: the time up to which every trigger has a run or is part of a recorded
+//! range.
 
 use std::time::Duration;
 
@@ -8,133 +11,131 @@ use crate::job::JobName;
 use crate::lock::Resource;
 use crate::trigger::{MissedReason, RangeKind, RunId, Target};
 
-/// Which job's progress is asked for.
+/// Selects a watermark for [`Jobs::progress`](super::Jobs::progress).
 #[derive(Clone, Debug)]
 pub struct ProgressQuery {
-    /// Which job.
+    /// The job's name.
     pub job: JobName,
-    /// For whom.
+    /// The target whose watermark is read.
     pub target: Target,
 }
 
-/// Which of a job's triggers for one target have a row, past a watermark.
+/// A job's watermark for one target, and what has happened since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobProgress {
-    /// Which job.
+    /// The job's name.
     pub job: JobName,
-    /// For whom.
+    /// The target that the watermark belongs to.
     pub target: Target,
-    /// The watermark: what was accounted for by rows or ranges when somebody last looked. Later than
-    /// the database's now it means nothing: a clock was wrong.
+    /// The watermark. A value in the database's future was written by a wrong clock and must be ignored.
     pub caught_up_through: DateTime<Utc>,
-    /// Everything up to here is accounted for: the watermark, or later where the history is pruned.
+    /// The time up to which all triggers are accounted for: the watermark, or the end of pruned history if later.
     pub settled_through: DateTime<Utc>,
-    /// All scheduled instants later than `settled_through` which have a row, in order.
+    /// The scheduled times after `settled_through` that have a run, in ascending order.
     pub with_row: Vec<DateTime<Utc>>,
-    /// The pause that the job is in, and those that ended later than the watermark, in order.
+    /// The current pause and those that ended after the watermark, in ascending order.
     pub pauses: Vec<Pause>,
-    /// When the job was last edited, if it was since it was new. `None`, too, if that is later than the
-    /// database's now: a clock was wrong.
+    /// When the job was last edited. `None` if it never was, or if a wrong clock recorded a time in the future.
     pub edited_at: Option<DateTime<Utc>>,
-    /// When it ticked before that, if a host has said it.
+    /// The schedule before that edit, if a host registered it.
     pub former: Option<FormerSchedule>,
 }
 
-/// The schedule that a job had before it was last edited.
+/// The schedule that a job had before its last edit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormerSchedule {
-    /// As it was registered.
+    /// The schedule in its registered form.
     pub schedule: String,
-    /// Since when it had been so; `None`: since the job was new.
+    /// When it took effect. `None` if it was the job's first schedule.
     pub since: Option<DateTime<Utc>>,
 }
 
-/// A stretch of time in which nothing of a job is claimed.
+/// An interval in which a job is paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
-    /// Since when.
+    /// The start of the pause.
     pub from: DateTime<Utc>,
-    /// Until when; `None` until somebody resumes the job.
+    /// The end of the pause. `None` if it lasts until the job is resumed.
     pub until: Option<DateTime<Utc>>,
 }
 
-/// What to do about a job's triggers for one target that nobody took.
+/// How to account for the unclaimed triggers of one job and target. See [`Jobs::catch_up`](super::Jobs::catch_up).
 #[derive(Clone, Debug)]
 pub struct CatchUpPlan {
-    /// Which job.
+    /// The job's name.
     pub job: JobName,
-    /// For whom.
+    /// The target whose watermark is moved.
     pub target: Target,
-    /// The watermark that the plan was made from; another host may have moved it since.
+    /// The watermark that the plan is based on. The plan is rejected if another host has moved it.
     pub from: DateTime<Utc>,
-    /// The watermark afterwards. Earlier than `from` where a wrong clock had left that in the future.
+    /// The new watermark. It is earlier than `from` if a wrong clock had left that in the future.
     pub through: DateTime<Utc>,
-    /// How many rows the plan saw between `rows_since` and `through`; with another number now, some
-    /// trigger was claimed meanwhile, and nothing is done.
+    /// The number of runs seen between `rows_since` and `through`. If the number has changed, a trigger was claimed in
+    /// the meantime and the plan is rejected.
     pub rows_seen: u64,
-    /// From where on it saw them, exclusive.
+    /// The exclusive start of the interval that `rows_seen` covers.
     pub rows_since: DateTime<Utc>,
-    /// Whether nothing may run late after a newer trigger was claimed: with a row by now that is later
-    /// than all of `late`, nothing is done.
+    /// Whether to reject the plan if a trigger newer than all of `late` has a run by now.
     pub only_newest: bool,
-    /// What is over without a row each.
+    /// The triggers to record as not run.
     pub ranges: Vec<TriggerRange>,
-    /// What is to be run late, oldest first: each waits for any eligible host, and for those before it.
+    /// The triggers to run late, oldest first. Each waits for an eligible host and for its predecessors.
     pub late: Vec<LateRun>,
 }
 
-/// Triggers that are over without a run.
+/// Consecutive triggers that did not run, stored as one row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TriggerRange {
-    /// What took them.
+    /// Whether they were missed, paused or in a blackout.
     pub kind: RangeKind,
-    /// The first.
+    /// The first scheduled time.
     pub from: DateTime<Utc>,
-    /// The last.
+    /// The last scheduled time.
     pub to: DateTime<Utc>,
-    /// How many.
+    /// The number of triggers.
     pub count: u64,
-    /// Why.
+    /// Why they did not run.
     pub reason: MissedReason,
 }
 
-/// A trigger that is to be run late.
+/// A missed trigger that catch-up queues as a waiting run.
 #[derive(Clone, Debug)]
 pub struct LateRun {
-    /// The run's name.
+    /// The ID for the new run.
     pub run: RunId,
-    /// The trigger's instant.
+    /// The trigger's scheduled time.
     pub scheduled_at: DateTime<Utc>,
-    /// What it locks.
+    /// The lock that the run needs.
     pub resource: Resource,
-    /// How long from now nobody takes it, longer if those before it start later than they may; `None`:
-    /// not at all.
+    /// The delay, from now, before the run can be claimed. It is extended if earlier runs of the plan start late.
     pub not_before: Option<Duration>,
-    /// How long from now it may wait for a host, the time of `not_before` included; longer as that is.
+    /// How long from now the run may wait for a host, including `not_before`. It is extended by the same amount.
     pub waits: Duration,
-    /// How long a rerun of it may wait.
+    /// How long a rerun may wait for a host.
     pub start_deadline: Duration,
-    /// How often it may be run again after a crash.
+    /// The number of reruns allowed after a crash.
     pub reruns_left: u32,
 }
 
-/// Adds a row that was found to the job's progress; `progress` is sorted by job and target.
+/// Appends to [`JobProgress::with_row`] of the matching entry. `progress` must be ordered by [`sort`].
 pub(super) fn add_row(progress: &mut [JobProgress], job: &str, target: &str, scheduled_at: DateTime<Utc>) {
-    let found = progress.binary_search_by(|known| (known.job.as_str(), known.target.as_str()).cmp(&(job, target)));
-    if let Ok(place) = found {
-        progress[place].with_row.push(scheduled_at);
+    if let Ok(index) = progress.binary_search_by_key(&(job, target), sort_key) {
+        progress[index].with_row.push(scheduled_at);
     }
 }
 
-/// The same with a pause.
+/// Appends to [`JobProgress::pauses`] of the matching entry. `progress` must be ordered by [`sort`].
 pub(super) fn add_pause(progress: &mut [JobProgress], job: &str, target: &str, pause: Pause) {
-    let found = progress.binary_search_by(|known| (known.job.as_str(), known.target.as_str()).cmp(&(job, target)));
-    if let Ok(place) = found {
-        progress[place].pauses.push(pause);
+    if let Ok(index) = progress.binary_search_by_key(&(job, target), sort_key) {
+        progress[index].pauses.push(pause);
     }
 }
 
-/// In the order that [`add_row`] asks for.
+/// Sorts by job and target.
 pub(super) fn sort(progress: &mut [JobProgress]) {
-    progress.sort_by(|a, b| (a.job.as_str(), a.target.as_str()).cmp(&(b.job.as_str(), b.target.as_str())));
+    progress.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
+}
+
+fn sort_key(progress: &JobProgress) -> (&str, &str) {
+    (progress.job.as_str(), progress.target.as_str())
 }

@@ -1,62 +1,56 @@
-//! The port for a check-up: what a database says of itself, for people to judge.
+//! Reads the database's version and settings for diagnostics.
 
 use async_trait::async_trait;
 
 use super::StoreError;
 
-/// What was found.
+/// The result of [`Checkup::examine`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Examined {
-    /// Of PostgreSQL.
+pub enum DatabaseFacts {
+    /// The database is PostgreSQL.
     Postgres(PostgresFacts),
-    /// Of SQLite.
+    /// The database is SQLite.
     Sqlite(SqliteFacts),
 }
 
-/// What a PostgreSQL server says to a session such as the daemon's.
+/// The settings of a PostgreSQL server, as a daemon's session sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PostgresFacts {
-    /// As in `15.6 (Debian 15.6-0+deb12u1)`.
+    /// The version string, such as `15.6 (Debian 15.6-0+deb12u1)`.
     pub version: String,
-    /// As in 150006.
+    /// The numeric version, such as 150006.
     pub version_number: i32,
-    /// Whether it only follows another server.
+    /// Whether the server is a standby.
     pub is_standby: bool,
-    /// Whether its transactions take no writes unless they say so.
+    /// Whether transactions are read-only by default.
     pub is_read_only: bool,
-    /// `default_transaction_isolation`.
+    /// The value of `default_transaction_isolation`.
     pub isolation: String,
-    /// `statement_timeout` in milliseconds; 0 for none.
+    /// The value of `statement_timeout` in milliseconds; 0 if disabled.
     pub statement_timeout_ms: i64,
-    /// `synchronous_commit`.
+    /// The value of `synchronous_commit`.
     pub synchronous_commit: String,
-    /// How many connections it takes, those for superusers apart.
+    /// The connection limit, excluding connections reserved for superusers.
     pub max_connections: i64,
-    /// What its role may not do with the tables, as in `UPDATE on runs`; what is not there is not in here.
+    /// The required privileges that the role lacks, such as `UPDATE on runs`. Missing tables are not listed.
     pub missing_rights: Vec<String>,
-    /// Whether one session stays the same from one transaction to the next; not asked where a pooler is known to stand
-    /// between.
+    /// Whether a connection keeps its session between transactions. `false` reveals a transaction-mode pooler. If a
+    /// pooler is configured, the check is skipped and this is `true`.
     pub keeps_sessions: bool,
 }
 
-/// What SQLite says of a file.
+/// The settings of an SQLite database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqliteFacts {
-    /// As in `3.46.0`.
+    /// The library version, such as `3.46.0`.
     pub version: String,
-    /// `journal_mode`.
+    /// The value of `journal_mode`.
     pub journal_mode: String,
 }
 
-/// A check-up.
+/// Database diagnostics.
 #[async_trait]
 pub trait Checkup: Send + Sync {
-    /// Asks the database about itself. It writes nothing, and needs no tables.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn examine(&self) -> Result<Examined, StoreError>;
+    /// Reads the database's version and settings. Does not require the schema.
+    async fn examine(&self) -> Result<DatabaseFacts, StoreError>;
 }

@@ -1,4 +1,6 @@
-//! What is asked of, and answered to, a host that claims.
+//! The arguments and results of claims.
+//!
+//! A claim is a host's attempt to become the one that runs a trigger. See [`Runs::claim`](super::Runs::claim).
 
 use std::time::Duration;
 
@@ -9,154 +11,153 @@ use super::locks::{Grant, Holder};
 use crate::clock::Expected;
 use crate::fleet::{HostName, InstanceId};
 use crate::lock::{Owner, Resource, Ttl};
-use crate::trigger::{Particulars, RunId, RunState, SkipReason, Trigger, TriggerKind};
+use crate::trigger::{ManualDetails, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
-/// Who claims, and with what lock.
+/// The daemon that makes a claim, and the lock that it requests.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Claimant {
-    /// The host's name, for people.
+    /// The host's name.
     pub host: HostName,
-    /// Which start of the daemon.
+    /// The daemon instance.
     pub instance: InstanceId,
-    /// The owner made for this run.
+    /// The lock owner generated for this run.
     pub owner: Owner,
-    /// What to lock.
+    /// The lock to acquire.
     pub resource: Resource,
-    /// For how long unless renewed.
+    /// How long the lock stays valid unless renewed.
     pub ttl: Ttl,
     /// See [`Acquire::expected_now`](super::Acquire::expected_now).
     #[serde(skip)]
     pub expected_now: Option<Expected>,
 }
 
-/// One host's claim to one trigger.
+/// One host's request to run one trigger.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Claim {
-    /// The run's name. Sent again with the same one, the claim is the same claim.
+    /// The ID for the new run. A claim with the same ID is treated as a repetition, not as a competitor.
     pub run: RunId,
-    /// What is claimed.
+    /// The trigger to run.
     pub trigger: Trigger,
-    /// Which attempt; 1 is the first.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// What made it.
+    /// What caused the run.
     pub kind: TriggerKind,
-    /// By whom.
+    /// The claiming daemon and its lock.
     pub claimant: Claimant,
-    /// What becomes of the trigger if the lock is held.
+    /// What to do if the lock is held.
     pub when_held: WhenHeld,
-    /// How long it may wait for a host when it is given back.
+    /// How long the run may wait for a host if it is requeued.
     pub start_deadline: Duration,
-    /// How often it may be run again after a crash.
+    /// The number of reruns allowed after a crash.
     pub reruns_left: u32,
 }
 
-/// What becomes of a trigger whose lock is held.
+/// What a claim does if the lock is held. Corresponds to the job's `overlap` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WhenHeld {
-    /// It is skipped.
+    /// Record the run as skipped.
     Skip,
-    /// It waits, this long at most.
+    /// Queue the run for at most this long.
     Wait(Duration),
-    /// If the holder is a run of the same job and target, and of no later trigger, that is asked to stop,
-    /// and the trigger waits, this long at most; what waited before it is over, and so are further attempts at
-    /// older triggers of the schedule. Else it is skipped.
+    /// Request cancellation of the holder and queue the run for at most this long. This supersedes runs that were
+    /// already waiting, and further attempts at older scheduled triggers.
+    ///
+    /// Applies only if the holder is a run of the same job and target whose trigger is not later. Otherwise the run is
+    /// skipped.
     Replace(Duration),
 }
 
-/// The answer to a claim.
+/// The result of [`Runs::claim`](super::Runs::claim).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claimed {
-    /// The caller runs it. Also the answer when the same claim is sent again.
+    /// The caller holds the lock and must run the job. Also returned when a granted claim is repeated.
     Granted(Grant),
-    /// Another host has claimed it, or it is over: the normal case on all hosts but one.
+    /// The trigger already has a run. This is the normal result on all hosts but one.
     AlreadyClaimed {
-        /// Which run.
+        /// The existing run.
         run: RunId,
-        /// Whose, if anybody's.
+        /// The run's host, if it has one.
         host: Option<String>,
-        /// Where it is in its life.
+        /// The run's state.
         state: RunState,
     },
-    /// The lock is held by another run.
+    /// The run was recorded, but is blocked because the lock is held.
     Held {
-        /// By whom; `None` when the same claim is sent again and the holder has gone since.
+        /// The holder. `None` if the claim is a repetition, or if a takeover was refused because of a clock step.
         holder: Option<Holder>,
-        /// What became of the trigger.
-        became: Became,
+        /// Whether the run was skipped or queued.
+        became: BlockedOutcome,
     },
-    /// By the database's clock it is more than a second before its time; or it is a little before it, and what is in
-    /// its way may be over by then: somebody's lock, or a pause. Nothing was written.
+    /// The scheduled time has not come by the database's clock, and nothing was written. A claim up to a second early
+    /// gets this result only if the lock is held or the job is paused, since either may end in time.
     TooEarly {
-        /// By this much.
+        /// The time remaining until the scheduled time.
         by: Duration,
     },
     /// The job is paused.
     Paused,
-    /// The host is drained: others may claim it.
+    /// The host is drained. Other hosts can still claim the trigger.
     Drained,
-    /// The tables came from a backup a moment ago: whoever holds the lock that the backup doesn't know may hold it still.
+    /// Grants are suspended after a restore, because jobs may still run under locks that the backup does not contain.
     Restored,
-    /// It lies before what the history still knows: it can't be claimed any more.
+    /// The trigger is older than the retained history, so a duplicate could not be detected.
     Forgotten,
-    /// Catch-up has accounted for it already: it was recorded as missed.
+    /// Catch-up has already accounted for the trigger and recorded it as missed.
     Settled,
-    /// The request was older than its caller waits for an answer when the database came to it:
-    /// nothing was written.
+    /// The claim reached the database after the caller's timeout, and nothing was written.
     TooLate,
 }
 
-/// What became of a trigger that could not be run at once.
+/// What happened to a run whose lock was held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Became {
-    /// It is over.
+pub enum BlockedOutcome {
+    /// The run was skipped.
     Skipped(SkipReason),
-    /// Any eligible host may take it, until then.
+    /// The run is queued for any eligible host.
     Waiting {
-        /// By the database's clock.
+        /// When it stops waiting, by the database's clock.
         until: DateTime<Utc>,
     },
-    /// The same, and the holder is asked to stop.
+    /// The run is queued, and cancellation of the holder was requested.
     Replacing {
-        /// By the database's clock.
+        /// When it stops waiting, by the database's clock.
         until: DateTime<Utc>,
     },
 }
 
-/// The answer to an attempt to take a waiting run.
+/// The result of [`Runs::take`](super::Runs::take) or [`Runs::adopt`](super::Runs::adopt).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Taken {
-    /// The caller runs it.
+    /// The caller holds the lock and must run the job.
     Granted(Grant),
-    /// Its lock is still held; it goes on waiting.
+    /// The lock is still held. The run keeps waiting.
     Held(Holder),
-    /// The database's clock is not believed, the job is paused, the host is drained, the tables came from a
-    /// backup a moment ago, an older late run of it waits, or its
-    /// time has not come; it goes on waiting.
+    /// The run keeps waiting for another reason: a clock step, a pause, a drain, a recent restore, an older catch-up
+    /// run, or a start time that has not come.
     NotNow,
-    /// It waited to replace a run, and its lock is held by another one now that it doesn't replace: it is
-    /// over.
+    /// The run was waiting to replace another, but the lock now has a holder that it cannot replace.
     Skipped(SkipReason, Holder),
-    /// It doesn't wait any more.
+    /// The run is no longer waiting.
     Gone,
 }
 
-/// A run that waits for a host.
+/// A queued run that any eligible host can claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitingRun {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Of which trigger.
+    /// The run's trigger.
     pub trigger: Trigger,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// What made it.
+    /// What caused the run.
     pub kind: TriggerKind,
-    /// Since when it waits.
+    /// When the run was created.
     pub since: DateTime<Utc>,
-    /// Until when it may.
+    /// When the run stops waiting.
     pub wait_until: DateTime<Utc>,
-    /// How many attempts up to this one were retries.
+    /// The number of attempts so far, including this one, that were retries.
     pub retries: u32,
-    /// What whoever asked for it said besides.
-    pub particulars: Particulars,
+    /// The additional inputs, if the trigger is manual.
+    pub particulars: ManualDetails,
 }

@@ -1,4 +1,4 @@
-//! How each adapter opens a connection.
+//! Opens a connection to either database.
 
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, PgConnection, SqliteConnection};

@@ -1,4 +1,4 @@
-//! The port for drains: hosts that take nothing more until somebody undrains them.
+//! Host drains. A drained host finishes its runs but claims no new ones.
 
 use std::collections::BTreeMap;
 
@@ -8,95 +8,65 @@ use chrono::{DateTime, Utc};
 use super::StoreError;
 use crate::fleet::HostName;
 
-/// A drain that somebody asks for.
+/// A request to drain a host.
 #[derive(Clone, Debug)]
-pub struct Draining {
-    /// Of which host.
+pub struct DrainRequest {
+    /// The host to drain.
     pub host: HostName,
-    /// Who, for people.
+    /// The requesting user.
     pub by: String,
-    /// Why, for people.
+    /// The reason that the user gave.
     pub reason: Option<String>,
 }
 
-/// A host that is drained, or was.
+/// A current or past drain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostDrain {
-    /// Which host.
+    /// The drained host.
     pub host: HostName,
-    /// Who drained it.
+    /// The requesting user.
     pub by: String,
-    /// Why.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// Since when.
+    /// When the drain began.
     pub from: DateTime<Utc>,
-    /// Until when; `None` while it lasts.
+    /// When the drain ended, if it has.
     pub to: Option<DateTime<Utc>>,
 }
 
 impl HostDrain {
-    /// Who drained it and why, for a sentence: `drained by anna@web-1 because "new disks"`.
-    pub fn in_words(&self) -> String {
+    /// Describes the drain for a message: `drained by anna@web-1 because "new disks"`.
+    pub fn describe(&self) -> String {
         let because = self.reason.as_deref().map(|reason| format!(" because {reason:?}")).unwrap_or_default();
         format!("drained by {}{because}", self.by)
     }
 }
 
-/// The answer to a drain.
+/// The result of [`Drains::drain`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Drained {
-    /// Since when the host claims nothing.
+    /// When the drain began.
     pub from: DateTime<Utc>,
-    /// Whether it was drained before; who drained it last, and why, is kept.
+    /// Whether the host was already drained. The stored user and reason are those of the latest request.
     pub before: bool,
 }
 
-/// Drained hosts in the shared tables.
+/// Draining and undraining hosts.
 #[async_trait]
 pub trait Drains: Send + Sync {
-    /// Drains a host: nothing is claimed or taken by it from now on, whichever daemon asks. Claims of it that were on
-    /// their way are done when this answers.
-    ///
-    /// # Errors
-    /// [`StoreError`]; asking again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn drain(&self, draining: &Draining) -> Result<Drained, StoreError>;
+    /// Drains a host, so that the database refuses claims from all of its daemons. Claims in flight have completed when
+    /// this returns. Idempotent.
+    async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError>;
 
-    /// Ends a drain; `None` if the host was not drained.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Ends a drain and returns it, or `None` if the host was not drained.
     async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError>;
 
-    /// The hosts that are drained, by name.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the current drains, ordered by host.
     async fn drains(&self) -> Result<Vec<HostDrain>, StoreError>;
 
-    /// The drains that hold an instant, by host; those that are over for 90 days may be forgotten.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the drains that were in effect at `at`, ordered by host. Ended drains are kept for 90 days.
     async fn drains_at(&self, at: DateTime<Utc>) -> Result<Vec<HostDrain>, StoreError>;
 
-    /// How many runs are under way, by host; hosts without any are left out.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the number of active runs per host. Hosts without any are omitted.
     async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError>;
 }

@@ -1,4 +1,4 @@
-//! How runs end: by their host, by recovery, by their time being over.
+//! The arguments and results of the calls that end a run: finish, retry and recovery.
 
 use std::time::Duration;
 
@@ -9,182 +9,181 @@ use crate::job::JobName;
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::trigger::{RunId, RunState, Trigger};
 
-/// What proves that a run is the caller's: the row is matched by all of it.
+/// Proof that a run belongs to the caller. A write takes effect only if all fields match.
 #[derive(Clone, Debug)]
 pub struct RunKey {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Its owner.
+    /// The owner of the run's lock.
     pub owner: Owner,
-    /// Its lock.
+    /// The name of the run's lock.
     pub resource: Resource,
-    /// Its lock's token.
+    /// The fencing token of the grant.
     pub token: FencingToken,
 }
 
-/// How a run ended.
+/// The result of a run, as its host reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ending {
-    /// A final state.
+pub struct RunResult {
+    /// The final state.
     pub state: RunState,
     /// The exit code, if the process exited.
     pub exit_code: Option<i32>,
-    /// The signal, if one ended it.
+    /// The signal that terminated the process, if any.
     pub signal: Option<i32>,
-    /// Why, in one word or sentence, where the state alone doesn't say.
+    /// An explanation, if the state alone is not enough.
     pub reason: Option<String>,
-    /// When the process was started, by the database's clock as this host knew it.
+    /// When the process started, by this host's estimate of the database's clock.
     pub started_at: Option<DateTime<Utc>>,
-    /// When it had ended, by the same clock.
+    /// When the run ended, by the same clock.
     pub finished_at: DateTime<Utc>,
-    /// The last lines of its output.
+    /// The last lines of output.
     pub output_tail: Option<String>,
-    /// The time of the processor that all its processes used, user and system, to the millisecond.
+    /// The user and system CPU time of all processes, with millisecond precision.
     pub cpu: Option<Duration>,
-    /// The most memory that one of its processes had in use at once (resident), in KiB.
+    /// The peak resident memory of the largest process, in KiB.
     pub memory_peak_kib: Option<u64>,
 }
 
-/// A job that is due once others have succeeded, seen from one of those.
+/// A job that lists the finishing job in its `after` setting.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Follower {
-    /// The name of its run, if this success makes one.
+pub struct DownstreamJob {
+    /// The ID for the downstream run, if one is created.
     pub run: RunId,
-    /// Which job.
+    /// The downstream job's name.
     pub job: JobName,
-    /// All jobs that must have succeeded, for the same instant and target; the one that ends now
-    /// is one of them.
+    /// All jobs that must succeed for the same scheduled time and target, including the finishing one.
     pub upstreams: Vec<JobName>,
-    /// What it locks.
+    /// The lock that the downstream run needs.
     pub resource: Resource,
-    /// How long it may wait for a host.
+    /// How long the downstream run may wait for a host.
     pub start_deadline: Duration,
-    /// How often it may be run again after a crash.
+    /// The number of reruns allowed after a crash.
     pub reruns_left: u32,
 }
 
-/// The answer to the end of a run.
+/// The result of [`Runs::finish`](super::Runs::finish).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finished {
-    /// What the run's row made of the ending.
+    /// Whether the run's result was stored.
     pub recorded: Recorded,
-    /// What became of the lock.
+    /// The state in which the lock was found.
     pub lock: LockAtEnd,
-    /// The followers that wait since this success, with their runs.
+    /// The downstream runs that this success queued.
     pub followed: Vec<(JobName, RunId)>,
 }
 
-/// What a run's row made of its ending.
+/// Whether a run's result was stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recorded {
-    /// It took it.
+    /// The result was stored.
     Yes,
-    /// It took it, but another had counted the run as lost before, and has told so. Of a second loss it took
-    /// the details alone.
+    /// The result was stored, but recovery had already marked and reported the run as lost. If the result is itself a
+    /// loss, only its details were stored.
     AfterLoss,
-    /// It is not the caller's, or another result was recorded before.
+    /// The run does not belong to the caller, or already has a different result.
     No,
 }
 
-/// The answer to a retry.
+/// The result of [`Runs::retry`](super::Runs::retry).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retried {
-    /// The failure is recorded and the next attempt is the caller's, under the same lease. Also the answer
-    /// when the same retry is sent again.
+    /// The failure was recorded, and the caller owns the next attempt under the same lease. Also returned when the call
+    /// is repeated.
     Claimed {
-        /// Its number.
+        /// The number of the next attempt.
         attempt: u32,
     },
-    /// Somebody wants the run stopped. Nothing was written.
+    /// Cancellation of the run was requested. Nothing was written.
     Cancelled,
-    /// The run is not the caller's any more, or its lock isn't. Nothing was written.
+    /// The caller no longer owns the run or its lock. Nothing was written.
     Gone,
 }
 
-/// What was found of a run's lock when it ended.
+/// The state of a run's lock when the run finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockAtEnd {
-    /// It was held to the end and is free now.
+    /// The run held the lock to the end, and has released it.
     Released,
-    /// It had expired before, but nobody had taken it; it is free now.
+    /// The lock had expired but was not taken over. It is now released.
     Expired,
-    /// It was not the run's any more.
+    /// The lock no longer belonged to the run.
     Gone,
-    /// Somebody had taken it away, and it is free, for the run has ended; by whom and why, in words.
+    /// The lock had been force-released, and became free when the run finished. The text gives the user and reason.
     Forced(String),
-    /// Somebody had taken it away, and it was free before: others may have had it while the run went on.
+    /// Like [`Self::Forced`], but the lock became free earlier, so another holder may have overlapped with the run.
     ForcedBefore(String),
 }
 
-/// A run that recovery found without a live lock.
+/// An active run that recovery found without a live lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostRun {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Of which trigger.
+    /// The run's trigger.
     pub trigger: Trigger,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Whose it was.
+    /// The host that had claimed the run.
     pub host: String,
-    /// Its lock.
+    /// The name of the run's lock.
     pub resource: Resource,
-    /// Its lock's token.
+    /// The fencing token of the grant.
     pub token: FencingToken,
-    /// Why, as its row has it: `lease_expired`, with who wanted it stopped, if somebody did.
+    /// The stored reason: `lease_expired`, followed by any cancellation request, or the forced release.
     pub reason: String,
-    /// Whether its lock was taken away.
+    /// Whether the lock was force-released.
     pub is_forced: bool,
-    /// From its claim until it was counted as lost.
+    /// The time from the claim until the run was marked as lost.
     pub held: Duration,
-    /// The run that waits now in its place, if it is to be run again.
+    /// The rerun that was queued, if any.
     pub rerun: Option<RunId>,
 }
 
-/// A waiting run that nobody took in time.
+/// A waiting run that no host claimed in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OverdueRun {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Of which trigger.
+    /// The run's trigger.
     pub trigger: Trigger,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// The lock that it waited for.
+    /// The lock that the run needed.
     pub resource: Resource,
-    /// What it is now: skipped or missed.
+    /// The final state: skipped or missed.
     pub state: RunState,
-    /// Why.
+    /// The stored reason.
     pub reason: String,
 }
 
-/// What recovery did.
+/// The result of [`Runs::recover`](super::Runs::recover).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// Runs marked lost; their locks are free.
+    /// The runs marked as lost. Their locks are free.
     pub lost: Vec<LostRun>,
-    /// Waiting runs that are over.
+    /// The waiting runs that were closed.
     pub overdue: Vec<OverdueRun>,
 }
 
-/// Followers as SQL reads them; `None` where this ending has none.
+/// Encodes the downstream jobs as an SQL parameter. Returns `None` if there are none or the run did not succeed.
 pub(super) fn followers_json(
-    ending: &Ending,
-    followers: &[Follower],
+    result: &RunResult,
+    downstream: &[DownstreamJob],
     encode: impl Fn(&str) -> String,
 ) -> Option<String> {
-    if ending.state != RunState::Succeeded || followers.is_empty() {
+    if result.state != RunState::Succeeded || downstream.is_empty() {
         return None;
     }
-    let as_json = |follower: &Follower| {
+    let as_json = |job: &DownstreamJob| {
         serde_json::json!({
-            "run": follower.run.to_string(),
-            "job": follower.job.as_str(),
-            "upstreams": follower.upstreams.iter().map(JobName::as_str).collect::<Vec<_>>(),
-            "resource": encode(follower.resource.as_str()),
-            "start_deadline_ms": i64::try_from(follower.start_deadline.as_millis()).unwrap_or(i64::MAX),
-            "reruns_left": i32::try_from(follower.reruns_left).unwrap_or(i32::MAX),
+            "run": job.run.to_string(),
+            "job": job.job.as_str(),
+            "upstreams": job.upstreams.iter().map(JobName::as_str).collect::<Vec<_>>(),
+            "resource": encode(job.resource.as_str()),
+            "start_deadline_ms": i64::try_from(job.start_deadline.as_millis()).unwrap_or(i64::MAX),
+            "reruns_left": i32::try_from(job.reruns_left).unwrap_or(i32::MAX),
         })
     };
-    Some(serde_json::Value::Array(followers.iter().map(as_json).collect()).to_string())
+    Some(serde_json::Value::Array(downstream.iter().map(as_json).collect()).to_string())
 }

@@ -1,118 +1,120 @@
+//! The errors of store operations.
+
 use std::time::Duration;
 
 use crate::fleet::ClusterName;
 
-/// Why the store gave no answer. An expected answer is never an error: see the outcome enums.
+/// The failure of a store operation. Expected outcomes, such as a held lock, are enum results instead.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The database broke off. What was asked may have been done.
-    #[error("cannot {operation}: lost the database connection: {}", said(source))]
+    /// The connection failed during the call. The operation may have committed.
+    #[error("cannot {operation}: lost the database connection: {}", driver_message(source))]
     Unavailable {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What the driver said.
+        /// The driver's error.
         source: Box<sqlx::Error>,
     },
-    /// No connection could be made: what was asked never left this host.
-    #[error("cannot {operation}: the database is unreachable: {}", said(source))]
+    /// No connection could be opened, so nothing was sent.
+    #[error("cannot {operation}: the database is unreachable: {}", driver_message(source))]
     NotSent {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What the driver said.
+        /// The driver's error.
         source: Box<sqlx::Error>,
     },
-    /// No answer in time, the wait for a connection included. What was asked may have been done.
+    /// The database did not respond in time. The operation may have committed.
     #[error("cannot {operation}: the database did not respond within {} ms", after.as_millis())]
     TimedOut {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// How long was waited.
+        /// The timeout, which includes the wait for a connection.
         after: Duration,
     },
-    /// Somebody else holds a row or the file locked, or all connections are in use. Nothing was done.
-    #[error("cannot {operation}: the database is busy: {}", said(source))]
+    /// Another transaction has locked a row or the file, or all connections are in use. Nothing was written.
+    #[error("cannot {operation}: the database is busy: {}", driver_message(source))]
     Busy {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What the driver said.
+        /// The driver's error.
         source: Box<sqlx::Error>,
     },
-    /// The database answers, but takes no writes: a replica, a full or read-only disk.
-    #[error("cannot {operation}: the database is not accepting writes: {}", said(source))]
+    /// The database does not accept writes: it is a replica, or its disk is full or read-only.
+    #[error("cannot {operation}: the database is not accepting writes: {}", driver_message(source))]
     ReadOnly {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What the driver said.
+        /// The driver's error.
         source: Box<sqlx::Error>,
     },
-    /// The database refused the statement: a missing right, a wrong password, a foreign schema.
-    #[error("cannot {operation}: the database refused the request: {}", said(source))]
+    /// The database rejected the request, for example because of a missing privilege or a wrong password.
+    #[error("cannot {operation}: the database refused the request: {}", driver_message(source))]
     Refused {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What the driver said.
+        /// The driver's error.
         source: Box<sqlx::Error>,
     },
-    /// The tables are not there, or not those of this version.
+    /// The schema is missing or incompatible.
     #[error(transparent)]
     Schema(#[from] SchemaError),
-    /// A row holds what no version of cronlatch writes.
+    /// A row contains data that no version of cronlatch writes.
     #[error("cannot {operation}: invalid data in the database: {what}")]
     Malformed {
-        /// What was asked.
+        /// The attempted operation.
         operation: &'static str,
-        /// What is wrong.
+        /// A description of the invalid data.
         what: String,
     },
-    /// The place of the database can't serve.
+    /// The configured database location can never work.
     #[error("{0}")]
     Unusable(String),
 }
 
-/// Why the schema can't be used.
+/// The reason why this binary cannot use the database's schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {
-    /// No tables at all.
+    /// The database has no cronlatch schema.
     #[error("the database has no cronlatch schema; run `cronlatch migrate`")]
     Missing,
-    /// Tables of an earlier version.
+    /// The schema needs to be migrated.
     #[error(
         "the database has schema version {found}, but this binary requires version {needed}; run `cronlatch migrate`"
     )]
     Older {
-        /// What is there.
+        /// The database's schema version.
         found: i64,
-        /// What this binary needs.
+        /// The version that this binary requires.
         needed: i64,
     },
-    /// Tables that only later versions can read.
+    /// The schema requires a newer binary.
     #[error(
         "the database has schema version {found}, which requires a binary that supports version {min_reader} or later, \
          but this binary supports version {known}; upgrade cronlatch on this host"
     )]
     Newer {
-        /// What is there.
+        /// The database's schema version.
         found: i64,
-        /// The oldest binary's version that may use it.
+        /// The lowest schema version that a binary must support to use the database.
         min_reader: i64,
-        /// What this binary knows.
+        /// The version that this binary supports.
         known: i64,
     },
-    /// Tables of other hosts than those that this one is to be with.
+    /// The database belongs to a different cluster.
     #[error(
         "the database belongs to cluster {found:?}, but `database.cluster` is \"{wanted}\"; point `database.url` at \
          the database of \"{wanted}\", or set `cluster = {found:?}` in [database] if this host belongs to that cluster"
     )]
     OtherCluster {
-        /// Whose they are.
+        /// The cluster name in the database.
         found: String,
-        /// Whose they have to be.
+        /// The configured cluster name.
         wanted: ClusterName,
     },
 }
 
-/// What a driver's error says, without the line of PostgreSQL's source that said it.
-fn said(error: &sqlx::Error) -> String {
+/// Formats a driver error for users, without the line number in PostgreSQL's source that sqlx appends.
+fn driver_message(error: &sqlx::Error) -> String {
     match error {
         // untranslatable_character
         sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {
@@ -128,8 +130,8 @@ fn said(error: &sqlx::Error) -> String {
 }
 
 impl StoreError {
-    /// Whether trying again may help without anybody changing anything. Everything that a
-    /// database does by itself is weather, a missing right included: rights come back, too.
+    /// Returns whether a retry can succeed without a change on this host. This includes refusals, because an
+    /// administrator can restore a missing privilege.
     pub fn is_transient(&self) -> bool {
         let is_final = matches!(
             self,
@@ -140,8 +142,8 @@ impl StoreError {
         !is_final
     }
 
-    /// Whether what was asked may have been done all the same.
-    pub fn is_unknown(&self) -> bool {
+    /// Returns whether the operation may have committed despite the error.
+    pub fn may_have_committed(&self) -> bool {
         matches!(self, Self::Unavailable { .. } | Self::TimedOut { .. })
     }
 }

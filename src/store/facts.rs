@@ -1,37 +1,36 @@
-//! What the tables say of locks, as facts.
+//! Converts rows about runs and lock holds to the [`Fact`]s from which contention reports are built.
 
 use std::collections::HashMap;
 
 use chrono::{DateTime, Utc};
 
-use super::{HeldBy, HoldRow, Holding, LockUse};
+use super::{CommandHolder, HeldBy, HoldRow, LockUse};
 use crate::contention::{Blocker, Command, End, Fact, HeldOff, Hold, Loss, Tally};
 use crate::lock::FencingToken;
 use crate::trigger::{RunState, SkipReason};
 
-/// How the reason of a run begins whose lock was taken away.
-const FORCED: &str = "its lock was released by force by ";
+/// The prefix of the stored reason of a run whose lock was force-released.
+const FORCED_REASON_PREFIX: &str = "its lock was released by force by ";
 
-type Commands = HashMap<(String, DateTime<Utc>), Holding>;
+type Commands = HashMap<(String, DateTime<Utc>), CommandHolder>;
 
-/// Puts together what rows say of locks. Commands that held others off are named if their holds are among the rows.
+/// Builds contention statistics from database rows. A blocking command is identified if its hold is in `holds`.
 pub fn tally(uses: Vec<LockUse>, holds: Vec<HoldRow>) -> Tally {
     let mut tally = Tally::default();
-    let commands = commands(&holds);
+    let commands = index_commands(&holds);
     let uses = uses.into_iter().map(|row| with_command(row, &commands));
-    uses.flat_map(facts_of_use).for_each(|fact| tally.add(fact));
-    holds.into_iter().flat_map(facts_of_hold).for_each(|fact| tally.add(fact));
+    uses.flat_map(run_facts).for_each(|fact| tally.add(fact));
+    holds.into_iter().flat_map(hold_facts).for_each(|fact| tally.add(fact));
     tally
 }
 
-/// What a run's row says.
-fn facts_of_use(row: LockUse) -> Vec<Fact> {
+fn run_facts(row: LockUse) -> Vec<Fact> {
     let run = row.run.to_string();
     let mut facts = Vec::new();
     match row.token.map(FencingToken::get) {
         Some(token) => {
             let ended = row.finished_at.filter(|_| row.state.is_final());
-            // Its loss may have been found long after.
+            // The loss of a run may be detected long after its lock expired.
             let ended = ended.map(|at| row.expired_at.unwrap_or(at).min(at));
             facts.push(Fact::Held(Hold {
                 lock: row.resource.clone(),
@@ -46,11 +45,11 @@ fn facts_of_use(row: LockUse) -> Vec<Fact> {
             if let Some(from) = row.taken_from {
                 facts.push(Fact::TakenOver { lock: row.resource.clone(), token, from: from.get() });
             }
-            if let Some(why) = row.reason.as_ref().filter(|reason| reason.starts_with(FORCED)) {
+            if let Some(why) = row.reason.as_ref().filter(|reason| reason.starts_with(FORCED_REASON_PREFIX)) {
                 facts.push(Fact::TakenAway { lock: row.resource.clone(), token, why: why.clone() });
             }
             if row.state == RunState::Lost {
-                facts.push(lost(&row, run.clone(), token));
+                facts.push(loss_fact(&row, run.clone(), token));
             }
         }
         None if row.state.is_final() => {
@@ -60,11 +59,11 @@ fn facts_of_use(row: LockUse) -> Vec<Fact> {
         }
         None => {}
     }
-    facts.extend(held_off(row, run));
+    facts.extend(blocked_fact(row, run));
     facts
 }
 
-fn lost(row: &LockUse, run: String, token: i64) -> Fact {
+fn loss_fact(row: &LockUse, run: String, token: i64) -> Fact {
     Fact::Lost(Loss {
         lock: row.resource.clone(),
         token,
@@ -76,9 +75,9 @@ fn lost(row: &LockUse, run: String, token: i64) -> Fact {
     })
 }
 
-fn held_off(row: LockUse, run: String) -> Option<Fact> {
+fn blocked_fact(row: LockUse, run: String) -> Option<Fact> {
     let held = row.held?;
-    // A later trigger took its place: no lock was in its way.
+    // The run was superseded by a later trigger, not blocked by a lock.
     if row.reason.as_deref() == Some(SkipReason::Superseded.as_str()) && held.since.is_none() {
         return None;
     }
@@ -105,17 +104,17 @@ fn blocker(held: HeldBy, at: DateTime<Utc>) -> Blocker {
     }
 }
 
-fn command(holding: Holding) -> Command {
+fn command(holding: CommandHolder) -> Command {
     Command { user: holding.user, program: holding.command, pid: holding.pid }
 }
 
-/// The commands under locks, by what they held and since when.
-fn commands(holds: &[HoldRow]) -> Commands {
+/// Indexes the commands that held locks by lock name and acquisition time.
+fn index_commands(holds: &[HoldRow]) -> Commands {
     let key = |hold: &HoldRow| (hold.resource.clone(), hold.acquired_at);
     holds.iter().filter_map(|hold| Some((key(hold), hold.holding.clone()?))).collect()
 }
 
-/// Names the command that held a trigger off.
+/// Fills in the command that blocked the run, if the blocker was not another run.
 fn with_command(mut row: LockUse, commands: &Commands) -> LockUse {
     if let Some(held) = row.held.as_mut().filter(|held| held.run.is_none()) {
         let key = held.resource.clone().zip(held.since);
@@ -124,8 +123,7 @@ fn with_command(mut row: LockUse, commands: &Commands) -> LockUse {
     row
 }
 
-/// What the row of a lock says that somebody else than a run held.
-fn facts_of_hold(row: HoldRow) -> Vec<Fact> {
+fn hold_facts(row: HoldRow) -> Vec<Fact> {
     let (lock, token) = (row.resource.clone(), row.token.get());
     let ending = match row.ending.as_deref() {
         Some("expired") => Some(Fact::Expired { lock, token }),
@@ -135,7 +133,7 @@ fn facts_of_hold(row: HoldRow) -> Vec<Fact> {
     let held = Fact::Held(Hold {
         lock: row.resource,
         token,
-        host: Some(row.owner.in_words().into_owned()),
+        host: Some(row.owner.describe().into_owned()),
         job: None,
         command: row.holding.map(command),
         run: None,

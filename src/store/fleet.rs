@@ -1,77 +1,60 @@
-//! The port for hosts.
+//! Host heartbeats and the list of live daemons.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::{Counter, StoreError, TimeZones};
+use super::{StoreError, TimeZones, TokenCounter};
 use crate::clock::Sample;
 use crate::fleet::{HostName, HostRow, InstanceId, Label};
 use crate::lock::FencingToken;
 
-/// What a daemon says of itself at each beat.
+/// What a daemon reports about itself in each host heartbeat.
 #[derive(Clone, Debug)]
-pub struct HostBeat {
-    /// Which start of the daemon.
+pub struct HostHeartbeat {
+    /// The daemon instance.
     pub instance: InstanceId,
-    /// Its host's name.
+    /// The host's name.
     pub name: HostName,
-    /// Its version of cronlatch.
+    /// The daemon's cronlatch version.
     pub version: String,
-    /// Its labels.
+    /// The host's labels.
     pub labels: Vec<String>,
-    /// What its schedule hashes to.
+    /// The hash of the daemon's job definitions.
     pub schedule_digest: String,
-    /// Its wall clock less the database's, in milliseconds.
+    /// The host's wall clock minus the database's, in milliseconds.
     pub clock_offset_ms: Option<i64>,
-    /// Whether it takes no new runs.
+    /// Whether the daemon has stopped accepting new runs.
     pub draining: bool,
-    /// After how long without a beat it counts as dead for the order of claims.
+    /// The time without a heartbeat after which ranking treats the daemon as dead.
     pub stale_after: Duration,
-    /// The highest token that it has seen; 0 for none.
+    /// The highest fencing token that the daemon has seen; 0 for none.
     pub highest_token: FencingToken,
 }
 
-/// The answer to a beat.
+/// The result of [`Hosts::beat`].
 #[derive(Clone, Debug)]
 pub struct Fleet {
-    /// All live daemons, the caller included, by instance.
+    /// All live daemons, including the caller, ordered by instance.
     pub live: Vec<HostRow>,
-    /// Where the tokens stand.
-    pub counter: Counter,
+    /// The state of the fencing token sequence.
+    pub counter: TokenCounter,
     /// A reading of the database's clock.
     pub sample: Sample,
 }
 
-/// The live daemons. Nothing safe rests on these rows: they only order the claims and inform people.
+/// Fleet membership. It is used for ranking and display; no safety guarantee depends on it.
 #[async_trait]
 pub trait Hosts: Send + Sync {
-    /// Says that this daemon lives, and hears who else does.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Dropped, the beat may have been written; that does no harm.
-    async fn beat(&self, beat: &HostBeat) -> Result<Fleet, StoreError>;
+    /// Records a heartbeat of this daemon and returns the live daemons. Idempotent.
+    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError>;
 
-    /// Says that this daemon goes. Its [`Listener`](super::Listener) is to be dropped before: it is waited for.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Records that this daemon is stopping. Drop its [`Listener`](super::Listener) first, because this call waits for
+    /// that connection to close.
     async fn leave(&self, instance: InstanceId) -> Result<(), StoreError>;
 
-    /// Live daemons, without a beat of one's own.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the live daemons without recording a heartbeat.
     async fn hosts(&self) -> Result<Vec<HostRow>, StoreError>;
 
     /// The time zone rules that the hosts share. Without them, a daemon keeps the rules that its jobs were read with.
@@ -81,9 +64,9 @@ pub trait Hosts: Send + Sync {
     }
 }
 
-/// The labels of a column. Words of another version that this one refuses are left out: no job of
-/// this host can ask for them.
+/// Decodes a JSON array of labels. Labels that this version considers invalid are omitted, since no job here can
+/// require them.
 pub(super) fn labels(json: &str) -> BTreeSet<Label> {
-    let words: Vec<String> = serde_json::from_str(json).unwrap_or_default();
-    words.into_iter().filter_map(|word| Label::new(word).ok()).collect()
+    let names: Vec<String> = serde_json::from_str(json).unwrap_or_default();
+    names.into_iter().filter_map(|name| Label::new(name).ok()).collect()
 }

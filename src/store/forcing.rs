@@ -1,4 +1,4 @@
-//! The port for locks that are taken away from their holders.
+//! Forced release, with which an operator takes a lock from its holder.
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
@@ -8,73 +8,67 @@ use super::StoreError;
 use crate::lock::{Owner, PublicOwner, Resource};
 use crate::trigger::RunId;
 
-/// A wish that a lock be taken away from whoever holds it.
+/// A request to force-release a lock.
 #[derive(Clone, Debug)]
 pub struct ForcedRelease {
-    /// The name of the request that its run be stopped.
+    /// The ID for the request that cancels the holder's run.
     pub request: Uuid,
-    /// Which lock.
+    /// The name of the lock.
     pub resource: Resource,
-    /// Who wants it, for people.
+    /// The requesting user.
     pub by: String,
-    /// Why, in their words.
+    /// The reason that the user gave.
     pub reason: String,
-    /// Who has the lock until it is free: nobody. See [`Owner::forced`].
+    /// The placeholder that owns the lock until it is free. See [`Owner::forced`].
     pub tombstone: Owner,
-    /// When others may have it.
-    pub when: Freed,
+    /// When the lock becomes available.
+    pub when: ForcedReleaseMode,
 }
 
-/// When others may have a lock that was taken away.
+/// When a force-released lock becomes available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freed {
-    /// When its run has ended, or else when its grant would have run out: its holder has had the time to stop.
+pub enum ForcedReleaseMode {
+    /// When the holder's run ends or its grant would have expired, so that the job has time to stop.
     AfterItsHolder,
-    /// At once. Its holder may go on beside the next one; the fencing token alone tells them apart.
+    /// Immediately. The evicted job may overlap with the next holder; only the fencing token distinguishes them.
     Now,
 }
 
-/// The answer to a forced release.
+/// The result of [`Forcing::force_release`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Forced {
-    /// It is taken away.
+    /// The holder was evicted.
     Forced(Evicted),
-    /// Somebody has taken it away before; it is free then at the latest, by the database's clock.
+    /// The lock had already been force-released.
     Before {
-        /// Who, as an owner.
+        /// The placeholder owner, which names the user who released it.
         owner: PublicOwner,
-        /// When it is free at the latest.
+        /// The latest time at which the lock becomes free, by the database's clock.
         free_at: DateTime<Utc>,
     },
-    /// Nobody holds it.
+    /// The lock is not held.
     Free,
 }
 
-/// From whom a lock was taken away.
+/// The holder that a forced release evicted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Evicted {
-    /// Who had it.
+    /// The evicted owner.
     pub owner: PublicOwner,
-    /// The run that it guarded, and its job; its host was asked to stop it.
+    /// The ID and job of the run that held the lock. Its cancellation has been requested.
     pub run: Option<(RunId, String)>,
-    /// Since when it was held.
+    /// When the holder acquired the lock.
     pub acquired_at: DateTime<Utc>,
-    /// When it is free at the latest.
+    /// The latest time at which the lock becomes free.
     pub free_at: DateTime<Utc>,
-    /// The database's now.
+    /// The database's current time.
     pub now: DateTime<Utc>,
 }
 
-/// Locks taken away. Each is recorded: who, why, from whom.
+/// Forced release of locks.
 #[async_trait]
 pub trait Forcing: Send + Sync {
-    /// Takes a lock away from whoever holds it. No renewal of its holder succeeds from then on, and the run
-    /// that it guards is asked to stop; nothing is run in its place.
-    ///
-    /// # Errors
-    /// [`StoreError`]; asking again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Takes a lock from its holder and records the user, reason and holder. The holder's renewals fail from then on,
+    /// and its run is cancelled without a retry or rerun. Idempotent.
     async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError>;
 }

@@ -1,4 +1,4 @@
-//! What is known of the past, and how long it is kept.
+//! Types for listing and pruning the run history.
 
 use std::time::Duration;
 
@@ -7,44 +7,44 @@ use uuid::Uuid;
 
 use crate::job::JobName;
 use crate::lock::FencingToken;
-use crate::trigger::{Origin, RangeKind, RunId, RunIdEnd, RunState, Target, TriggerKind};
+use crate::trigger::{Origin, RangeKind, RunId, RunIdSuffix, RunState, Target, TriggerKind};
 
-/// Which rows of the history to list.
+/// Selects rows of the run history.
 #[derive(Clone, Debug)]
 pub struct RunFilter {
-    /// Of one job only.
+    /// Only runs of this job.
     pub job: Option<JobName>,
-    /// In one state only.
+    /// Only runs in this state.
     pub state: Option<RunState>,
-    /// Scheduled at or after this instant only.
+    /// Only runs scheduled at or after this time.
     pub since: Option<DateTime<Utc>>,
-    /// Before this run only: the next page. Of one job, a state or since an instant it has to be in the history.
+    /// Only runs older than this one, for pagination. If `job`, `state` or `since` is set, the run must still exist.
     pub before: Option<RunId>,
-    /// Whose id ends so only.
-    pub id_end: Option<RunIdEnd>,
-    /// At most this many, newest first: of one job by their instants, else by when they were made.
+    /// Only runs whose ID has this suffix.
+    pub id_end: Option<RunIdSuffix>,
+    /// The maximum number of rows. They are returned newest first: by scheduled time for one job, else by creation.
     pub limit: u32,
 }
 
-/// Which index a question about the history goes by, so that none reads more rows than it lists, or not many.
+/// The index that a history query uses, chosen so that it reads few more rows than it returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum By {
-    /// The runs' ids.
+    /// The primary key.
     Newest,
-    /// When the rows were made.
+    /// The index on creation time.
     Since,
-    /// The job's triggers.
+    /// The index on job and scheduled time.
     OfJob,
-    /// The few that ended in this state.
+    /// The partial indexes on runs that ended without success.
     EndedOtherwise,
-    /// The few that are open.
+    /// The partial index on unfinished runs.
     Open,
-    /// The ends of the runs' ids.
+    /// The index on ID suffixes.
     IdEnd,
 }
 
 impl RunFilter {
-    /// The newest runs whose ids are not greater than this one: with it first, if it is there.
+    /// Returns a filter that selects `run`. If that run does not exist, the filter selects the next older one.
     pub fn of_run(run: RunId) -> Self {
         let next = run.as_uuid().as_u128().checked_add(1);
         let before = next.map(|next| RunId::from_uuid(Uuid::from_u128(next)));
@@ -65,97 +65,96 @@ impl RunFilter {
     }
 }
 
-/// Triggers that are over without a row each, as the history lists them.
+/// A stored range of triggers that did not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MissedRow {
-    /// Of which job; text, for it may be of a job that no file holds any more.
+    /// The job's name, which may no longer be configured.
     pub job: String,
-    /// For whom.
+    /// The triggers' target.
     pub target: Target,
-    /// What took them.
+    /// Whether they were missed, paused or in a blackout.
     pub kind: RangeKind,
-    /// The first.
+    /// The first scheduled time.
     pub from: DateTime<Utc>,
-    /// The last.
+    /// The last scheduled time.
     pub to: DateTime<Utc>,
-    /// How many, at least.
+    /// A lower bound on the number of triggers.
     pub count: u64,
-    /// Why.
+    /// Why they did not run.
     pub reason: String,
-    /// When it was recorded.
+    /// When the range was recorded.
     pub recorded_at: DateTime<Utc>,
 }
 
-/// What of the history is kept.
+/// The retention policy for one step of [`Runs::prune`](super::Runs::prune).
 #[derive(Clone, Debug)]
 pub struct Retention {
-    /// Everything is kept at least this long, unless there are too many runs of a job.
+    /// How long rows are kept, unless a job exceeds `keep_runs`.
     pub keep: Duration,
-    /// So many runs of a job are kept; failures, losses and the last success stay for `keep` even
-    /// beyond.
+    /// The number of runs kept per job. Failed and lost runs and the last success are kept for `keep` regardless.
     pub keep_runs: u32,
-    /// Nothing younger than this is ever pruned: it could still be claimed.
+    /// The age below which nothing is pruned, because the trigger could still be claimed.
     pub horizon: Duration,
-    /// The job after which to go on counting, from [`Pruned::next`].
+    /// The job after which pruning by count resumes, from [`Pruned::next`].
     pub after: Option<JobName>,
 }
 
-/// What one step of pruning did.
+/// The result of one pruning step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pruned {
-    /// How many runs are gone.
+    /// The number of runs deleted.
     pub runs: u64,
-    /// The last job that was counted; `None` after the last of all.
+    /// The last job examined, or `None` if no jobs remain.
     pub next: Option<JobName>,
 }
 
 /// A row of `runs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunRow {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Of which job; text, for it may be of a job that no file holds any more.
+    /// The job's name, which may no longer be configured.
     pub job: String,
-    /// The nominal instant.
+    /// The scheduled time.
     pub scheduled_at: DateTime<Utc>,
-    /// For whom.
+    /// The trigger's target.
     pub target: Target,
-    /// What made the trigger.
+    /// The trigger's source.
     pub origin: Origin,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// What made the run.
+    /// What caused the run.
     pub kind: TriggerKind,
-    /// Where it is in its life.
+    /// The run's state.
     pub state: RunState,
-    /// Whose it is or was.
+    /// The host that claimed the run.
     pub host: Option<String>,
-    /// What it locks.
+    /// The name of the run's lock.
     pub resource: String,
-    /// Its lock's token.
+    /// The fencing token, if the lock was granted.
     pub token: Option<FencingToken>,
-    /// When it was claimed.
+    /// When the run was claimed.
     pub claimed_at: Option<DateTime<Utc>>,
-    /// When its process was started.
+    /// When the process started.
     pub started_at: Option<DateTime<Utc>>,
-    /// When it was over.
+    /// When the run ended.
     pub finished_at: Option<DateTime<Utc>>,
-    /// Until when it may wait.
+    /// When the run stops waiting for a host or its lock.
     pub wait_until: Option<DateTime<Utc>>,
-    /// Before when nobody takes it; when it was taken, if late runs after it keep their distance.
+    /// The earliest start time. For a catch-up run whose successors are spaced from it, this becomes its claim time.
     pub not_before: Option<DateTime<Utc>>,
-    /// The exit code.
+    /// The exit code, if the process exited.
     pub exit_code: Option<i32>,
-    /// The signal that ended it.
+    /// The signal that terminated the process, if any.
     pub signal: Option<i32>,
-    /// Why.
+    /// An explanation of the state.
     pub reason: Option<String>,
-    /// The run that held it off.
+    /// The run that held the lock when this one was due.
     pub blocked_by: Option<RunId>,
-    /// The last lines of its output.
+    /// The last lines of output.
     pub output_tail: Option<String>,
-    /// The time of the processor that it used.
+    /// The CPU time of all processes.
     pub cpu: Option<Duration>,
-    /// The most memory that one of its processes had in use at once, in KiB.
+    /// The peak resident memory of the largest process, in KiB.
     pub memory_peak_kib: Option<u64>,
 }

@@ -1,5 +1,4 @@
-//! The port for jobs: what the hosts' files say of them, whether they are paused, and how far their
-//! triggers are accounted for.
+//! Job registration, pauses and catch-up.
 
 use std::time::Duration;
 
@@ -12,240 +11,188 @@ use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
 use crate::trigger::Target;
 
-/// A job as a host's file has it.
+/// A job from a daemon's configuration, as passed to [`Jobs::register`].
 #[derive(Clone, Debug)]
-pub struct JobSeen {
-    /// Its name.
+pub struct JobRegistration {
+    /// The job's name.
     pub job: JobName,
-    /// What its definition hashes to.
+    /// The hash of the job's definition.
     pub digest: String,
-    /// For whom the triggers are that this host accounts for.
+    /// The target whose triggers this host accounts for.
     pub target: Target,
-    /// Whether this host may run it. If not, the triggers of its own are nobody's: it has no watermark,
-    /// and counts as edited once it may. Without a meaning for a job of one host of the fleet.
+    /// Whether this host is eligible to run the job. If not, the host has no watermark for it, and the job counts as
+    /// edited when the host becomes eligible. Ignored for the target [`Target::fleet`].
     pub serves: bool,
-    /// How long after its instant a trigger is claimed.
+    /// The delay between a trigger's scheduled time and its claim.
     pub start_delay: Duration,
-    /// When it ticks, for whoever has to account for that after an edit; `None` if it doesn't.
+    /// The serialized schedule, with which catch-up accounts for the time before an edit. `None` if there is none.
     pub schedule: Option<String>,
 }
 
-impl JobSeen {
-    /// Whether its triggers are accounted for by this host.
+impl JobRegistration {
     pub(super) fn has_watermark(&self) -> bool {
         self.serves || self.target == Target::fleet()
     }
 }
 
-/// A job that live hosts don't have in one version.
+/// A job whose definition differs between live hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disagreement {
-    /// Which job; text, for another version may take names that this one refuses.
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// What its definition hashes to, and on which hosts.
+    /// Each distinct digest, with the hosts that have it.
     pub versions: Vec<(String, Vec<HostName>)>,
-    /// The hosts whose files don't have it.
+    /// The hosts that do not have the job.
     pub missing_on: Vec<HostName>,
 }
 
-/// A pause that somebody asks for.
+/// A request to pause a job.
 #[derive(Clone, Debug)]
-pub struct Pausing {
-    /// Who, for people.
+pub struct PauseRequest {
+    /// The requesting user.
     pub by: String,
-    /// Why, for people.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// Until when, by the database's clock; `None` until somebody resumes the job.
+    /// When the pause ends, by the database's clock. `None` if it lasts until the job is resumed.
     pub until: Option<DateTime<Utc>>,
 }
 
-/// The answer to a pause.
+/// The result of [`Jobs::pause`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Paused {
-    /// Nothing of the job is claimed any more.
+    /// The job is paused.
     Paused {
-        /// Since when. Earlier than now if it was paused already.
+        /// When the pause began, which is in the past if the job was already paused.
         from: DateTime<Utc>,
-        /// How many waiting runs were closed as missed.
+        /// The number of waiting runs that were recorded as missed.
         closed: u64,
     },
-    /// Its end is not later than the database's now: nothing was done.
+    /// The requested end is not in the future. Nothing was written.
     Over,
-    /// No host has ever registered such a job.
+    /// No host has ever registered the job.
     Unknown,
 }
 
-/// The answer to the end of a pause.
+/// The result of [`Jobs::resume`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resumed {
-    /// Triggers from now on are claimed again.
+    /// The pause has ended.
     Resumed {
-        /// Since when it was paused.
+        /// When the pause began.
         from: DateTime<Utc>,
-        /// How many runs that had come to wait in the pause were closed as missed.
+        /// The number of runs queued during the pause that were recorded as missed.
         closed: u64,
     },
-    /// It was not paused.
+    /// The job was not paused.
     NotPaused,
-    /// No host has ever registered such a job.
+    /// No host has ever registered the job.
     Unknown,
 }
 
-/// A pause that is under way.
+/// A pause that is in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PausedJob {
-    /// Of which job; text, for another version may take names that this one refuses.
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// Since when.
+    /// When the pause began.
     pub from: DateTime<Utc>,
-    /// Until when; `None` until somebody resumes the job.
+    /// When the pause ends. `None` if it lasts until the job is resumed.
     pub until: Option<DateTime<Utc>>,
-    /// Who paused it, or changed the pause last.
+    /// The user who paused the job or last changed the pause.
     pub by: Option<String>,
-    /// Why.
+    /// The reason that the user gave.
     pub reason: Option<String>,
 }
 
-/// A host that has a job in its file.
+/// A host whose configuration contains a given job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobHost {
-    /// Its name.
+    /// The host's name.
     pub host: HostName,
-    /// Whether it takes no new runs.
+    /// Whether the host has stopped accepting new runs.
     pub draining: bool,
-    /// Whether the job has triggers of this host's own: it runs on every host, and this is one of them.
+    /// Whether the job has `run_on = "every"` and this host is eligible, so that it has its own triggers.
     pub own_triggers: bool,
 }
 
-/// A job as the tables know it.
+/// The current state of a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobRow {
-    /// The database's now.
+    /// The database's current time.
     pub now: DateTime<Utc>,
-    /// Whether it is paused.
+    /// The pause in effect, if any.
     pub pause: Option<PausedJob>,
-    /// How many of its runs are under way.
+    /// The number of active runs.
     pub under_way: u64,
-    /// The live daemons that have it in their files, by host.
+    /// The live daemons that have the job, ordered by host.
     pub hosts: Vec<JobHost>,
 }
 
-/// Jobs in the shared tables.
+/// Job registration, pauses and catch-up.
 #[async_trait]
 pub trait Jobs: Send + Sync {
-    /// Makes jobs known, and forgets what this daemon had before. A job that is new doesn't catch up on what lay before: its
-    /// watermark stands at the database's now less `known_for`, for which this daemon has had it already. Nor does an edited
-    /// one: where a host had said when it ticked, its watermark stays, and that is told with it; else it moves to now, but
-    /// for triggers whose claims may be on their way: the last 10 s, and `start_delay`. Each target has its own watermark.
+    /// Replaces the set of jobs registered by a daemon, and sets their watermarks, one per target. Idempotent.
     ///
-    /// # Errors
-    /// [`StoreError`]; registering again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn register(&self, instance: InstanceId, jobs: &[JobSeen], known_for: Duration) -> Result<(), StoreError>;
+    /// - A new job does not catch up on earlier times. Its watermark is the database's time minus `known_for`, the time
+    ///   for which the daemon has already had the job.
+    /// - An edited job whose former schedule is known keeps its watermark, and [`Self::progress`] returns that
+    ///   schedule.
+    /// - For any other edited job, the watermark advances to `start_delay` plus 10 seconds ago, which leaves time for
+    ///   claims in flight.
+    async fn register(
+        &self,
+        instance: InstanceId,
+        jobs: &[JobRegistration],
+        known_for: Duration,
+    ) -> Result<(), StoreError>;
 
-    /// Jobs that the live daemons have in different versions, or that some of them lack, by name; at
-    /// most 100. Looks at the jobs only if the daemons' schedules differ at all.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns up to 100 jobs that differ between live daemons or are missing on some, ordered by name. Jobs are
+    /// compared only if the daemons' schedule digests differ.
     async fn disagreements(&self) -> Result<Vec<Disagreement>, StoreError>;
 
-    /// Pauses a job, or changes until when it is paused, and closes its waiting runs as missed. What
-    /// runs goes on.
-    ///
-    /// # Errors
-    /// [`StoreError`]; pausing again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn pause(&self, job: &JobName, pausing: &Pausing) -> Result<Paused, StoreError>;
+    /// Pauses a job or changes the end of its pause. Waiting runs are recorded as missed; active runs continue.
+    /// Idempotent.
+    async fn pause(&self, job: &JobName, request: &PauseRequest) -> Result<Paused, StoreError>;
 
-    /// Ends a pause. What came in it never runs: runs that came to wait in it are closed, and catch-up
-    /// accounts for the triggers.
-    ///
-    /// # Errors
-    /// [`StoreError`]; resuming again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Ends a pause. Triggers from the pause never run: runs queued during it are recorded as missed, and catch-up
+    /// records the rest as paused. Idempotent.
     async fn resume(&self, job: &JobName) -> Result<Resumed, StoreError>;
 
-    /// What is known of a job; `None` if no host has ever registered it.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns a job's current state, or `None` if no host has ever registered it.
     async fn job(&self, job: &JobName) -> Result<Option<JobRow>, StoreError>;
 
-    /// All jobs that hosts have in their files, by name, those of hosts that are down included.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the sorted names of the jobs that hosts have registered, including hosts that are down.
     async fn job_names(&self) -> Result<Vec<JobName>, StoreError>;
 
-    /// Whether every live daemon that has the job has registered this digest for it. Cancel safe. The default, for
-    /// stores that cannot tell, is `false`.
+    /// Returns whether every live daemon that has the job has registered this digest for it. The default, for stores
+    /// that cannot tell, is `false`.
     #[doc(hidden)]
     async fn all_hosts_have(&self, _job: &JobName, _digest: &str) -> Result<bool, StoreError> {
         Ok(false)
     }
 
-    /// Those of them that no daemon has any more, alive or dead: taken out of the files while it was down, or its host was
-    /// stopped. None as long as no daemon has said what it has.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns those of [`Self::job_names`] that no known daemon, live or dead, has any more: the job was removed while
+    /// its daemon was down, or its host was stopped. Empty if no known daemon has registered any job.
     async fn former_jobs(&self) -> Result<Vec<JobName>, StoreError>;
 
-    /// All jobs that are paused, by name.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the pauses in effect, ordered by job.
     async fn paused_jobs(&self) -> Result<Vec<PausedJob>, StoreError>;
 
-    /// What is accounted for, of each of these jobs and targets that is registered, by both.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the catch-up state of each queried job and target that is registered, ordered by job and target.
     async fn progress(&self, queries: &[ProgressQuery]) -> Result<Vec<JobProgress>, StoreError>;
 
-    /// Carries a catch-up plan out, if the watermark still stands where the plan began, no trigger was
-    /// claimed since, and a job that is to run late is not paused, nor has a newer trigger that forbids
-    /// it. `Ok(false)`: something moved; nothing
-    /// was written, and the plan is to be made anew.
+    /// Applies a catch-up plan atomically, as a compare-and-set on the watermark.
     ///
-    /// # Errors
-    /// [`StoreError`]; sent again, it answers false.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Returns `false` and writes nothing if the plan is stale and must be recomputed: the watermark has moved, a
+    /// trigger was claimed, or the plan has late runs and the job is now paused or has a newer run that rules them out.
+    /// A repeated call also returns `false`.
     async fn catch_up(&self, plan: &CatchUpPlan) -> Result<bool, StoreError>;
 }
 
-/// Gathers what was found of odd jobs: their names, each daemon's version if it has one, and its host;
-/// in that order.
-pub(super) fn gather(found: impl IntoIterator<Item = (String, Option<String>, HostName)>) -> Vec<Disagreement> {
+/// Groups rows of job, digest and host, which must be sorted in that order. No digest means the host lacks the job.
+pub(super) fn gather(rows: impl IntoIterator<Item = (String, Option<String>, HostName)>) -> Vec<Disagreement> {
     let mut gathered: Vec<Disagreement> = Vec::new();
-    for (job, digest, host) in found {
+    for (job, digest, host) in rows {
         if gathered.last().is_none_or(|last| last.job != job) {
             gathered.push(Disagreement { job, versions: Vec::new(), missing_on: Vec::new() });
         }
@@ -260,7 +207,7 @@ pub(super) fn gather(found: impl IntoIterator<Item = (String, Option<String>, Ho
                 hosts
             }
         };
-        // Several daemons of one host are one host.
+        // List a host once even if it runs several daemons.
         if hosts.last() != Some(&host) {
             hosts.push(host);
         }

@@ -1,4 +1,4 @@
-//! The port for locks: `spec` of `distributed_locks`, whoever asks.
+//! Acquiring, renewing and releasing locks, which are rows of `distributed_locks`.
 
 use std::time::Duration;
 
@@ -11,204 +11,191 @@ use crate::clock::{BootInstant, Expected};
 use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use crate::trigger::RunId;
 
-/// One attempt to get a lock.
+/// A request to acquire a lock.
 #[derive(Clone, Debug)]
 pub struct Acquire {
-    /// What to lock.
+    /// The name of the lock.
     pub resource: Resource,
-    /// For whom.
+    /// The prospective owner.
     pub owner: Owner,
-    /// For how long unless renewed.
+    /// How long the lock stays valid unless renewed.
     pub ttl: Ttl,
-    /// The database's now as the caller extrapolates it; a lock that nobody released is taken
-    /// over only if the two agree within a second. `None`: no opinion.
+    /// The caller's estimate of the database's time. An expired lock that was never released is taken over only if the
+    /// estimate is within one second, because a clock that jumps forward expires locks that are still in use. `None`
+    /// disables the check.
     pub expected_now: Option<Expected>,
 }
 
-/// The answer to an attempt.
+/// The result of [`Locks::acquire`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Acquired {
-    /// The caller holds it now.
+    /// The caller holds the lock.
     Granted(Grant),
-    /// Somebody else holds it.
+    /// Another owner holds the lock.
     Held(Holder),
-    /// It is expired but was never released, and the database's clock differs from what the
-    /// caller expected by this much: not granted.
+    /// The lock has expired, but the takeover was refused because of [`Acquire::expected_now`].
     ClockStepped {
-        /// Database less expectation, in milliseconds.
+        /// The database's time minus the expected time, in milliseconds.
         off_ms: i64,
     },
 }
 
-/// A lock that the caller holds.
+/// The database's confirmation that the caller holds a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// The token of this ownership.
+    /// The fencing token, which is higher than that of every earlier grant.
     pub token: FencingToken,
-    /// When this ownership was established, by the database's clock.
+    /// When the lock was acquired, by the database's clock.
     pub acquired_at: DateTime<Utc>,
-    /// When it ends unless renewed, by the database's clock. For display only.
+    /// When the lock expires unless renewed, by the database's clock. For display only.
     pub expires_at: DateTime<Utc>,
-    /// When it ends on this host's clock: before the request was sent, plus the time that the
-    /// answer said is left. Never later than the row's expiry. May have passed already.
+    /// The time on this host's clock until which the lock is certain to be valid. It may already have passed.
+    ///
+    /// It is the time just before the request was *sent*, plus the remaining TTL in the response. It is therefore never
+    /// later than the real expiry, however slow the response was.
     pub valid_until: BootInstant,
-    /// From whom it was taken over, if its owner never released it.
+    /// The previous owner, if its lock expired without being released.
     pub taken_from: Option<PreviousOwner>,
 }
 
-/// A while in which this process writes nothing; it ends when this is dropped.
+/// A guard that keeps this process from writing to the database. See [`Locks::between_writes`].
 #[derive(Debug)]
-pub struct BetweenWrites<'a> {
-    /// Held for its drop alone; `None` where nothing has to be.
-    _turn: Option<MutexGuard<'a, ()>>,
+pub struct WriteBarrier<'a> {
+    _guard: Option<MutexGuard<'a, ()>>,
 }
 
-impl<'a> BetweenWrites<'a> {
-    /// Where nobody has to wait for a process that stands still.
+impl<'a> WriteBarrier<'a> {
+    /// Returns a guard that blocks nothing, for a database that a suspended client cannot block.
     pub(super) fn at_any_time() -> Self {
-        Self { _turn: None }
+        Self { _guard: None }
     }
 
-    pub(super) fn while_held(turn: MutexGuard<'a, ()>) -> Self {
-        Self { _turn: Some(turn) }
+    pub(super) fn while_held(guard: MutexGuard<'a, ()>) -> Self {
+        Self { _guard: Some(guard) }
     }
 }
 
-/// The owner before a take-over.
+/// The owner whose expired lock was taken over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreviousOwner {
-    /// Who.
+    /// The owner, without its secret.
     pub owner: PublicOwner,
-    /// Its token.
+    /// The fencing token of its grant.
     pub token: FencingToken,
-    /// Since when it held the lock.
+    /// When it acquired the lock.
     pub acquired_at: DateTime<Utc>,
-    /// When its grant ran out.
+    /// When its lock expired.
     pub expired_at: DateTime<Utc>,
 }
 
-/// Who holds a lock.
+/// The current holder of a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
-    /// What is held: not always what was asked for, after a job's `lock` was changed.
+    /// The name of the held lock. It differs from the requested one if a job's `lock` setting changed during a run.
     pub resource: Resource,
-    /// Who; the secret part is masked.
+    /// The owner, without its secret.
     pub owner: PublicOwner,
-    /// Its token.
+    /// The fencing token of its grant.
     pub token: FencingToken,
-    /// Since when.
+    /// When it acquired the lock.
     pub acquired_at: DateTime<Utc>,
-    /// Until when unless renewed.
+    /// When the lock expires unless renewed.
     pub expires_at: DateTime<Utc>,
-    /// For how long already.
+    /// How long it has held the lock.
     pub held: Duration,
-    /// How long is left unless renewed.
+    /// The time until `expires_at`.
     pub remaining: Duration,
-    /// The run that it guards, if it guards one.
+    /// The run that holds the lock, if the holder is a run.
     pub run: Option<RunId>,
 }
 
-/// One lock to renew.
+/// A request to extend a held lock.
 #[derive(Clone, Debug)]
 pub struct Renewal {
-    /// What.
+    /// The name of the lock.
     pub resource: Resource,
-    /// Whose.
+    /// The owner, which must match.
     pub owner: Owner,
-    /// Which ownership; `None` renews whichever this owner holds.
+    /// The fencing token, which must match. `None` matches any grant to this owner.
     pub token: Option<FencingToken>,
-    /// How long from now.
+    /// The new time to expiry, counted from now.
     pub ttl: Ttl,
 }
 
-/// The answer to one renewal.
+/// The result of one [`Renewal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Renewed {
-    /// It goes on.
+    /// The lock was extended.
     Renewed {
-        /// When it ends on this host's clock; see [`Grant::valid_until`].
+        /// The new end of validity on this host's clock. See [`Grant::valid_until`].
         valid_until: BootInstant,
-        /// When it ends, by the database's clock.
+        /// The new expiry, by the database's clock.
         expires_at: DateTime<Utc>,
     },
-    /// It is gone for good: expired, taken over or forced. Never renewed again.
+    /// The caller no longer holds the lock, and no later renewal can succeed.
     Lost(Loss),
-    /// Still the caller's, but somebody has the row locked: nothing was done, try again.
+    /// The caller still holds the lock, but another transaction has locked its row. Nothing was written; retry.
     Unknown,
 }
 
-/// Why a lease is gone.
+/// Why a renewal found that the lock was lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// Nobody renewed it in time.
+    /// The lock expired before the renewal.
     Expired,
-    /// Somebody else holds the lock.
+    /// The lock has a different owner, after a takeover or a forced release.
     TakenOver(PublicOwner),
-    /// The row is not there, or was released.
+    /// The lock was released or its row was deleted.
     Gone,
 }
 
-/// The answer to a release.
+/// The result of [`Locks::release`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Released {
-    /// It is free.
+    /// The lock is now free.
     Released,
-    /// There was nothing to release: no row, or expired.
+    /// There was nothing to release: the lock does not exist or has expired.
     NotFound,
-    /// Somebody else holds it.
+    /// Another owner holds the lock.
     Forbidden(Holder),
 }
 
 /// A row of `distributed_locks`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockRow {
-    /// What is locked, by whom, until when.
+    /// The current or most recent holder.
     pub holder: Holder,
-    /// When it was last renewed.
+    /// When the lock was last renewed.
     pub renewed_at: DateTime<Utc>,
-    /// When it was released; `None` while held, and for one that was left to expire.
+    /// When the lock was released. `None` if it is held or expired without a release.
     pub released_at: Option<DateTime<Utc>>,
 }
 
 impl LockRow {
-    /// Whether somebody held it when it was read; one that was left to expire is nobody's.
+    /// Returns whether the lock was held and unexpired when the row was read.
     pub fn is_live(&self) -> bool {
         !self.holder.remaining.is_zero()
     }
 }
 
-/// Locks in the shared table. Expiry is decided by the database's clock inside each statement.
+/// Distributed locks. The database's clock decides expiry, within the statement that reads or changes the lock.
 #[async_trait]
 pub trait Locks: Send + Sync {
-    /// Tries once to get a lock, without waiting for its holder. Nothing is granted once this call has given up; to
-    /// make sure of it, an attempt without an `expected_now` takes a second round trip.
+    /// Tries to acquire a lock without waiting for its holder.
     ///
-    /// # Errors
-    /// [`StoreError`]; after [`StoreError::is_unknown`] the lock may have been granted: ask again
-    /// under the same owner.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been granted, as after an unknown error.
+    /// A request that arrives after this call has timed out is not granted. Ensuring this takes a second round trip if
+    /// [`Acquire::expected_now`] is `None`. If the call is cancelled or [may have
+    /// committed](StoreError::may_have_committed), repeat it with the same owner.
     async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError>;
 
-    /// Renews all of a batch in one statement, over a connection that nothing else uses, and within
-    /// the given time. A row that somebody has locked delays itself alone. Answers stand in the
-    /// order of the batch. Nothing is renewed once this call has given up: a process that is gone keeps no lock.
+    /// Renews a batch of locks in one statement and returns the results in the same order. Idempotent.
     ///
-    /// # Errors
-    /// [`StoreError`]: nothing is known about any of the batch. Renewing again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, the renewals may have been done; that does no harm.
+    /// The call has a dedicated connection, so other work cannot delay it, and times out after `within`. A locked
+    /// row affects only its own renewal. A request that arrives after the timeout renews nothing, so it cannot extend
+    /// the locks of a dead process. After an error, the outcome of every renewal in the batch is unknown.
     async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError>;
 
-    /// Frees a lock. `token` narrows it to one ownership.
-    ///
-    /// # Errors
-    /// [`StoreError`]; releasing again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Releases a lock if `owner` holds it and, if `token` is given, under that grant. Idempotent.
     async fn release(
         &self,
         resource: &Resource,
@@ -216,29 +203,15 @@ pub trait Locks: Send + Sync {
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError>;
 
-    /// Who holds a lock; `None` if it is free or expired.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns a lock's row, or `None` if the lock is free or expired.
     async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError>;
 
-    /// All locks that are held or were left to expire, by name.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns all locks that are held or expired without a release, ordered by name.
     async fn locks(&self) -> Result<Vec<LockRow>, StoreError>;
 
-    /// Waits until this process writes nothing, and keeps it from writing until the answer is dropped. For a process that
-    /// is about to stand still: on SQLite it would keep all others from writing, were it in the middle of it. Nothing is
-    /// waited for on PostgreSQL, which ends a statement without its client.
+    /// Waits until this process has no write in progress, and blocks its writes until the guard is dropped.
     ///
-    /// # Cancel safety
-    /// Safe: dropped, nothing has changed.
-    async fn between_writes(&self) -> BetweenWrites<'_>;
+    /// Call this before suspending the process. On SQLite, a process suspended during a write would block all others.
+    /// On PostgreSQL it returns immediately, because the server completes a statement without its client.
+    async fn between_writes(&self) -> WriteBarrier<'_>;
 }

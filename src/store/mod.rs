@@ -1,19 +1,44 @@
-//! Floor 3: the shared tables, and the only user of `sqlx`.
+//! The shared database, through which hosts coordinate. This is the only module that uses `sqlx`.
 //!
-//! A narrow port, one trait per subject ([`Locks`], [`Forcing`], [`Holds`], [`Runs`], [`Requests`], [`Starts`], [`Notices`], [`Silences`], [`Jobs`], [`Hosts`], [`Drains`],
-//! [`Reports`], [`Timelines`], [`Schema`], [`Checkup`], [`Restores`]), and two
-//! adapters with the same behaviour: PostgreSQL for several hosts, SQLite for several daemons on
-//! one machine. One conformance suite (`tests/store`) runs every case against both.
+//! Daemons never talk to each other: every decision that must be unique is one transaction here. [`Store`] combines one
+//! trait per subject. PostgreSQL implements it for several hosts and SQLite for several daemons on one machine, and
+//! `tests/store` runs the same cases against both. Create a store with [`open()`].
 //!
-//! What it does *not* guarantee: that a holder stops in time (floor 4 and 5), and anything at all
-//! once the database forgets commits (asynchronous failover, `synchronous_commit = off`).
+//! # From claim to release
 //!
-//! Instants in answers are the database's, except `valid_until`, which is this host's and never
-//! later than the row's expiry.
+//! 1. **Claim.** When a trigger is due, a host calls [`Runs::claim`], which inserts the run and acquires the job's
+//!    lock. The run's unique key lets only one host succeed. If the lock is held, the run is skipped or waits for
+//!    [`Runs::take`].
+//! 2. **Grant.** The winner receives a [`Grant`]. It contains the *fencing token*, a number higher than that of every
+//!    earlier grant, and the time on the host's own clock until which the lock is certain to be valid.
+//! 3. **Renewal.** While the job runs, [`lease`](crate::lease) extends the lock with [`Locks::renew`]. If renewals
+//!    fail, the job is stopped at the *lease deadline*, shortly before the lock can expire.
+//! 4. **Release.** [`Runs::finish`] records the result and releases the lock. Like a renewal, it must match the owner
+//!    and the token, so a delayed call from an earlier holder cannot affect the current one.
+//! 5. **Recovery.** If the host dies, its lock expires and [`Runs::recover`] on another host marks the run as lost.
+//!
+//! # Errors and cancel safety
+//!
+//! Expected outcomes, such as a held lock, are enum results; a [`StoreError`] means that the call itself failed. A
+//! write that times out, loses its connection or is cancelled by dropping its future may still have committed (see
+//! [`StoreError::may_have_committed`]). Writing methods document how they can be repeated. Methods that only read or
+//! wait are cancel safe, unless they state otherwise.
+//!
+//! # Clocks
+//!
+//! Times in results are by the database's clock. The exception is `valid_until`, which is by this host's monotonic
+//! clock.
+//!
+//! # Limits
+//!
+//! The store does not ensure that a holder stops before its lock expires; leases and the shim do. Its guarantees also
+//! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
+//! [`Restores`] detects and repairs such a loss afterwards.
 
 mod catch_up;
 mod checkup;
 mod claims;
+mod compat;
 mod connect;
 mod connections;
 mod drains;
@@ -45,44 +70,50 @@ mod timeline;
 use std::sync::Arc;
 
 pub use catch_up::{CatchUpPlan, FormerSchedule, JobProgress, LateRun, Pause, ProgressQuery, TriggerRange};
-pub use checkup::{Checkup, Examined, PostgresFacts, SqliteFacts};
-pub use claims::{Became, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
-pub use drains::{Drained, Draining, Drains, HostDrain};
-pub use endings::{Ending, Finished, Follower, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey};
+pub use checkup::{Checkup, DatabaseFacts, PostgresFacts, SqliteFacts};
+pub use claims::{BlockedOutcome, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
+#[doc(hidden)]
+pub use compat::*;
+pub use drains::{DrainRequest, Drained, Drains, HostDrain};
+pub use endings::{
+    DownstreamJob, Finished, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey, RunResult,
+};
 pub use error::{SchemaError, StoreError};
 pub use facts::tally;
-pub use fleet::{Fleet, HostBeat, Hosts};
-pub use forcing::{Evicted, Forced, ForcedRelease, Forcing, Freed};
+pub use fleet::{Fleet, HostHeartbeat, Hosts};
+pub use forcing::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
 pub use history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
-pub use holds::{Holding, Holds};
-pub use jobs::{Disagreement, JobHost, JobRow, JobSeen, Jobs, Paused, PausedJob, Pausing, Resumed};
+pub use holds::{CommandHolder, Holds};
+pub use jobs::{Disagreement, JobHost, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob, Resumed};
 pub use locks::{
-    Acquire, Acquired, BetweenWrites, Grant, Holder, LockRow, Locks, Loss, PreviousOwner, Released, Renewal, Renewed,
+    Acquire, Acquired, Grant, Holder, LockRow, Locks, Loss, PreviousOwner, Released, Renewal, Renewed, WriteBarrier,
 };
-pub use notices::{EndOf, Notices, Standing, Telling, Told};
+pub use notices::{Notices, NotificationLease, NotifiedState, OutcomeSubject, TriggerOutcome};
 pub use open::{Location, OpenOptions, open, open_pair};
 pub(crate) use receipts::{Audit, Receipt};
-pub use reports::{Attempt, HeldBy, HoldRow, JobStanding, LastSuccess, LockUse, Outage, PauseTold, RangeAt, Reports};
-pub use requests::{Asked, AskedFor, Cancel, CancelAsked, Listener, Notified, OpenCancel, Requests};
-pub use restores::{Counter, Judge, Restore, Restored, Restores, Unknown};
+pub use reports::{
+    Attempt, HeldBy, HoldRow, LastSuccess, LockUse, Outage, PauseDetails, RangeAt, Reports, StoredJobState,
+};
+pub use requests::{Cancel, CancelCause, CancelOutcome, Listener, Notified, OpenCancel, PendingRequests, Requests};
+pub use restores::{GapResolver, Restore, RestoreGap, Restored, Restores, TokenCounter};
 pub use runs::Runs;
 pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
-pub use silences::{Due, Silence, Silences, Watched};
+pub use silences::{Silence, SilenceAlert, Silences, WatchedJob};
 pub(crate) use sqlite::access::check_files as check_sqlite_files;
-pub use starts::{CancelledStart, MissedStart, OpenStart, StartWish, StartedBy, Starts};
+pub use starts::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedBy, Starts};
 pub(crate) use time_zones::{HostTzdata, RulesRow, RulesStamp, StoredRules, TimeZones, zone_histories};
 pub use timeline::{BriefHolds, LockCount, Timeline, TimelineQuery, Timelines};
 
 pub use crate::trigger::RangeKind;
 
-/// Makes [`Store`] of the ports: whatever has all of them is one.
+/// Defines [`Store`] and its blanket implementation from one list of traits.
 macro_rules! store_of {
-    ($($port:ident),+ $(,)?) => {
-        /// Everything that the shared tables can do.
-        pub trait Store: $($port +)+ std::fmt::Debug {}
+    ($($subject:ident),+ $(,)?) => {
+        /// All database operations. Implemented for every type that implements the individual traits.
+        pub trait Store: $($subject +)+ std::fmt::Debug {}
 
-        impl<T: $($port +)+ std::fmt::Debug> Store for T {}
+        impl<T: $($subject +)+ std::fmt::Debug> Store for T {}
     };
 }
 
@@ -91,5 +122,5 @@ store_of!(
     Checkup, Restores,
 );
 
-/// A store that tasks share.
+/// A store shared between tasks.
 pub type SharedStore = Arc<dyn Store>;

@@ -1,4 +1,4 @@
-//! The port for notices: how a job stands, and what was told of it.
+//! The shared state with which hosts deduplicate and order failure and recovery notifications.
 
 use std::time::Duration;
 
@@ -10,26 +10,26 @@ use super::{RunRow, StoreError};
 use crate::job::JobName;
 use crate::trigger::{RunState, Target, Trigger};
 
-/// What has ended.
+/// The trigger or range of triggers whose outcome is looked up.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EndOf {
-    /// A trigger, whichever of its attempts decided it.
+pub enum OutcomeSubject {
+    /// One trigger, with all of its attempts.
     Trigger(Trigger),
-    /// Triggers that are over without a row each.
+    /// A recorded range of missed triggers.
     Range {
-        /// Of which job.
+        /// The job's name.
         job: JobName,
-        /// For whom.
+        /// The triggers' target.
         target: Target,
-        /// The first.
+        /// The first scheduled time.
         from: DateTime<Utc>,
-        /// The last.
+        /// The last scheduled time.
         to: DateTime<Utc>,
     },
 }
 
-impl EndOf {
-    /// Of which job.
+impl OutcomeSubject {
+    /// Returns the job's name.
     pub fn job(&self) -> &JobName {
         match self {
             Self::Trigger(trigger) => &trigger.job,
@@ -37,7 +37,7 @@ impl EndOf {
         }
     }
 
-    /// For whom.
+    /// Returns the target.
     pub fn target(&self) -> &Target {
         match self {
             Self::Trigger(trigger) => &trigger.target,
@@ -46,82 +46,75 @@ impl EndOf {
     }
 }
 
-/// How a job stood for one target when something of it ended.
+/// The outcome of a trigger, with the history of its job and target that a notification needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
-    /// The run that decided it, its last attempt that counts; `None` for triggers without a row each.
+pub struct TriggerOutcome {
+    /// The attempt that determined the outcome. `None` for a range.
     pub run: Option<RunRow>,
-    /// Succeeded, failed, lost or missed.
+    /// The outcome: succeeded, failed, lost or missed.
     pub state: RunState,
-    /// When it ended.
+    /// When the trigger ended.
     pub ended_at: DateTime<Utc>,
-    /// How many failed since the last success, this included. Of a success: how many before it, since the
-    /// success before the failure that was told last.
+    /// For a failure, the number of failures since the last success, including this one. For a success, the number
+    /// since the success that preceded the most recently notified failure.
     pub failures: u64,
-    /// When that success ended; `None` if the history has none.
+    /// When the success from which `failures` counts ended, if the history contains it.
     pub last_success: Option<DateTime<Utc>>,
-    /// What was told so far.
-    pub told: Told,
-    /// Whether somebody is telling something now.
+    /// What has been notified so far.
+    pub told: NotifiedState,
+    /// Whether a host currently holds the notification lease.
     pub is_being_told: bool,
 }
 
-/// What was told of a job's failures, for one target.
+/// The notifications already sent for one job and target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Told {
-    /// When that ended which was told last, a failure or the success after it.
+pub struct NotifiedState {
+    /// The end time of the most recently notified failure or recovery.
     pub through: Option<DateTime<Utc>>,
-    /// Whether a failure was told whose recovery was not.
+    /// Whether a failure was notified and no recovery has been since.
     pub recovery_due: bool,
 }
 
-/// The right to tell of a job, for a while. Whoever has it is alone with it.
+/// Identifies a lease that gives one host the exclusive right to send a notification for a job and target.
 #[derive(Clone, Debug)]
-pub struct Telling {
-    /// Of which job.
+pub struct NotificationLease {
+    /// The job's name.
     pub job: JobName,
-    /// For whom.
+    /// The target that the notification concerns.
     pub target: Target,
-    /// Made anew for each notice; a name for this one.
+    /// The lease's ID, generated for each notification.
     pub teller: Uuid,
 }
 
-/// Notices in the shared tables.
+/// Coordination of failure and recovery notifications between hosts.
 #[async_trait]
 pub trait Notices: Send + Sync {
-    /// How a job stands with what has ended; `None` if that is not an outcome: it is to be tried again, was
-    /// cancelled or skipped, or nothing went wrong where it was missed.
+    /// Returns the outcome of a trigger or range. Returns `None` if it has none: another attempt is pending, it was
+    /// cancelled or skipped, or it was missed for a reason that is not a
+    /// [failure](crate::trigger::MissedReason::is_failure).
     ///
-    /// Outcomes are succeeded, failed, lost, and missed where
-    /// [`MissedReason::is_failure`](crate::trigger::MissedReason::is_failure). A trigger ends with its last
-    /// attempt; one that is no outcome leaves the one before it in force. They count in the order in
-    /// which they ended, whatever their instants. It looks at the newest 10,000 rows of the job, whatever their
-    /// state. What was told counts as never told if it lies ahead of the database's clock, which was wrong then.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn standing(&self, end: &EndOf) -> Result<Option<Standing>, StoreError>;
+    /// The last attempt determines a trigger's outcome, ignoring attempts that were cancelled, skipped or missed
+    /// without a failure. Outcomes are ordered by end time, not by scheduled time. Only the job's newest 10,000 runs,
+    /// in any state, are examined. A notification time in the database's future came from a wrong clock and is ignored.
+    async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError>;
 
-    /// Takes the right to tell for a while, five minutes at most, if nobody has it and nothing was told but `told`. `Ok(false)`:
-    /// look how the job stands again, now or later.
+    /// Acquires the notification lease for `ttl`, which must not exceed five minutes. Idempotent for the same lease
+    /// ID.
     ///
-    /// # Errors
-    /// [`StoreError`]; asking again as the same teller does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been taken; it lapses by itself.
-    async fn start_telling(&self, telling: &Telling, told: Told, lasts: Duration) -> Result<bool, StoreError>;
+    /// Returns `false` if another host holds the lease or the stored state no longer matches `expected`. The caller
+    /// should then read [`Self::standing`] again. A lease that is not released expires.
+    async fn start_telling(
+        &self,
+        lease: &NotificationLease,
+        expected: NotifiedState,
+        ttl: Duration,
+    ) -> Result<bool, StoreError>;
 
-    /// Gives the right back, with what is told now; `None` if it could not be told. `Ok(false)`: the right had
-    /// lapsed and somebody else has taken it.
-    ///
-    /// # Errors
-    /// [`StoreError`]; sending it again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn stop_telling(&self, telling: &Telling, told: Option<Told>) -> Result<bool, StoreError>;
+    /// Releases the notification lease and stores the new state. Pass `None` if the notification was not sent. Returns
+    /// `false` if the lease expired and another host has acquired it. Safe to repeat.
+    async fn stop_telling(
+        &self,
+        lease: &NotificationLease,
+        notified: Option<NotifiedState>,
+    ) -> Result<bool, StoreError>;
 }

@@ -1,3 +1,5 @@
+//! Opens a store for a database location.
+
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,24 +10,24 @@ use super::sqlite::SqliteStore;
 use super::{SharedStore, StoreError};
 use crate::fleet::ClusterName;
 
-/// Where the tables are.
+/// The location of the database.
 #[derive(Clone)]
 pub enum Location {
-    /// A PostgreSQL database, 13 or later.
+    /// A PostgreSQL database, version 13 or later.
     Postgres {
-        /// `postgres://...`; may hold a password, so it is never shown.
+        /// The connection URL. It may contain a password and must not be displayed.
         url: String,
         /// The password, if it is not in the URL, `PGPASSWORD` or `~/.pgpass`.
         password: Option<String>,
-        /// Whether a transaction-mode pooler stands between: no named statement is used, and no
-        /// startup option that such a pooler refuses.
+        /// Whether `url` points to a transaction-mode pooler. If so, named prepared statements and the startup options
+        /// that poolers reject are not used.
         pooler: bool,
-        /// Where migrations go instead.
+        /// A URL that bypasses the pooler, used for migrations.
         direct_url: Option<String>,
     },
-    /// A file on a local file system.
+    /// An SQLite database on a local file system.
     Sqlite {
-        /// The file; made if missing and [`OpenOptions::create`] says so.
+        /// The path of the database file.
         path: PathBuf,
     },
 }
@@ -39,33 +41,32 @@ impl fmt::Debug for Location {
     }
 }
 
-/// How the store is used.
+/// The settings for [`open`].
 #[derive(Clone, Debug)]
 pub struct OpenOptions {
-    /// Where the tables are.
+    /// The location of the database.
     pub location: Location,
-    /// Whether a missing file of SQLite is made.
+    /// Whether to create a missing SQLite file.
     pub create: bool,
-    /// How many connections this process may have, the heartbeat's own included; at least 2.
+    /// The maximum number of connections, including the one reserved for renewals. At least 2.
     pub max_connections: u32,
-    /// Whether this process is to hear of requests, by one of these connections if there are four.
+    /// Whether to reserve a connection for `LISTEN`. Takes effect only if `max_connections` is at least 4.
     pub listens: bool,
-    /// How long a call may take, the wait for a connection included.
+    /// The timeout of a call, including the wait for a connection.
     pub call_timeout: Duration,
-    /// The same for renewals and beats; at most a third of the shortest heartbeat.
+    /// The default timeout on the renewal connection. At most a third of the shortest heartbeat interval.
     pub heartbeat_timeout: Duration,
-    /// Whose tables they have to be; `None`: anybody's.
+    /// The cluster that the database must belong to. `None` accepts any.
     pub cluster: Option<ClusterName>,
-    /// What the database's administrator sees as this client's name.
+    /// The client name that PostgreSQL shows as `application_name`.
     pub application: String,
 }
 
-/// Makes a store. No connection is made before the first call: a database that is away is no
-/// reason not to start.
+/// Creates a store. It connects on first use, so that a process can start while the database is unreachable.
 ///
 /// # Errors
-/// [`StoreError::Unusable`] when the place can't ever serve: an unreadable URL, a file on a
-/// network file system.
+/// Returns [`StoreError::Unusable`] if the location can never work, such as an invalid URL or a file on a network file
+/// system.
 pub fn open(options: &OpenOptions) -> Result<SharedStore, StoreError> {
     Ok(match &options.location {
         Location::Postgres { .. } => Arc::new(PostgresStore::new(options)?),
@@ -73,11 +74,8 @@ pub fn open(options: &OpenOptions) -> Result<SharedStore, StoreError> {
     })
 }
 
-/// Makes two stores for one process, each with connections of its own, so that nothing the second is asked takes one of the
-/// first's. On SQLite they write in turn, first come, first served. The second is where the first is.
-///
-/// # Errors
-/// As [`open`].
+/// Creates two stores for `first.location` with separate connections, so that load on the second cannot starve the
+/// first. On SQLite their writes share one first-come, first-served queue. Fails like [`open`].
 pub fn open_pair(first: &OpenOptions, second: &OpenOptions) -> Result<(SharedStore, SharedStore), StoreError> {
     Ok(match &first.location {
         Location::Postgres { .. } => {
@@ -86,8 +84,8 @@ pub fn open_pair(first: &OpenOptions, second: &OpenOptions) -> Result<(SharedSto
         }
         Location::Sqlite { path } => {
             let store = SqliteStore::new(path, first)?;
-            let beside = store.beside(path, second);
-            (Arc::new(store), Arc::new(beside))
+            let second = store.beside(path, second);
+            (Arc::new(store), Arc::new(second))
         }
     })
 }

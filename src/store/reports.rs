@@ -1,4 +1,4 @@
-//! The port for reports: who had which lock and whom that held off, and what became of one trigger.
+//! Queries about the past: who held a lock, which runs it blocked, and what happened to a trigger.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -8,288 +8,222 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::StoreError;
 use super::history::{MissedRow, RunRow};
-use super::holds::Holding;
+use super::holds::CommandHolder;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
 use crate::lock::{FencingToken, PublicOwner, Resource};
 use crate::trigger::{RunId, RunState, Target};
 
-/// How long a run may take to be found by its end.
+/// How far before the start of a period queries look for runs that ended within it.
 const LONG_RUN: TimeDelta = TimeDelta::days(1);
 
-/// A run as a lock saw it: that it had the lock, or was held off.
+/// A run that held a lock or was blocked by one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockUse {
-    /// Which run.
+    /// The run's ID.
     pub run: RunId,
-    /// Of which job; text, for it may be of a job that no file holds any more.
+    /// The job's name, which may no longer be configured.
     pub job: String,
-    /// The nominal instant.
+    /// The scheduled time.
     pub scheduled_at: DateTime<Utc>,
-    /// What it locks.
+    /// The name of the run's lock.
     pub resource: String,
-    /// Its lock's token, if it had it.
+    /// The fencing token, if the lock was granted.
     pub token: Option<FencingToken>,
-    /// Whose it is or was.
+    /// The host that claimed the run.
     pub host: Option<String>,
-    /// Where it is in its life.
+    /// The run's state.
     pub state: RunState,
-    /// When its row was made: when its trigger came.
+    /// When the run was created.
     pub created_at: DateTime<Utc>,
-    /// When it had its lock.
+    /// When the lock was granted.
     pub claimed_at: Option<DateTime<Utc>>,
-    /// When it was over.
+    /// When the run ended.
     pub finished_at: Option<DateTime<Utc>>,
-    /// When its lock ran out, if nobody had that when its loss was found.
+    /// For a lost run, when its lock expired. `None` if the lock had a new holder when the loss was detected.
     pub expired_at: Option<DateTime<Utc>>,
-    /// Why it is in its state.
+    /// An explanation of the state.
     pub reason: Option<String>,
-    /// The token of an owner that had let the lock expire, from whom it was taken over.
+    /// The token of the expired grant that this run took over.
     pub taken_from: Option<FencingToken>,
-    /// Who held it off.
+    /// The holder that blocked the run.
     pub held: Option<HeldBy>,
 }
 
-/// Who held a trigger off. A host of an earlier version left out all but the run.
+/// The holder that blocked a run. Rows written by older versions have only the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldBy {
-    /// Which run; none if the lock guarded none.
+    /// The blocking run, if the holder was a run.
     pub run: Option<RunId>,
-    /// Of which job, while that run is in the history.
+    /// The blocking run's job, while that run is in the history.
     pub job: Option<String>,
-    /// On which host; an owner that no host made is told whole.
+    /// The holder's host, or the whole owner string if cronlatch did not generate it.
     pub host: Option<String>,
-    /// What was held: not always what the trigger's job locks.
+    /// The name of the held lock, which can differ from the blocked job's lock.
     pub resource: Option<String>,
-    /// Since when.
+    /// When the holder acquired the lock.
     pub since: Option<DateTime<Utc>>,
-    /// How long was left of it, unless renewed.
+    /// The time that remained until the lock's expiry.
     pub left: Option<Duration>,
-    /// For whom, if a command ran under the lock.
-    pub holding: Option<Holding>,
-    /// Who had taken it away, if nobody held it for that.
+    /// The blocking command, if the holder was an ad hoc command.
+    pub holding: Option<CommandHolder>,
+    /// The user who force-released the lock, if the holder was the resulting placeholder.
     pub forced_by: Option<String>,
 }
 
-/// A lock that somebody else than a run held.
+/// A period in which a lock was held by something other than a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HoldRow {
-    /// What was held.
+    /// The name of the lock.
     pub resource: String,
-    /// By whom.
+    /// The owner, without its secret.
     pub owner: PublicOwner,
-    /// Under which token.
+    /// The fencing token of the grant.
     pub token: FencingToken,
-    /// Since when.
+    /// When the lock was acquired.
     pub acquired_at: DateTime<Utc>,
-    /// Until when; `None` while it is held, and if nobody said.
+    /// When the hold ended. `None` if it continues or its end was not recorded.
     pub ended_at: Option<DateTime<Utc>>,
-    /// How it ended, in one word.
+    /// How the hold ended, such as `expired` or `forced`.
     pub ending: Option<String>,
-    /// By whom and why it was taken away, in words, if it was.
+    /// The user and reason, if the lock was force-released.
     pub forced: Option<String>,
-    /// For whom, if a command ran under it.
-    pub holding: Option<Holding>,
+    /// The command, if the holder was an ad hoc command.
+    pub holding: Option<CommandHolder>,
 }
 
-/// One attempt at a trigger, with what the history doesn't list.
+/// A run, with details that history listings omit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// Its row.
+    /// The run.
     pub row: RunRow,
-    /// Which start of the daemon had it.
+    /// The daemon instance that claimed the run.
     pub instance: Option<InstanceId>,
-    /// When its row was made.
+    /// When the run was created.
     pub created_at: DateTime<Utc>,
-    /// Who held it off.
+    /// The holder that blocked the run.
     pub held: Option<HeldBy>,
 }
 
-/// Triggers that are over without a row each, and who had paused the job if that took them.
+/// A range of triggers that did not run, with the pause that caused it, if any.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RangeAt {
-    /// Which.
+    /// The range.
     pub range: MissedRow,
-    /// Who had paused the job.
+    /// The user who paused the job.
     pub paused_by: Option<String>,
-    /// Why.
+    /// The reason that the user gave.
     pub paused_reason: Option<String>,
 }
 
-/// When a job last succeeded.
+/// The time of a job's last success.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastSuccess {
-    /// Which job; text, for another version may take names that this one refuses.
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// The end of that run, or its nominal instant if the run is in the history no more.
+    /// When the run ended, or its scheduled time if it has been pruned.
     pub at: DateTime<Utc>,
 }
 
-/// A time in which a host did not reach the database.
+/// A period in which a daemon could not reach the database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outage {
-    /// Which host.
+    /// The daemon's host.
     pub host: HostName,
-    /// Which start of its daemon.
+    /// The daemon instance.
     pub instance: InstanceId,
-    /// From when, by the database's clock as the host knew it.
+    /// The start of the outage, by the host's estimate of the database's clock.
     pub from: DateTime<Utc>,
-    /// To when, by the same.
+    /// The end of the outage, by the same clock.
     pub to: DateTime<Utc>,
 }
 
-/// What the tables know of a job itself.
+/// A job's stored pause, pruning and catch-up state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JobStanding {
-    /// Whether it is paused now.
+pub struct StoredJobState {
+    /// Whether the job is paused now.
     pub is_paused: bool,
-    /// Its newest pause, if it was ever paused.
-    pub pause: Option<PauseTold>,
-    /// The history before it is pruned.
+    /// The most recent pause, if any.
+    pub pause: Option<PauseDetails>,
+    /// The time up to which the job's history has been pruned.
     pub pruned_through: Option<DateTime<Utc>>,
-    /// Up to when its triggers are accounted for, by target; the earliest is the job's.
+    /// The watermark of each target. The earliest is that of the job as a whole.
     pub caught_up_through: Vec<(Target, DateTime<Utc>)>,
-    /// The database's now.
+    /// The database's current time.
     pub now: DateTime<Utc>,
 }
 
-/// A pause, for people.
+/// A current or past pause, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PauseTold {
-    /// Who.
+pub struct PauseDetails {
+    /// The user who paused the job.
     pub by: Option<String>,
-    /// Why.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// Since when.
+    /// When the pause began.
     pub from: Option<DateTime<Utc>>,
-    /// Until when; `None`: until somebody resumes the job.
+    /// When the pause ends. `None` if it lasts until the job is resumed.
     pub until: Option<DateTime<Utc>>,
 }
 
-/// What the shared tables can tell about the past. All but [`note_outage`](Self::note_outage) only reads.
+/// Queries for reports. Only [`note_outage`](Self::note_outage) writes.
 #[async_trait]
 pub trait Reports: Send + Sync {
-    /// Runs that came, had a lock or ended since an instant, with those that are open, in no order; of one
-    /// lock only, if one is named: its own, or what held it off.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the runs that are unfinished or were created, claimed or ended since `since`, in no particular order.
+    /// With `resource`, returns only runs that use that lock or were blocked by it.
     async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError>;
 
-    /// The same of locks that others than runs held.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Like [`Self::lock_uses`], for holders that are not runs.
     async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError>;
 
-    /// Names of locks that somebody has held, free or not: the one that is asked about, if it is known, and others for
-    /// whoever may have meant them, at most 1,000.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn lock_names(&self, asked: &Resource) -> Result<Vec<String>, StoreError>;
+    /// Returns `wanted` if that lock has a row, and up to 1,000 other lock names from which to suggest corrections.
+    async fn lock_names(&self, wanted: &Resource) -> Result<Vec<String>, StoreError>;
 
-    /// All attempts of a job at the instants of a time, for whomever and whatever made them, in their order: at most
-    /// 1,000.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns up to 1,000 runs of a job scheduled in `within`, in order, for all targets and origins.
     async fn attempts(&self, job: &JobName, within: &Range<DateTime<Utc>>) -> Result<Vec<Attempt>, StoreError>;
 
-    /// The ranges of a job that hold an instant.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the job's recorded ranges that contain `at`.
     async fn ranges_at(&self, job: &JobName, at: DateTime<Utc>) -> Result<Vec<RangeAt>, StoreError>;
 
-    /// What is known of a job; `None` if no host has ever registered it.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn job_standing(&self, job: &JobName) -> Result<Option<JobStanding>, StoreError>;
+    /// Returns a job's stored state, or `None` if no host has ever registered it.
+    async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError>;
 
-    /// What each job came to last, for each target that some host accounts for, by both: the newest trigger that has
-    /// succeeded, failed, was lost or missed, as [`Notices::standing`](super::Notices::standing) has it; one that is tried
-    /// again has no outcome yet. Triggers that were missed without a row each are not among them, nor are outputs.
+    /// Returns the latest outcome for each job and target with a watermark, ordered by job and target, without output.
     ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// [`Notices::standing`](super::Notices::standing) defines outcomes; a trigger that is being retried has none yet.
+    /// Ranges of missed triggers are not included.
     async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError>;
 
-    /// When each job last succeeded that some host has in its file, by name: on any host, or on this one if the job runs on
-    /// every host. Jobs that never have are not among them.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the last success of each registered job that has one, ordered by name. For a job with `run_on =
+    /// "every"`, only runs on `host` count.
     async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError>;
 
-    /// All daemons that are known, also those that have not been seen for some time; a day at least.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns all known daemons, including dead ones, which are kept for at least a day.
     async fn known_hosts(&self) -> Result<Vec<HostRow>, StoreError>;
 
-    /// The outages that hold an instant.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the outages that contain `at`.
     async fn outages_at(&self, at: DateTime<Utc>) -> Result<Vec<Outage>, StoreError>;
 
-    /// Records that a host did not reach the database for a while, and forgets outages that are over for 90
-    /// days. What waits for its start, and not for a lock, has the time again that the outage took of it.
-    ///
-    /// # Errors
-    /// [`StoreError`]; recording again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Records an outage and deletes those that ended over 90 days ago. Runs that wait for a host, rather than for a
+    /// lock, have their start deadline extended by the time lost to the outage. Idempotent.
     async fn note_outage(&self, outage: &Outage) -> Result<(), StoreError>;
 }
 
-/// From when on rows are read for what ended since an instant: runs that took longer are only seen while they are
-/// open.
+/// Returns the earliest creation time to scan for runs that ended after `since`. Older runs are found only while they
+/// are unfinished.
 pub(super) fn earlier(since: DateTime<Utc>) -> DateTime<Utc> {
     since.checked_sub_signed(LONG_RUN).unwrap_or(DateTime::UNIX_EPOCH)
 }
 
-/// Who held a trigger off, from the columns of either database; `None` if nothing says that somebody did.
-/// `host` is the holder's row's.
+/// Completes `held` from the stored owner and remaining time. Returns `None` if the columns name no blocker.
+///
+/// `held.host` comes from the blocking run's row and takes precedence over the host in `owner`.
 pub(super) fn held_by(held: HeldBy, owner: Option<&str>, left_ms: Option<i64>) -> Option<HeldBy> {
     let owner = owner.map(PublicOwner::of);
     let forced_by = owner.as_ref().and_then(PublicOwner::forced_by).map(str::to_owned);
-    let whose = owner.filter(|_| forced_by.is_none()).map(|owner| owner.in_words().into_owned());
-    let host = held.host.clone().or(whose);
+    let owner_host = owner.filter(|_| forced_by.is_none()).map(|owner| owner.describe().into_owned());
+    let host = held.host.clone().or(owner_host);
     let left = left_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or_default()));
-    let is_told = held.run.is_some() || host.is_some() || forced_by.is_some();
-    is_told.then_some(HeldBy { host, left, forced_by, ..held })
+    let has_blocker = held.run.is_some() || host.is_some() || forced_by.is_some();
+    has_blocker.then_some(HeldBy { host, left, forced_by, ..held })
 }

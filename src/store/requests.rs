@@ -1,4 +1,4 @@
-//! The port for requests: what somebody asks of a run that is another host's.
+//! Cancellation requests, and how daemons poll and listen for requests of all kinds.
 
 use async_trait::async_trait;
 use uuid::Uuid;
@@ -7,18 +7,18 @@ use super::{HostDrain, OpenStart, StoreError};
 use crate::fleet::InstanceId;
 use crate::trigger::{RequestOutcome, RunId, RunState};
 
-/// Who wants a run stopped, and why.
+/// Who requested a cancellation, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cancel {
-    /// Who, for people: `anna@laptop`.
+    /// The requesting user, such as `anna@laptop`.
     pub by: String,
-    /// Why, in their words.
+    /// The reason that the user gave.
     pub reason: Option<String>,
 }
 
 impl Cancel {
-    /// As a run's row has it: `cancelled by anna@laptop: it hangs`.
-    pub fn in_words(&self) -> String {
+    /// Returns the reason to store with the run: `cancelled by anna@laptop: it hangs`.
+    pub fn describe(&self) -> String {
         match &self.reason {
             Some(reason) => format!("cancelled by {}: {reason}", self.by),
             None => format!("cancelled by {}", self.by),
@@ -26,184 +26,145 @@ impl Cancel {
     }
 }
 
-/// The answer to a wish that a run stop.
+/// The result of [`Requests::request_cancel`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CancelAsked {
-    /// Its host stops it when it sees the request, which stays.
+pub enum CancelOutcome {
+    /// The request is stored. The run's host stops the run when it sees it.
     Asked,
-    /// It waited for a host, and is cancelled now.
+    /// The run was waiting and is now cancelled.
     Cancelled,
-    /// It is over, in this state.
+    /// The run had already ended in this state.
     Over(RunState),
-    /// There is no such run.
+    /// The run does not exist.
     Unknown,
 }
 
-/// Why a run is to be stopped.
+/// Why a run must be stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// Somebody wants so.
+pub enum CancelCause {
+    /// A user cancelled the run.
     Cancelled(Cancel),
-    /// Somebody has taken its lock away.
+    /// A user force-released the run's lock.
     Forced(Cancel),
-    /// A newer trigger of its job takes its place.
+    /// A newer trigger of a job with `overlap = "replace"` is waiting for the lock.
     Replaced {
-        /// The run that waits for it.
+        /// The waiting run.
         by: RunId,
     },
 }
 
-impl Asked {
-    /// For people.
-    pub fn in_words(&self) -> String {
+impl CancelCause {
+    /// Returns the reason to log and to store with the run.
+    pub fn describe(&self) -> String {
         match self {
-            Self::Cancelled(cancel) => cancel.in_words(),
+            Self::Cancelled(cancel) => cancel.describe(),
             Self::Forced(Cancel { by, reason }) => {
-                let why = reason.as_deref().map(|reason| format!(": {reason}")).unwrap_or_default();
-                format!("its lock was released by force by {by}{why}")
+                let suffix = reason.as_deref().map(|reason| format!(": {reason}")).unwrap_or_default();
+                format!("its lock was released by force by {by}{suffix}")
             }
             Self::Replaced { by } => format!("replaced by {by}"),
         }
     }
 }
 
-/// All that somebody asks for and a daemon has to hear of, as one look finds it.
+/// Everything that a daemon must act on, as found by one poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AskedFor {
-    /// Of its own runs.
+pub struct PendingRequests {
+    /// The cancellation requests for this daemon's runs.
     pub cancels: Vec<OpenCancel>,
-    /// Of any host, or of some; as [`open_starts`](super::Starts::open_starts) has them.
+    /// The manual trigger requests for all hosts, as from [`Starts::open_starts`](super::Starts::open_starts).
     pub starts: Vec<OpenStart>,
-    /// The hosts that are to take nothing more.
+    /// The current drains.
     pub drains: Vec<HostDrain>,
-    /// Whether any run waits for a host; [`waiting`](super::Runs::waiting) has those that can be taken.
+    /// Whether any run is waiting. [`Runs::waiting`](super::Runs::waiting) returns those that can be claimed.
     pub runs_wait: bool,
-    /// Whether there may be runs that nobody will end, for [`recover`](super::Runs::recover); false if that wasn't asked.
+    /// Whether [`Runs::recover`](super::Runs::recover) may have work to do. `false` unless the poll checked for it.
     pub runs_are_stuck: bool,
 }
 
-/// A request that a run stop, which its host has not answered.
+/// A cancellation request that the run's host has not yet acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenCancel {
-    /// Its name.
+    /// The request's ID.
     pub request: Uuid,
-    /// Which run.
+    /// The run to stop.
     pub run: RunId,
-    /// Why.
-    pub asked: Asked,
+    /// Why it must be stopped.
+    pub asked: CancelCause,
 }
 
-/// Requests in the shared tables. A run has one cancel at most: what comes later is the same one. Whoever
-/// wants a run stopped wants nothing in its place: it is not tried again, nor run again if it is lost, nor
-/// does it wait if it is given back.
+/// Requests to daemons.
+///
+/// A run has at most one cancellation request; later ones are merged into it. A run that has one is never retried,
+/// rerun after a crash or requeued.
 #[async_trait]
 pub trait Requests: Send + Sync {
-    /// Asks for a run to be stopped. One that waits is cancelled at once.
-    ///
-    /// # Errors
-    /// [`StoreError`]; asking again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been asked.
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError>;
+    /// Requests cancellation of a run. A waiting run is cancelled immediately. Idempotent.
+    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError>;
 
-    /// All that a daemon has to hear of, in one statement that reads; with `for_stuck` also whether runs need somebody to end
-    /// them. What can't be read of one request keeps no other from being heard.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn asked_for(&self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError>;
+    /// Polls, in one read-only statement, for everything that a daemon must act on. With `check_stuck`, also checks
+    /// whether recovery is needed. A request that cannot be decoded is skipped, so that it does not hide the others.
+    async fn asked_for(&self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
 
-    /// Begins to hear of what somebody asks for; `None` where nobody can, so that only looking often helps: with SQLite, behind
-    /// a pooler, and wherever a notification doesn't come back.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe.
+    /// Starts listening for notifications of new requests. Returns `None` if the caller must rely on polling: on
+    /// SQLite, behind a pooler, or wherever else notifications are not delivered.
     async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError>;
 
-    /// Tells all that [`listen`](Self::listen) that runs wait; of what somebody asks for they hear by itself.
-    ///
-    /// # Errors
-    /// [`StoreError`]: they look later.
-    ///
-    /// # Cancel safety
-    /// Safe.
+    /// Notifies listening daemons that runs are waiting. If this fails, they find the runs at their next poll. New
+    /// requests send their own notifications.
     async fn notify_of_waiting(&self) -> Result<(), StoreError>;
 
-    /// Waits until a call of this process has ended that may have left a run waiting, or has begun one here. Never with
-    /// SQLite, where nobody dozes; but also behind a pooler, as hosts may listen that reach the server past it.
+    /// Waits until a call on this store has ended that may have queued a run or started one on this host. The caller
+    /// can then leave idle polling and notify other daemons. Only one waiter is woken.
     ///
-    /// # Cancel safety
-    /// Safe. One that waits hears it.
+    /// Never completes on SQLite, where daemons always poll frequently. It does complete behind a pooler, because other
+    /// hosts may be listening over direct connections.
     async fn stirred(&self);
 
-    /// What is asked of the open runs of one daemon, oldest first, at most 100: one statement that reads.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns up to 100 pending cancellation requests for a daemon's unfinished runs, oldest first.
     async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError>;
 
-    /// Closes a request. `Ok(false)`: it was closed before.
-    ///
-    /// # Errors
-    /// [`StoreError`]; answering again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Closes a request with an outcome. Returns `false` if it was already closed.
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError>;
 }
 
-/// Hears that somebody asks for something. After an error it hears nothing any more.
+/// A connection that receives notifications of new requests. It is unusable after an error.
 #[async_trait]
 pub trait Listener: Send + std::fmt::Debug {
-    /// Waits until there may be something to look for.
-    ///
-    /// # Errors
-    /// [`StoreError`]: the connection is gone.
-    ///
-    /// # Cancel safety
-    /// Safe.
+    /// Waits for a notification. Fails if the connection is lost. Cancel safe.
     async fn notified(&mut self) -> Result<Notified, StoreError>;
 
-    /// [`Requests::asked_for`] over the connection that listens: an answer says that it still does.
+    /// Runs [`Requests::asked_for`] on the listening connection, which also proves that the connection is alive.
     ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Not safe: the listener is to be dropped, too.
-    async fn asked_for(&mut self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError>;
+    /// Not cancel safe: if the future is dropped, drop the listener too.
+    async fn asked_for(&mut self, instance: InstanceId, check_stuck: bool) -> Result<PendingRequests, StoreError>;
 }
 
-/// What a [`Listener`] hears.
+/// The kind of notification that a [`Listener`] received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notified {
-    /// Somebody asks for something, or a host has gone.
+    /// A request was made, or a host has left.
     Asked,
-    /// Runs wait.
+    /// Runs are waiting.
     RunsWait,
 }
 
-/// Reads what a request's columns say.
-pub(super) fn asked(by: Option<String>, reason: Option<String>, replaced_by: Option<RunId>, forced: bool) -> Asked {
+/// Decodes the cause from the columns of a cancellation request.
+pub(super) fn asked(
+    by: Option<String>,
+    reason: Option<String>,
+    replaced_by: Option<RunId>,
+    forced: bool,
+) -> CancelCause {
     let cancel = Cancel { by: by.unwrap_or_default(), reason };
     match replaced_by {
-        Some(by) => Asked::Replaced { by },
-        None if forced => Asked::Forced(cancel),
-        None => Asked::Cancelled(cancel),
+        Some(by) => CancelCause::Replaced { by },
+        None if forced => CancelCause::Forced(cancel),
+        None => CancelCause::Cancelled(cancel),
     }
 }
 
-/// What a row of a look is.
+/// The kind of a row returned by the polling query.
 pub(super) enum Kind {
     Cancel,
     Start,
@@ -213,8 +174,8 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn from_column(word: &str) -> Option<Self> {
-        match word {
+    pub(super) fn from_column(value: &str) -> Option<Self> {
+        match value {
             "cancel" => Some(Self::Cancel),
             "start" => Some(Self::Start),
             "drain" => Some(Self::Drain),
@@ -225,10 +186,10 @@ impl Kind {
     }
 }
 
-/// Adds what a row says; what it says that can't be read is left out, and told to whoever looks for it.
-pub(super) fn add<T>(to: &mut Vec<T>, read: Result<T, StoreError>) {
-    match read {
-        Ok(read) => to.push(read),
+/// Appends a decoded row, or logs and skips one that could not be decoded.
+pub(super) fn add<T>(rows: &mut Vec<T>, decoded: Result<T, StoreError>) {
+    match decoded {
+        Ok(decoded) => rows.push(decoded),
         Err(error) => tracing::debug!("Ignoring an unreadable request: {error}"),
     }
 }

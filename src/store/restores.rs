@@ -1,8 +1,8 @@
-//! The port for databases that were restored from a backup, or lost commits in a failover.
+//! Detection and repair of a database that was restored from a backup or lost commits in a failover.
 //!
-//! What happened after the backup is not in the tables. Its tokens would be drawn again, its triggers claimed again,
-//! and its locks are nobody's although their jobs may still run. Daemons notice by the tokens ([`Counter`]), and claim
-//! nothing until [`Restores::restore`] has put the tables right.
+//! Such a database would issue tokens again, grant triggers again, and treat locks as free while their jobs still run.
+//! Daemons detect the loss from the fencing tokens ([`TokenCounter`]) and claim nothing until [`Restores::restore`] has
+//! repaired the database.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,68 +14,67 @@ use super::{Audit, Receipt, StoreError, TriggerRange};
 use crate::lock::FencingToken;
 use crate::trigger::{RunId, Target};
 
-/// By how much the tokens jump: more than any cluster draws between two backups.
-const JUMP: i64 = 1 << 32;
+/// How far a repair advances the token sequence: more than any cluster uses between two backups.
+const TOKEN_JUMP: i64 = 1 << 32;
 
-/// Where the tokens stand.
+/// The state of the fencing token sequence, and of restore detection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Counter {
-    /// Which database it is; a copy of it has the same.
+pub struct TokenCounter {
+    /// The database's unique ID, which its copies share.
     pub identity: String,
     /// The highest committed token; 0 for none. Lower if the token sequence was set back below it.
     pub last: FencingToken,
-    /// The highest that any daemon has told of, if one has.
+    /// The highest token that any daemon has reported in a host heartbeat.
     pub told: Option<FencingToken>,
-    /// The token that a daemon has seen that noticed that the tables are older, until they are put right.
+    /// The token seen by a daemon that detected lost commits. Set until the database is repaired.
     pub noticed: Option<FencingToken>,
-    /// When the tables were put right last.
+    /// When the database was last repaired.
     pub restored_at: Option<DateTime<Utc>>,
-    /// Until when nothing is granted, if there is such a time, and it is not over.
+    /// When grants resume, if they are suspended after a repair.
     pub held_until: Option<DateTime<Utc>>,
 }
 
-impl Counter {
-    /// The highest token that was seen, here or by a daemon that told of it, if the tables are older than that. Tokens
-    /// that were drawn since don't make them younger.
+impl TokenCounter {
+    /// If the database has lost commits, returns the highest token known to have been issued. `seen` is the highest
+    /// that the caller has seen. Once a loss is recorded, issuing new tokens does not hide it.
     pub fn behind(&self, seen: FencingToken) -> Option<FencingToken> {
         let highest = seen.max(self.told.unwrap_or(seen)).max(self.noticed.unwrap_or(seen));
         (self.noticed.is_some() || self.last < highest).then_some(highest)
     }
 }
 
-/// A job whose triggers since the backup are unknown.
+/// The period for which a restored database does not know whether a job's triggers ran.
 #[derive(Clone, Debug)]
-pub struct Unknown {
-    /// Which job; text, for another version may take names that this one refuses.
+pub struct RestoreGap {
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// For whom.
+    /// The triggers' target.
     pub target: Target,
-    /// Up to where its triggers are accounted for.
+    /// The exclusive start of the period: the time up to which triggers are accounted for.
     pub after: DateTime<Utc>,
-    /// Up to now.
+    /// The end of the period: the time of the repair.
     pub through: DateTime<Utc>,
-    /// All scheduled instants between the two which have a row, in order.
+    /// The scheduled times in the period that have a run, in ascending order.
     pub with_row: Vec<DateTime<Utc>>,
 }
 
-/// Says which triggers of a job are unknown; `None` if there were none.
-pub type Judge<'a> = dyn Fn(&Unknown) -> Option<TriggerRange> + Send + Sync + 'a;
+/// Computes the range of triggers that fall in a gap, or `None` if there are none.
+pub type GapResolver<'a> = dyn Fn(&RestoreGap) -> Option<TriggerRange> + Send + Sync + 'a;
 
-/// How tables are put right that came from a backup.
+/// The options of [`Restores::restore`].
 pub struct Restore<'a> {
-    /// Who does it, for people.
+    /// The user who performs the repair.
     pub by: String,
-    /// A token that is known to have been drawn; those to come are higher.
+    /// A token known to have been issued. Future tokens will be higher.
     pub above: Option<FencingToken>,
-    /// For how long nothing is granted, at least: the longest TTL of all locks. Longer if a lock in the tables has
-    /// a longer one, unless it is exact.
+    /// How long to suspend grants: the longest configured TTL. Extended if a stored lock has a longer TTL.
     pub hold: Duration,
-    /// Whether `hold` is meant whatever the tables say, also of what was held back before.
+    /// Whether to use `hold` as given, overriding stored TTLs and any earlier suspension.
     pub hold_is_exact: bool,
-    /// Whether nothing is written.
+    /// Whether to report the changes without making them.
     pub dry_run: bool,
-    /// Which triggers are unknown.
-    pub judge: &'a Judge<'a>,
+    /// Computes the triggers to record as unknown.
+    pub judge: &'a GapResolver<'a>,
 }
 
 impl fmt::Debug for Restore<'_> {
@@ -84,56 +83,50 @@ impl fmt::Debug for Restore<'_> {
     }
 }
 
-/// What was done.
+/// The result of [`Restores::restore`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
-    /// When, by the database's clock.
+    /// The time of the repair, by the database's clock.
     pub at: DateTime<Utc>,
-    /// When the newest run was made that the backup knows.
+    /// The creation time of the newest run in the backup.
     pub newest_run: Option<DateTime<Utc>>,
-    /// The last token before, and after.
+    /// The last token before and after the repair.
     pub tokens: (i64, i64),
-    /// Which triggers are unknown, by job and target.
+    /// The triggers whose outcome is unknown, by job and target.
     pub unknown: Vec<(String, Target, TriggerRange)>,
-    /// The runs that were open and are lost now: of which job, and when they were due.
+    /// The ID, job and scheduled time of each unfinished run that was marked as lost.
     pub lost: Vec<(RunId, String, DateTime<Utc>)>,
-    /// How many triggers by hand were taken back.
+    /// The number of pending manual triggers that were withdrawn.
     pub starts: u64,
-    /// How many daemons were forgotten.
+    /// The number of dead daemons that were removed.
     pub hosts: u64,
-    /// Until when nothing is granted.
+    /// When grants resume.
     pub held_until: DateTime<Utc>,
 }
 
 impl Restore<'_> {
-    /// Until when nothing is granted.
+    /// Returns when grants resume, given the longest TTL among the stored locks.
     pub(super) fn held_until(&self, now: DateTime<Utc>, longest_ttl_ms: Option<i64>) -> DateTime<Utc> {
         let found = longest_ttl_ms.and_then(|ms| u64::try_from(ms).ok()).map(Duration::from_millis);
         let hold = found.filter(|_| !self.hold_is_exact).map_or(self.hold, |found| found.max(self.hold));
         now + chrono::TimeDelta::from_std(hold).unwrap_or(chrono::TimeDelta::MAX)
     }
 
-    /// From where on tokens are drawn.
-    pub(super) fn jump(&self, counter: &Counter) -> i64 {
+    /// Returns the new position of the token sequence.
+    pub(super) fn jump(&self, counter: &TokenCounter) -> i64 {
         let highest = counter.behind(counter.last).unwrap_or(counter.last).max(counter.last);
-        self.above.map_or(highest, |above| above.max(highest)).get().saturating_add(JUMP)
+        self.above.map_or(highest, |above| above.max(highest)).get().saturating_add(TOKEN_JUMP)
     }
 }
 
-/// Tables that came from a backup.
+/// Detection and repair of lost commits.
 #[async_trait]
 pub trait Restores: Send + Sync {
-    /// Where the tokens stand.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn counter(&self) -> Result<Counter, StoreError>;
+    /// Returns the state of the token sequence.
+    async fn counter(&self) -> Result<TokenCounter, StoreError>;
 
-    /// A number above 0 that rises whenever later calls may reach a different server. `None` if the store keeps no log
-    /// of grants, in which case [`Counter`] alone shows lost commits.
+    /// Returns a positive number that rises whenever later calls may reach a different server. `None` if the store
+    /// keeps no log of grants, in which case [`TokenCounter`] alone shows lost commits.
     #[doc(hidden)]
     fn connection_epoch(&self) -> Option<u64> {
         None
@@ -145,25 +138,18 @@ pub trait Restores: Send + Sync {
         Ok(None)
     }
 
-    /// Notes that the tables are older than a token that was seen: nothing is granted until they are put right. Nothing is
-    /// noted if that was done since whoever noticed it has looked: `restored_at` is what [`Counter`] said then.
+    /// Records that the database is missing the token `seen`, which suspends all grants until it is repaired.
+    /// Idempotent.
     ///
-    /// # Errors
-    /// [`StoreError`]; noting it again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// `restored_at` is the [`TokenCounter::restored_at`] that the caller read. If the database has been repaired
+    /// since, nothing is recorded.
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError>;
 
-    /// Puts tables right that came from a backup, in one transaction: tokens jump, every job is accounted for up to
-    /// now, what was open is lost, daemons that are not alive are forgotten, and nothing is granted for a while. Runs
-    /// whose locks are live are left alone: somebody renews them in these very tables.
+    /// Repairs the database in one transaction: advances the token sequence, moves all watermarks to now, marks
+    /// unfinished runs as lost, removes dead daemons and suspends grants for a time. Runs with live locks are not
+    /// changed, because they are being renewed in this database.
     ///
-    /// # Errors
-    /// [`StoreError`]: nothing was changed but the tokens, which may have jumped.
-    ///
-    /// # Cancel safety
-    /// Dropped, all or nothing may have been done; tokens may have jumped.
+    /// The token sequence may advance even if the call fails or is cancelled.
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError>;
 }
 
@@ -171,12 +157,12 @@ pub trait Restores: Send + Sync {
 mod tests {
     use super::*;
 
-    fn counter(last: i64, told: Option<i64>) -> Counter {
+    fn counter(last: i64, told: Option<i64>) -> TokenCounter {
         counter_noticed(last, told, None)
     }
 
-    fn counter_noticed(last: i64, told: Option<i64>, noticed: Option<i64>) -> Counter {
-        Counter {
+    fn counter_noticed(last: i64, told: Option<i64>, noticed: Option<i64>) -> TokenCounter {
+        TokenCounter {
             identity: String::new(),
             last: FencingToken::new(last),
             told: told.map(FencingToken::new),
@@ -187,18 +173,18 @@ mod tests {
     }
 
     #[test]
-    fn a_database_is_behind_what_this_host_or_any_other_has_seen() {
+    fn a_database_is_behind_if_any_host_has_seen_a_higher_token() {
         let behind = |last, told, seen| counter(last, told).behind(FencingToken::new(seen)).map(FencingToken::get);
         assert_eq!(behind(5, None, 5), None);
         assert_eq!(behind(5, Some(5), 4), None);
         assert_eq!(behind(5, None, 6), Some(6));
         assert_eq!(behind(5, Some(7), 6), Some(7));
         let noticed = counter_noticed(9, Some(7), Some(8)).behind(FencingToken::new(6));
-        assert_eq!(noticed, Some(FencingToken::new(8)), "tokens were drawn since");
+        assert_eq!(noticed, Some(FencingToken::new(8)), "newer tokens do not hide the loss");
     }
 
     #[test]
-    fn tokens_jump_beyond_all_that_is_known_of() {
+    fn a_repair_advances_past_every_known_token() {
         let restore = |above: Option<i64>| Restore {
             by: String::new(),
             above: above.map(FencingToken::new),
@@ -207,8 +193,8 @@ mod tests {
             dry_run: false,
             judge: &|_| None,
         };
-        assert_eq!(restore(None).jump(&counter(5, None)), 5 + JUMP);
-        assert_eq!(restore(None).jump(&counter(5, Some(9))), 9 + JUMP);
-        assert_eq!(restore(Some(12)).jump(&counter(5, Some(9))), 12 + JUMP);
+        assert_eq!(restore(None).jump(&counter(5, None)), 5 + TOKEN_JUMP);
+        assert_eq!(restore(None).jump(&counter(5, Some(9))), 9 + TOKEN_JUMP);
+        assert_eq!(restore(Some(12)).jump(&counter(5, Some(9))), 12 + TOKEN_JUMP);
     }
 }

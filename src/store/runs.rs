@@ -1,4 +1,4 @@
-//! The port for runs: claims, their end, recovery, history.
+//! The life cycle of runs: claim, start, finish, retry, recovery and history.
 
 use std::time::Duration;
 
@@ -7,184 +7,122 @@ use chrono::{DateTime, Utc};
 
 use super::StoreError;
 use super::claims::{Claim, Claimant, Claimed, Taken, WaitingRun};
-use super::endings::{Ending, Finished, Follower, Recovered, Retried, RunKey};
+use super::endings::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use super::history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::trigger::{RunId, Trigger};
 
-/// Runs in the shared tables.
+/// Operations on runs.
 ///
-/// Every writing call matches the run by its key, so that a host that was overtaken writes nothing
-/// over its successor's row. Lock order everywhere: run row, then lock row. Whoever claims, takes, pauses
-/// or catches up has the job's own lock before both; an end has its run's row before its followers'
-/// locks, and nobody who has one of those waits for a row of another job's run.
+/// Calls that take a [`RunKey`] write only if it matches, so a host that has lost a run cannot overwrite its
+/// successor's data.
+///
+/// # Lock order
+/// To avoid deadlocks, every transaction locks the run's row before the lock's row. Claiming, pausing and catching up
+/// take a per-job advisory lock before both. Finishing locks the run's row before the per-job locks of downstream jobs,
+/// which is safe because no holder of a per-job lock waits for a row of another job's run.
 #[async_trait]
 pub trait Runs: Send + Sync {
-    /// Claims a trigger and its lock, in one transaction and, on PostgreSQL, one round trip.
+    /// Inserts the trigger's run and acquires its lock, in one transaction and, on PostgreSQL, one round trip.
     ///
-    /// # Errors
-    /// [`StoreError`]; after [`StoreError::is_unknown`] the claim may have been granted: send the
-    /// same claim again.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been granted, as after an unknown error.
+    /// The run's unique key prevents a duplicate run of the trigger, and the lock prevents overlap with other runs. If
+    /// the call is cancelled or [may have committed](StoreError::may_have_committed), repeat the same claim.
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError>;
 
-    /// Which of these triggers have no first attempt yet. A cheap look before a claim.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the triggers that have no first attempt yet. This is a cheap check before a claim.
     async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError>;
 
-    /// Marks a claimed run as started. `Ok(false)`: it is not the caller's any more.
-    ///
-    /// # Errors
-    /// [`StoreError`]; marking again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Marks a claimed run as running. Returns `false` if the caller no longer owns it. Idempotent.
     async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError>;
 
-    /// Records how a run ended and frees its lock, in one transaction. An ending in state lost makes
-    /// the rerun wait, as recovery does. A late result is taken from
-    /// state lost, too. The same ending sent again answers as the first time, but for the lock, and for a late
-    /// result, of which it doesn't say any more that it was late.
+    /// Records a run's result and releases its lock, in one transaction.
     ///
-    /// A success makes each follower wait, in the same transaction, if all of its upstreams have
-    /// succeeded for the same instant and target, and none of their successes has made it wait before.
-    /// Of a follower that is paused it is recorded as missed; while another run of it waits for the same
-    /// target because of a success, as skipped.
+    /// A result of `lost` queues the rerun, as recovery does. A run already marked as lost still accepts a late result.
     ///
-    /// # Errors
-    /// [`StoreError`]; finishing again does no harm.
+    /// A success queues each downstream job whose upstream jobs have all succeeded for the same scheduled time and
+    /// target, unless one of them has already queued it. The downstream run is recorded as missed if its job is paused,
+    /// and as skipped if another run queued by a success is waiting for the same target.
     ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError>;
+    /// Idempotent, except that a repeated call can report a different [`Finished::lock`] and does not report that the
+    /// result was late.
+    async fn finish(
+        &self,
+        key: &RunKey,
+        result: &RunResult,
+        downstream: &[DownstreamJob],
+    ) -> Result<Finished, StoreError>;
 
-    /// Records how one attempt at a trigger ended and claims the next one, under the same lease, in one
-    /// transaction. The lock is looked at, not touched: renewals go on. The next attempt has the owner and
-    /// the token of the one before, so its key is that with `next` for the run. It is claimed from
-    /// now on: in the `pause` before its start it may be given back, ended or lost as any claimed run, and
-    /// whoever takes it then keeps the rest of the pause. Its `start_deadline` begins after that.
+    /// Records the result of an attempt and claims the next one, `next`, in one transaction.
     ///
-    /// # Errors
-    /// [`StoreError`]; after [`StoreError::is_unknown`] ask again with the same `next`: until there is an
-    /// answer nobody knows which of the two runs is to be ended.
+    /// The lock is checked but not changed, so renewals continue and the new run's key differs only in the run ID. The
+    /// new run is claimed immediately and should start after `pause`. Until then it can be requeued, finished or lost
+    /// like any claimed run, and a host that takes it over waits for the rest of the pause. Its `start_deadline` counts
+    /// from the end of the pause.
     ///
-    /// # Cancel safety
-    /// Dropped, it may have been done, as after an unknown error.
-    async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError>;
+    /// If the call is cancelled or [may have committed](StoreError::may_have_committed), repeat it with the same
+    /// `next`. Until it succeeds, the caller cannot know which of the two runs it has to finish.
+    async fn retry(
+        &self,
+        key: &RunKey,
+        result: &RunResult,
+        next: RunId,
+        pause: Duration,
+    ) -> Result<Retried, StoreError>;
 
-    /// Gives a claimed run back that was never started: it waits for any eligible host, within its
-    /// `start_deadline`, and its lock is free. One that somebody wants stopped is cancelled instead. `Ok(false)`: it
-    /// is not the caller's any more.
+    /// Requeues a claimed run that was never started, and releases its lock. Any eligible host can claim it within its
+    /// `start_deadline`. If cancellation was requested, the run is cancelled instead.
     ///
-    /// # Errors
-    /// [`StoreError`]; giving back again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Returns `false` if the caller no longer owns the run. Safe to repeat.
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError>;
 
-    /// Runs that wait for any host, or for this one, and may be taken by now; oldest first, at most
-    /// 1,000. Of the late runs of one job and target only the oldest may.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns up to 1,000 waiting runs that `host` could claim now, oldest first. Of the catch-up runs of one job and
+    /// target, only the oldest is included.
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError>;
 
-    /// Tries to take a waiting run with its lock. One that waits to replace another run sees to it that this
-    /// is asked to stop. Late runs of one job and target are taken oldest
-    /// first; by how much one is later than it might have been, those of its plan that have a time to
-    /// wait for are moved.
+    /// Claims a waiting run and acquires its lock. If the run is waiting to replace the lock's holder, requests that
+    /// holder's cancellation.
     ///
-    /// # Errors
-    /// [`StoreError`]; after [`StoreError::is_unknown`] ask again with the same claimant.
+    /// The catch-up runs of one job and target are claimed oldest first. If one is claimed late, the later runs of its
+    /// plan that have a start time are postponed by the same amount.
     ///
-    /// # Cancel safety
-    /// Dropped, it may have been granted, as after an unknown error.
+    /// If the call is cancelled or [may have committed](StoreError::may_have_committed), repeat it with the same
+    /// claimant.
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError>;
 
-    /// Takes up a run that its host has begun by itself, at `since`, while it did not reach the tables: from now on it is
-    /// under way there as any other, with its lock, whatever a claim would have been told of pauses, drains and
-    /// watermarks. [`Taken::Held`] and [`Taken::NotNow`]: nothing was written, ask again later; [`Taken::Gone`]: its end
-    /// is written already.
+    /// Records an offline run, which the host started at `since` while the database was unreachable, and acquires its
+    /// lock. It then continues as an ordinary run. Pauses, drains and watermarks are ignored. Idempotent.
     ///
-    /// # Errors
-    /// [`StoreError`]; adopting again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// After [`Taken::Held`] or [`Taken::NotNow`], nothing was written and the caller should retry later.
+    /// [`Taken::Gone`] means that the run's result is already recorded.
     async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError>;
 
-    /// Marks open runs without a live lock as lost, makes their reruns wait, and closes waiting
-    /// runs whose time is over; at most 100 of each. Does nothing about lost runs while the
-    /// database's clock differs from `expected_now` by more than a second. On PostgreSQL each lost run is a
-    /// transaction of its own: one whose rows somebody has locked is left to the next call.
+    /// Marks up to 100 active runs without a live lock as lost and queues their reruns. Also closes up to 100 waiting
+    /// runs whose deadline has passed. Safe to repeat.
     ///
-    /// # Errors
-    /// [`StoreError`], if nothing was recovered before it; recovering again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done; what was recovered is then only in the tables.
+    /// No run is marked as lost while the database's clock differs from `expected_now` by more than a second. On
+    /// PostgreSQL each lost run has its own transaction, and one whose rows are locked is left for the next call. An
+    /// error is returned only if nothing was recovered before it. If the call is cancelled, runs may have been
+    /// recovered without being returned to any caller.
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError>;
 
-    /// Takes one bounded step of pruning: at most 1,000 runs by age, the same for each of the next
-    /// 50 jobs by count, and locks and ranges that are as old. What was pruned can't be claimed any
-    /// more, and no token falls.
-    ///
-    /// # Errors
-    /// [`StoreError`]; pruning again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Performs one bounded step of pruning: up to 1,000 runs by age, up to 1,000 by count for each of the next 50
+    /// jobs, and old ranges and released lock rows. Pruned triggers can no longer be claimed, and fencing
+    /// tokens keep rising. Safe to repeat.
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError>;
 
-    /// Triggers that are over without a row each, newest first, by job, state, `since` and `before` of the
-    /// filter, at most its `limit`. In state missed are those that nobody could run, not what a pause
-    /// or a blackout took; in no other state is any.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the ranges of triggers that did not run, newest first. Uses the filter's `job`, `state`, `since`,
+    /// `before` and `limit`. The state `missed` excludes ranges caused by a pause or blackout; other states match
+    /// nothing.
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError>;
 
-    /// The rows of these runs, in any order; of one that is not there any more there is none.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns those of `runs` that exist, in no particular order.
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError>;
 
-    /// The newest runs of each of these jobs by their instants, so many at most, without their outputs; by job, newest
-    /// first.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
-    async fn newest_of_each(&self, jobs: &[JobName], most: u32) -> Result<Vec<RunRow>, StoreError>;
+    /// Returns up to `limit` runs of each job, without output, ordered by job and then by descending scheduled time.
+    async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError>;
 
-    /// The history, newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the runs that match the filter, newest first.
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError>;
 }

@@ -1,120 +1,99 @@
-//! The port for silences: jobs that have not succeeded for too long, and who was told.
+//! The shared state for `alert_if_no_success`.
 //!
-//! A silence begins with the last success, or when the job was first registered with `alert_if_no_success`. Time in
-//! which the job is paused doesn't count.
+//! A *silence* is the time that a job has gone without a success. It begins with the last success, or when the job was
+//! first registered with the setting. Time during which the job is paused does not count.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{StoreError, Telling};
+use super::{NotificationLease, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
 
-/// A job as a host's file has it, as far as its silence goes.
+/// A job's `alert_if_no_success` setting, as passed to [`Silences::watch`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Watched {
-    /// Its name.
+pub struct WatchedJob {
+    /// The job's name.
     pub job: JobName,
-    /// For whom its runs are that this host accounts for.
+    /// The target whose runs this host accounts for.
     pub target: Target,
-    /// How long it may go without a success; `None`: for ever.
+    /// The time without a success after which to alert. `None` disables the alert.
     pub alert_after: Option<Duration>,
 }
 
-/// How long a watched job has not succeeded.
+/// How long a watched job has gone without a success.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Silence {
-    /// Of which job; text, for another version may take names that this one refuses.
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// For whom.
+    /// The target whose runs are watched.
     pub target: Target,
-    /// How long it may go without a success.
+    /// The time without a success after which to alert.
     pub alert_after: Duration,
-    /// From when on that counts: its last success, or when it was first seen.
+    /// The start of the silence: the last success, or when watching began.
     pub since: DateTime<Utc>,
-    /// Its last success; `None` if there was none since it is watched.
+    /// The last success since watching began, if any.
     pub last_success: Option<DateTime<Utc>>,
-    /// How long it has been silent by the database's clock, without the time in which it was paused.
+    /// The length of the silence by the database's clock, excluding pauses.
     pub quiet: Duration,
-    /// Whether it is paused now.
+    /// Whether the job is paused now.
     pub is_paused: bool,
-    /// The beginning of the silence that was told last, until its end is told, too.
+    /// The start of the silence for which an alert was sent. Cleared once its end has been notified.
     pub told_for: Option<DateTime<Utc>>,
-    /// Whether somebody is telling something of it now.
+    /// Whether a host currently holds the lease for this alert.
     pub is_being_told: bool,
-    /// Whether the recovery from failures was told since the last success, which says all that the end of a silence
-    /// would say.
+    /// Whether a recovery notification was sent since the last success, which makes one for the silence's end
+    /// redundant.
     pub recovery_was_told: bool,
 }
 
-/// What there is to tell of a silence.
+/// A notification about a [`Silence`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Due {
-    /// That it is too long.
+pub enum SilenceAlert {
+    /// The job has gone too long without a success.
     Alert,
-    /// That it is over: somebody was told of it, and the job has succeeded since.
+    /// The job has succeeded since the alert.
     End,
 }
 
 impl Silence {
-    /// Whether it is too long. Nobody expects a success of a job that is paused.
+    /// Returns whether the silence has reached its limit. A paused job is never overdue.
     pub fn is_overdue(&self) -> bool {
         self.quiet >= self.alert_after && !self.is_paused
     }
 
-    /// What there is to tell; each once.
-    pub fn due(&self) -> Option<Due> {
+    /// Returns the notification that is due and has not been sent, if any.
+    pub fn due(&self) -> Option<SilenceAlert> {
         match self.told_for {
-            None if self.is_overdue() => Some(Due::Alert),
-            Some(told) if self.last_success > Some(told) => Some(Due::End),
+            None if self.is_overdue() => Some(SilenceAlert::Alert),
+            Some(told) if self.last_success > Some(told) => Some(SilenceAlert::End),
             _ => None,
         }
     }
 }
 
-/// Silences in the shared tables.
+/// Tracking of jobs that have not succeeded, and coordination of the alerts between hosts.
 #[async_trait]
 pub trait Silences: Send + Sync {
-    /// Watches these jobs, which are [registered](super::Jobs::register), from now on if they are not watched yet; those
-    /// without `alert_after` no more. What no host has any more is forgotten with its watermark.
-    ///
-    /// # Errors
-    /// [`StoreError`]; saying it again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn watch(&self, watched: &[Watched]) -> Result<(), StoreError>;
+    /// Starts watching the given [registered](super::Jobs::register) jobs, or stops for those without `alert_after`. A
+    /// job that no host has any more is removed together with its watermark. Idempotent.
+    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError>;
 
-    /// All watched jobs that a known host has in its file, by name and target. A success that lies ahead of the
-    /// database's clock, which was wrong then, counts for nothing.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the watched jobs that a known host has registered, ordered by name and target. A success in the
+    /// database's future came from a wrong clock and is ignored.
     async fn silences(&self) -> Result<Vec<Silence>, StoreError>;
 
-    /// Takes the right to tell of a silence for a while, if nobody has it and nothing was told since it was looked at.
-    ///
-    /// # Errors
-    /// [`StoreError`]; asking again as the same teller does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been taken; it lapses by itself.
-    async fn start_alert(&self, telling: &Telling, seen: &Silence, lasts: Duration) -> Result<bool, StoreError>;
+    /// Acquires the alert's notification lease for `ttl`. Returns `false` if another host holds it or has sent a
+    /// notification since `seen` was read. Idempotent for the same lease ID.
+    async fn start_alert(&self, lease: &NotificationLease, seen: &Silence, ttl: Duration) -> Result<bool, StoreError>;
 
-    /// Gives the right back: told for the silence that began then, or, with `None`, that it is over. `Ok(false)`: the
-    /// right had lapsed and somebody else has taken it. Whoever could not tell keeps it until it lapses.
+    /// Releases the lease after a notification was sent, and stores [`Silence::told_for`]: the silence's start after an
+    /// alert, or `None` after its end. A host that failed to send lets the lease expire instead.
     ///
-    /// # Errors
-    /// [`StoreError`]; sending it again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
-    async fn stop_alert(&self, telling: &Telling, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError>;
+    /// Returns `false` if the lease expired and another host has acquired it. Safe to repeat.
+    async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError>;
 }
 
 #[cfg(test)]
@@ -122,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_silence_is_told_once_and_its_end_only_if_it_was() {
+    fn an_alert_is_sent_once_and_its_end_only_after_an_alert() {
         let begun = DateTime::UNIX_EPOCH;
         let due = |quiet: u64, is_paused, told_for: Option<DateTime<Utc>>| {
             let silence = Silence {
@@ -141,10 +120,10 @@ mod tests {
         };
         let earlier = begun - chrono::TimeDelta::seconds(60);
         assert_eq!(due(9, false, None), None);
-        assert_eq!(due(10, false, None), Some(Due::Alert));
+        assert_eq!(due(10, false, None), Some(SilenceAlert::Alert));
         assert_eq!(due(10, true, None), None, "paused");
-        assert_eq!(due(10, false, Some(begun)), None, "told");
-        assert_eq!(due(1, false, Some(earlier)), Some(Due::End));
-        assert_eq!(due(10, false, Some(earlier)), Some(Due::End), "first the end of the one before");
+        assert_eq!(due(10, false, Some(begun)), None, "already notified");
+        assert_eq!(due(1, false, Some(earlier)), Some(SilenceAlert::End));
+        assert_eq!(due(10, false, Some(earlier)), Some(SilenceAlert::End), "the previous silence ends first");
     }
 }

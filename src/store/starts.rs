@@ -1,4 +1,4 @@
-//! The port for triggers by hand: what somebody asks of whichever host may run a job.
+//! Requests for manual triggers.
 
 use std::time::Duration;
 
@@ -10,96 +10,96 @@ use super::{Cancel, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::{Job, JobName, RunOn};
 use crate::lock::Resource;
-use crate::trigger::{MissedReason, Origin, Particulars, RerunOf, RunId, Target, Trigger};
+use crate::trigger::{ManualDetails, MissedReason, Origin, RerunOf, RunId, Target, Trigger};
 
-/// A wish that a job run now, or at an instant.
+/// A request to run a job now or at a given time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StartWish {
-    /// Its name. Sent again with the same one, it is the same wish.
+pub struct ManualRequest {
+    /// The request's ID. A request with the same ID is treated as a repetition.
     pub request: Uuid,
-    /// Which job.
+    /// The job to run.
     pub job: JobName,
-    /// On which host; `None` for any that may.
+    /// The host to run it on. `None` allows any eligible host.
     pub host: Option<HostName>,
-    /// Who wants it, for people.
+    /// The requesting user.
     pub by: String,
-    /// Why, in their words.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// Whether a pause is no reason not to.
+    /// Whether to run the job even if it is paused.
     pub even_if_paused: bool,
-    /// When; `None` for now.
+    /// When to run the job. `None` means now.
     pub at: Option<DateTime<Utc>>,
-    /// What else it says.
-    pub particulars: Particulars,
+    /// The parameters and the run to repeat.
+    pub particulars: ManualDetails,
 }
 
-/// A wish that no host has answered.
+/// A stored request for a manual trigger that has not been closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenStart {
-    /// Its name.
+    /// The request's ID.
     pub request: Uuid,
-    /// Which job; text, for it may be of another version that takes names that this one refuses.
+    /// The job's name. It is not validated, because another version may accept other names.
     pub job: String,
-    /// On which host; `None` for any that may.
+    /// The host to run it on. `None` allows any eligible host.
     pub host: Option<HostName>,
-    /// When it was made, by the database's clock.
+    /// When the request was made, by the database's clock.
     pub made_at: DateTime<Utc>,
-    /// The instant of its trigger: the same, unless it asked for a later one.
+    /// The trigger's scheduled time: `made_at`, unless a later time was requested.
     pub at: DateTime<Utc>,
-    /// Who wants it.
+    /// The requesting user.
     pub by: String,
-    /// Why.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// What else it says.
-    pub particulars: Particulars,
+    /// The parameters and the run to repeat.
+    pub particulars: ManualDetails,
 }
 
-/// A wish that comes to nothing.
+/// A manual trigger to record as missed.
 #[derive(Clone, Debug)]
 pub struct MissedStart {
-    /// Its name.
+    /// The request's ID.
     pub request: Uuid,
-    /// The trigger that it was.
+    /// The request's trigger.
     pub trigger: Trigger,
-    /// The name of its row in the history.
+    /// The ID for the run that records the miss.
     pub run: RunId,
-    /// Why.
+    /// Why the trigger was missed.
     pub reason: MissedReason,
-    /// What it would have locked.
+    /// The lock that the run would have needed.
     pub resource: Resource,
-    /// How long it might have waited for a host.
+    /// How long the trigger was allowed to wait for a host.
     pub start_deadline: Duration,
 }
 
-/// A wish that somebody takes back before any host has answered it.
+/// A manual trigger to cancel before any host has claimed it.
 #[derive(Clone, Debug)]
 pub struct CancelledStart {
-    /// Its name.
+    /// The request's ID.
     pub request: Uuid,
-    /// For whom it was.
+    /// The trigger's target.
     pub target: Target,
-    /// The name of its row in the history.
+    /// The ID for the run that records the cancellation.
     pub run: RunId,
-    /// What it would have locked.
+    /// The lock that the run would have needed.
     pub resource: Resource,
-    /// Who takes it back, and why.
+    /// Who cancelled it, and why.
     pub cancel: Cancel,
 }
 
-/// Who asked for a run.
+/// Who requested a manual trigger, and with which inputs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartedBy {
-    /// Who.
+    /// The requesting user.
     pub by: String,
-    /// Why.
+    /// The reason that the user gave.
     pub reason: Option<String>,
-    /// What else they said.
-    pub particulars: Particulars,
+    /// The parameters and the run to repeat.
+    pub particulars: ManualDetails,
 }
 
 impl StartedBy {
-    /// `anna@laptop: the table was empty`
-    pub fn in_words(&self) -> String {
+    /// Describes the request for a message: `anna@laptop: the table was empty`.
+    pub fn describe(&self) -> String {
         match &self.reason {
             Some(reason) => format!("{}: {reason}", self.by),
             None => self.by.clone(),
@@ -107,72 +107,34 @@ impl StartedBy {
     }
 }
 
-/// Triggers by hand in the shared tables. Each is one trigger, told apart by its request's name; whichever
-/// host claims it first has it, as with any other. An open request asks for nothing but a claim: what a host
-/// that died had claimed is found so by the next, and nothing is run twice.
+/// Manual triggers.
+///
+/// Each request is one trigger whose [`Origin`] is the request's ID, and the first host to claim it runs it. If that
+/// host dies before closing the request, the next host's claim finds the existing run, so the job does not run twice.
 #[async_trait]
 pub trait Starts: Send + Sync {
-    /// Asks for a job to be run, and says the instant of its trigger: now, by the database's clock, or what is
-    /// wished for if that is later.
-    ///
-    /// # Errors
-    /// [`StoreError`]; asking again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been asked.
-    async fn request_start(&self, wish: &StartWish) -> Result<DateTime<Utc>, StoreError>;
+    /// Stores a request and returns its trigger's scheduled time: the database's current time, or the requested time if
+    /// that is later. Idempotent.
+    async fn request_start(&self, request: &ManualRequest) -> Result<DateTime<Utc>, StoreError>;
 
-    /// What no host has answered, also what is not due yet, by their instants, at most 1,000: one statement that
-    /// reads.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns up to 1,000 open requests, including those not yet due, ordered by scheduled time.
     async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError>;
 
-    /// Closes a request that nobody is to claim any more, and records its trigger as missed. `Ok(false)`:
-    /// it was closed before, or its trigger has a run.
-    ///
-    /// # Errors
-    /// [`StoreError`]; closing again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Closes a request and records its trigger as missed. Returns `false` if it was already closed or has a run.
     async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError>;
 
-    /// Closes a request that somebody takes back, and records its trigger as cancelled. `Ok(false)`: it was closed
-    /// before, or its trigger has a run.
-    ///
-    /// # Errors
-    /// [`StoreError`]; closing again does no harm.
-    ///
-    /// # Cancel safety
-    /// Dropped, it may have been done.
+    /// Closes a request and records its trigger as cancelled. Returns `false` if it was already closed or has a run.
     async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError>;
 
-    /// The newest attempt at a request's trigger; `None` while no host has claimed it.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the latest attempt at a request's trigger, or `None` if no host has claimed it.
     async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError>;
 
-    /// Who asked for a trigger; `None` if nobody did, or that is forgotten.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns who requested a trigger, or `None` if it was not manual or the request has been pruned.
     async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError>;
 }
 
 impl OpenStart {
-    /// For whom it is, as its job says.
+    /// Returns the trigger's target. `job` is the job's definition, if the caller has it.
     pub fn target(&self, job: Option<&Job>) -> Target {
         match (&self.host, job) {
             (Some(host), Some(job)) if job.placement.run_on == RunOn::Every => Target::of_host(host),
@@ -180,7 +142,7 @@ impl OpenStart {
         }
     }
 
-    /// What it locks, as its job says.
+    /// Returns the lock that the run needs. Without a definition, assumes the job's default lock.
     pub fn resource(&self, name: &JobName, job: Option<&Job>) -> Resource {
         match (&self.host, job) {
             (Some(host), Some(job)) if job.placement.run_on == RunOn::Every => job.resource.on_host(host),
@@ -189,34 +151,34 @@ impl OpenStart {
         }
     }
 
-    /// The trigger that it is, for a target.
+    /// Returns the request's trigger for `target`.
     pub fn trigger(&self, job: &JobName, target: Target) -> Trigger {
         let origin = Origin::from_column(self.request.to_string());
         Trigger { job: job.clone(), scheduled_at: self.at, target, origin }
     }
 }
 
-/// The parameters of a request's column: an object of texts.
-pub(super) fn parameters_json(particulars: &Particulars) -> String {
-    serde_json::json!(particulars.parameters).to_string()
+/// Encodes the parameters as a JSON object of strings.
+pub(super) fn parameters_json(details: &ManualDetails) -> String {
+    serde_json::json!(details.parameters).to_string()
 }
 
-/// What the columns of a request say. `rerun_of` is a run, told as if it were due `rerun_at`.
+/// Decodes the details from a request's columns. `rerun_at` is the scheduled time of the run `rerun_of`.
 pub(super) fn particulars(
     parameters: Option<&str>,
     rerun_of: Option<RunId>,
     rerun_at: Option<DateTime<Utc>>,
-) -> Result<Particulars, StoreError> {
+) -> Result<ManualDetails, StoreError> {
     let malformed = |error: serde_json::Error| StoreError::Malformed {
         operation: "decode a request",
         what: format!("request parameters: {error}"),
     };
     let rerun_of = rerun_of.zip(rerun_at).map(|(run, scheduled_at)| RerunOf { run, scheduled_at });
     let parameters = parameters.map(serde_json::from_str).transpose().map_err(malformed)?.unwrap_or_default();
-    Ok(Particulars { rerun_of, parameters })
+    Ok(ManualDetails { rerun_of, parameters })
 }
 
-/// The host of a column.
+/// Decodes a request's host column.
 pub(super) fn host(name: Option<String>) -> Result<Option<HostName>, StoreError> {
     let malformed = |error: crate::fleet::InvalidHostName| StoreError::Malformed {
         operation: "decode a request",

@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::{Fleet, HostBeat, StoreError};
+use super::{Fleet, HostHeartbeat, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::tzdata::{History, Offsets, Revision, Rules, Version};
 
@@ -48,18 +48,18 @@ pub struct HostTzdata {
     pub stale_after: Duration,
 }
 
-/// All methods are cancel safe, except that a cancelled write may have been committed.
+/// Access to the shared time zone rules.
 #[async_trait]
 pub trait TimeZones: Send + Sync {
     /// [`Hosts::beat`](super::Hosts::beat), also reporting the daemon's tzdata version.
-    async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError>;
+    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError>;
 
-    /// The live daemons, by name. Also includes a silent daemon of release 238661b until it is pruned or its host starts
-    /// another, because it may only be waiting out a database outage.
+    /// The live daemons, by name. Also includes a silent daemon of release 238661b until it is pruned or its host
+    /// starts another, because it may only be waiting out a database outage.
     async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError>;
 
-    /// The stamp and the database's time. Excludes [`add_rules`](Self::add_rules), so a row that the stamp does not
-    /// cover takes effect no earlier than that time plus the row's `delay`.
+    /// Returns the stamp and the database's time. Never runs concurrently with [`add_rules`](Self::add_rules), so a row
+    /// that the stamp does not cover takes effect no earlier than that time plus the row's `delay`.
     async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError>;
 
     /// All rows, by zone and revision.

@@ -1,4 +1,4 @@
-//! The port for the timeline: who had which lock in a part of the past, in as many rows as can be looked at.
+//! The data of the lock timeline: who held which lock during a period, in a bounded number of rows.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,115 +10,104 @@ use super::StoreError;
 use super::reports::{HoldRow, LockUse, earlier};
 use crate::lock::Resource;
 
-/// How many rows are read for one timeline, of runs and of other holds each: to read on would take seconds.
-const MOST_READ: i64 = 100_000;
-
-/// How many of them are told one by one.
-const MOST_TOLD: usize = 10_000;
-
-/// Which part of the past is looked at, and how closely.
+/// The period and resolution of a timeline.
 #[derive(Clone, Debug)]
 pub struct TimelineQuery {
-    /// From when to when.
+    /// The period to show.
     pub within: Range<DateTime<Utc>>,
     /// Only this lock.
     pub lock: Option<Resource>,
-    /// How many locks at most, those first that held most off.
+    /// The maximum number of locks. Those that blocked the most runs are preferred.
     pub most: u32,
-    /// Holds that are shorter, and of which there is nothing else to tell, are counted together.
+    /// Uneventful holds shorter than this are aggregated into [`BriefHolds`].
     pub brief: Duration,
-    /// Those that began in one such part of the time are.
+    /// The width of the time buckets by which brief holds are aggregated.
     pub part: Duration,
 }
 
-/// What is known of locks in a part of the past.
+/// The use of locks during a period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timeline {
-    /// Those that held most off first, then those that were held most often.
+    /// The selected locks, ordered by the number of runs blocked and then by the number of holds, descending.
     pub locks: Vec<LockCount>,
-    /// How many locks were held, or held something off, in all.
+    /// The total number of locks that were held or blocked a run.
     pub known: usize,
-    /// Runs that had one of these locks or were held off by one, but for those in `brief`; in no order.
+    /// The runs that held or were blocked by a selected lock, except those in `brief`, in no particular order.
     pub uses: Vec<LockUse>,
-    /// The same of locks that others than runs held.
+    /// The same for holders that are not runs.
     pub holds: Vec<HoldRow>,
-    /// Short holds of which there is nothing else to tell.
+    /// The aggregated brief holds.
     pub brief: Vec<BriefHolds>,
-    /// What came before this instant is not all there, for there was too much since; `None` if all is.
+    /// The time before which the data is incomplete because a row limit was reached. `None` if it is complete.
     pub cut_off: Option<DateTime<Utc>>,
 }
 
-/// How much one lock saw.
+/// The totals for one lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockCount {
-    /// Which.
+    /// The name of the lock.
     pub lock: String,
-    /// How many triggers it held off.
+    /// The number of runs that it blocked.
     pub held_off: usize,
-    /// How often it was held.
+    /// The number of times that it was held.
     pub held: usize,
 }
 
-/// Short holds of one lock that began at about one time.
+/// The brief holds of one lock that began in one time bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BriefHolds {
-    /// Which lock.
+    /// The name of the lock.
     pub lock: String,
-    /// How many.
+    /// The number of holds.
     pub count: usize,
-    /// On which host, if all were on one.
+    /// The host, if it is the same for all holds.
     pub host: Option<String>,
-    /// Of which job, or of whose command, if all were of one.
+    /// The job, or `USER: PROGRAM` for a command, if it is the same for all holds.
     pub what: Option<String>,
-    /// The run, if there is one alone.
+    /// The run's ID, if there is only one.
     pub run: Option<String>,
-    /// The beginning of the first.
+    /// The start of the first hold.
     pub from: DateTime<Utc>,
-    /// The end of the last.
+    /// The end of the last hold.
     pub to: DateTime<Utc>,
-    /// For how long the lock was held in all.
+    /// The total time for which the lock was held.
     pub held: Duration,
 }
 
-/// Timelines.
+/// The timeline query.
 #[async_trait]
 pub trait Timelines: Send + Sync {
-    /// Tells of a part of the past. What had begun more than a day before it is seen only while it goes on.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Returns the use of locks during a period. A hold that began more than a day before the period is included only
+    /// while it is still active.
     async fn timeline(&self, query: &TimelineQuery) -> Result<Timeline, StoreError>;
 }
 
-/// What the statements of a timeline are asked with.
+/// The parameters of the timeline's SQL statements.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reach {
-    /// When the oldest row was made that is read.
+    /// The creation time of the oldest row to read.
     pub earliest: DateTime<Utc>,
-    /// What ended before is not told.
+    /// Holds that ended before this time are omitted.
     pub from: DateTime<Utc>,
-    /// What is asked about is later.
+    /// The end of the period.
     pub until: DateTime<Utc>,
     pub brief_ms: i64,
     pub part_ms: i64,
 }
 
 impl TimelineQuery {
-    /// How many rows there may be since the earliest.
-    pub(super) const MOST_READ: i64 = MOST_READ;
+    /// The maximum number of runs, and of other holds, to scan. Scanning more would take seconds.
+    pub(super) const MOST_READ: i64 = 100_000;
 
-    /// How many are told one by one.
-    pub(super) const MOST_TOLD: i64 = MOST_TOLD as i64;
+    /// The maximum number of runs, and of other holds, to return individually.
+    pub(super) const MOST_TOLD: i64 = 10_000;
 
-    /// The earliest instant at which a row was made that says something of this time.
+    /// Returns the earliest creation time of a row that can be relevant to the period.
     pub(super) fn earliest(&self) -> DateTime<Utc> {
         earlier(self.within.start)
     }
 
-    /// What is read, if there are too many rows before an instant.
+    /// Returns the SQL parameters. `too_many_before` is where the scan must stop to stay within [`Self::MOST_READ`].
     pub(super) fn reach(&self, too_many_before: Option<DateTime<Utc>>) -> Reach {
         let earliest = too_many_before.unwrap_or(self.earliest());
         let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX).max(1);
@@ -133,11 +122,12 @@ impl TimelineQuery {
 }
 
 impl Timeline {
-    /// With what was left out: what came before what was read, and before the oldest of as many rows as are told.
+    /// Sets `cut_off` to the latest time at which a row limit truncated the data.
     pub(super) fn cut_off(self, query: &TimelineQuery, reach: Reach) -> Self {
         let read = Some(reach.from).filter(|from| *from > query.within.start);
-        let uses = (self.uses.len() >= MOST_TOLD).then(|| self.uses.iter().map(|row| row.created_at).min());
-        let holds = (self.holds.len() >= MOST_TOLD).then(|| self.holds.iter().map(|row| row.acquired_at).min());
+        let limit = TimelineQuery::MOST_TOLD as usize;
+        let uses = (self.uses.len() >= limit).then(|| self.uses.iter().map(|row| row.created_at).min());
+        let holds = (self.holds.len() >= limit).then(|| self.holds.iter().map(|row| row.acquired_at).min());
         let cut_off = [read, uses.flatten(), holds.flatten()].into_iter().flatten().max();
         Self { cut_off, ..self }
     }
