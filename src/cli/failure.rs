@@ -1,20 +1,28 @@
-use std::io::{IsTerminal, Write};
+//! Command failures and their exit codes.
+
+use std::fmt::Display;
+use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use super::print;
+use super::{print, print_notice};
+use crate::config::Loaded;
+use crate::daemon::DaemonError;
+use crate::http::BindError;
 use crate::operator::{Because, Refusal};
 use crate::store::{SchemaError, StoreError};
 use crate::telemetry;
 
-/// Why a command did not do what it was asked for, and what its exit code is.
+pub(super) use super::output::print_stderr as tell;
+
+/// The error message and exit code of a failed command.
 #[derive(Debug)]
 pub struct Failure {
     code: u8,
     message: String,
 }
 
-/// What `false` and `grep` say; all others are those of `sysexits.h`.
-const NO: u8 = 1;
+/// A negative result, as from `false` or `grep`. The other codes are from `sysexits.h`.
+const NEGATIVE: u8 = 1;
 const USAGE: u8 = 64;
 const UNAVAILABLE: u8 = 69;
 const SOFTWARE: u8 = 70;
@@ -24,68 +32,67 @@ const TEMPORARY: u8 = 75;
 const CONFIG: u8 = 78;
 
 impl Failure {
-    /// The arguments make no sense together.
+    /// The arguments are invalid.
     pub fn usage(message: impl Into<String>) -> Self {
         Self { code: USAGE, message: message.into() }
     }
 
-    /// The schedule or the settings are not fit.
+    /// The configuration is invalid.
     pub fn config(message: impl Into<String>) -> Self {
         Self { code: CONFIG, message: message.into() }
     }
 
-    /// The database is not there.
+    /// The database is unreachable or does not exist.
     pub fn unavailable(message: impl Into<String>) -> Self {
         Self { code: UNAVAILABLE, message: message.into() }
     }
 
-    /// Somebody else holds the lock.
-    pub fn held(message: impl Into<String>) -> Self {
+    /// Another process holds the lock.
+    pub fn lock_held(message: impl Into<String>) -> Self {
         Self { code: TEMPORARY, message: message.into() }
     }
 
-    /// As things stand there is nothing to do, or it may not be done: what is to be stopped is over, say.
-    pub fn nothing(message: impl Into<String>) -> Self {
-        Self { code: NO, message: message.into() }
+    /// The operation does not apply in the current state, such as cancelling a finished run.
+    pub fn nothing_to_do(message: impl Into<String>) -> Self {
+        Self { code: NEGATIVE, message: message.into() }
     }
 
-    /// The run that was waited for did not succeed.
-    pub fn run(message: impl Into<String>) -> Self {
-        Self { code: NO, message: message.into() }
+    /// The awaited run did not succeed.
+    pub fn run_failed(message: impl Into<String>) -> Self {
+        Self { code: NEGATIVE, message: message.into() }
     }
 
-    /// This host is not as it has to be.
+    /// This host does not meet a requirement.
     pub fn host(message: impl Into<String>) -> Self {
         Self { code: HOST, message: message.into() }
     }
 
-    /// What was found out can't be written.
+    /// Reading or writing a file or stream failed.
     pub fn io(message: impl Into<String>) -> Self {
         Self { code: IO, message: message.into() }
     }
 
-    /// Something that can't be the user's fault.
+    /// An internal error that the user cannot have caused.
     pub fn bug(message: impl Into<String>) -> Self {
         Self { code: SOFTWARE, message: message.into() }
     }
 
-    /// Whether the database may answer later.
+    /// Returns whether a retry may succeed because the database was unreachable.
     pub(super) fn is_unavailable(&self) -> bool {
         self.code == UNAVAILABLE
     }
 
-    /// What is said of it.
     pub(super) fn message(&self) -> &str {
         &self.message
     }
 
     pub(super) fn report(self) -> ExitCode {
-        say(&self.message);
+        print_notice(&self.message);
         ExitCode::from(self.code)
     }
 }
 
-impl std::fmt::Display for Failure {
+impl Display for Failure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.message)
     }
@@ -103,20 +110,35 @@ impl From<StoreError> for Failure {
     }
 }
 
+impl From<DaemonError> for Failure {
+    fn from(error: DaemonError) -> Self {
+        match error {
+            DaemonError::Store(error) => error.into(),
+            DaemonError::Spawner(_) => Self::bug(error.to_string()),
+        }
+    }
+}
+
+impl From<BindError> for Failure {
+    fn from(error: BindError) -> Self {
+        Self::config(error.to_string())
+    }
+}
+
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         match refusal.because {
             Because::Senseless => Self::usage(refusal.text),
             Because::Unavailable => Self::unavailable(refusal.text),
-            Because::Needless => Self::nothing(refusal.text),
+            Because::Needless => Self::nothing_to_do(refusal.text),
         }
     }
 }
 
-/// What clap says: help and version are no failures.
-pub(super) fn refused(error: &clap::Error) -> ExitCode {
+/// Prints a usage error, or the help or version text, which clap also returns as errors.
+pub(super) fn report_clap_error(error: &clap::Error) -> ExitCode {
     if error.use_stderr() {
-        // If standard error is closed there is nobody to tell.
+        // There is nowhere to report a failure to write to standard error.
         error.print().ok();
         return ExitCode::from(USAGE);
     }
@@ -129,15 +151,12 @@ pub(super) fn refused(error: &clap::Error) -> ExitCode {
     }
 }
 
-/// Writes a whole text to standard error; if that is closed there is nobody to tell.
-pub(super) fn tell(text: &str) {
-    std::io::stderr().lock().write_all(text.as_bytes()).ok();
+/// Returns a function for `map_err` that reports `{context}: {error}` as an internal error.
+pub(super) fn internal_error<E: Display>(context: &'static str) -> impl Fn(E) -> Failure {
+    move |error| Failure::bug(format!("{context}: {error}"))
 }
 
-/// Writes to standard error; if that is closed there is nobody to tell.
-pub(super) fn say(message: &str) {
-    let mut err = std::io::stderr().lock();
-    if !message.is_empty() {
-        writeln!(err, "cronlatch: {message}").ok();
-    }
+/// Returns a failure that lists every problem in the configuration.
+pub(super) fn invalid_config(loaded: &Loaded) -> Failure {
+    Failure::config(loaded.problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
 }

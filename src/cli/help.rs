@@ -20,7 +20,8 @@ pub(super) fn parser() -> Command {
     let groups: String = GROUPS
         .iter()
         .map(|(title, names)| {
-            let lines: String = names.iter().filter_map(|name| parser.find_subcommand(name)).map(line).collect();
+            let lines: String =
+                names.iter().filter_map(|name| parser.find_subcommand(name)).map(command_line).collect();
             format!("{heading}{title}:{heading:#}\n{lines}\n")
         })
         .collect();
@@ -29,7 +30,7 @@ pub(super) fn parser() -> Command {
     ))
 }
 
-fn line(command: &Command) -> String {
+fn command_line(command: &Command) -> String {
     let literal = *Styles::default().get_literal();
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     let aliases: String = command.get_visible_aliases().map(|alias| format!(" [alias: {alias}]")).collect();

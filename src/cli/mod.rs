@@ -1,230 +1,46 @@
-//! Floor 7: the commands. Each is one file; this one reads the arguments and turns failures into
-//! exit codes from `sysexits.h`.
+//! The command line interface: parses arguments, calls the lower layers and prints the results.
+//!
+//! Each subcommand is a module in `commands`, except `import`. The other modules are shared by the commands. Results go
+//! to standard output and diagnostics to standard error. A command that fails returns a [`Failure`], which determines
+//! the exit code.
+//!
+//! Exit codes and `--json` output are stable. Text for humans may change between releases.
 
-mod after_restore;
-mod asked;
-mod cancel;
-mod check;
-mod check_handover;
-mod completions;
-mod contention;
-mod daemon;
-mod demo;
-mod doctor;
-mod drained;
-mod entry;
-mod env;
+mod args;
+mod commands;
+mod compat;
+mod database;
 mod failure;
-mod following;
+mod foreground;
 mod help;
-mod history;
-mod hosts;
 mod import;
-mod lock;
-mod locks;
-mod logs;
-mod man;
-mod migrate;
-mod names;
-mod next;
-mod of_job;
-mod overdue;
-mod paragraph;
-mod pause;
-mod release;
-mod rerun;
-mod restored;
-mod run;
-mod runs;
-mod selftest;
-mod show;
-mod status;
-mod store;
+mod lookup;
+mod output;
+mod process;
 mod table;
-mod trigger;
-mod watch;
-mod why;
+mod wrap;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{FromArgMatches, Parser, Subcommand};
+use clap::FromArgMatches;
 
 pub use failure::Failure;
 pub use import::import;
 
+use self::commands::Arguments;
+use self::database::Database;
+use self::failure::internal_error;
+use self::output::{print, print_json, print_notice};
 use crate::job::instant;
 use crate::operator::when;
 
-const EXAMPLES: &str = "\
-Examples:
-  cronlatch demo                   Try cronlatch without any setup
-  cronlatch check                  Validate the configuration
-  cronlatch status                 See what is running and what is wrong
-  cronlatch why backup 02:15       Find out why a run did not start
-  cronlatch contention --since 1h  Find out which job blocked another
-
-Run `cronlatch help COMMAND` for the options and examples of a command.";
-
-const DAEMON_HELP: &str = "\
-Signals:
-  TERM, INT  Start no new runs, wait up to [daemon] drain for running jobs, then exit
-  HUP        Reload the jobs from the configuration files
-  USR1       Log the daemon's current state
-  USR2       Switch to the binary on disk without stopping jobs
-
-Examples:
-  cronlatch daemon
-  cronlatch daemon --config ./cronlatch.toml";
-
-/// Distributed cron: each scheduled run starts on one host, under a shared lock
-#[derive(Debug, Parser)]
-#[command(version, max_term_width = 100, after_help = EXAMPLES)]
-struct Arguments {
-    /// Configuration file [env: CRONLATCH_CONFIG] [default: /etc/cronlatch/cronlatch.toml]
-    #[arg(long, global = true, value_name = "FILE")]
-    config: Option<PathBuf>,
-    #[command(subcommand)]
-    command: Command,
-}
-
-/// Each visible command also needs a place in `help::GROUPS`.
-#[derive(Debug, Subcommand)]
-enum Command {
-    /// Run a three-host demo on a temporary database
-    Demo(demo::Demo),
-    /// Validate the configuration and describe each job
-    Check(check::Check),
-    /// Show upcoming run times
-    Next(next::Next),
-    /// Convert crontabs to jobs and compare the run times
-    Import(import::Import),
-    /// Check this host's configuration, database and system requirements
-    Doctor(doctor::Doctor),
-    /// Test scheduling, locking and failover in a temporary schema
-    Selftest(selftest::Selftest),
-    /// Run the daemon in the foreground
-    #[command(after_help = DAEMON_HELP)]
-    Daemon,
-    /// Run any command while holding a cluster-wide lock
-    Lock(lock::Lock),
-    /// Run a job once in this terminal, as the daemon would
-    Run(run::Run),
-    /// Show the environment that a job would have on this host
-    Env(env::Env),
-    /// Show hosts, running and waiting jobs, and problems
-    Status(status::Status),
-    /// Show the run history, newest first
-    Runs(runs::Runs),
-    /// Show the output of a run
-    Logs(logs::Logs),
-    /// Explain why a job did or did not run at a given time
-    Why(why::Why),
-    /// Show the current lock holders, or force-release a lock
-    Locks(locks::Locks),
-    /// Show lock holders, blocked runs, wait times and expired locks
-    Contention(contention::Contention),
-    /// Request a run of a job on any eligible host
-    #[command(visible_alias = "start")]
-    Trigger(trigger::Trigger),
-    /// Rerun a finished run with the same scheduled time and parameters
-    Rerun(rerun::Rerun),
-    /// Cancel a running or waiting run on any host
-    Cancel(cancel::Cancel),
-    /// Pause a job. Runs in progress continue
-    Pause(pause::Pause),
-    /// Resume a job. Runs due during the pause are not made up
-    Resume(pause::Resume),
-    /// List the hosts, or drain one so that it starts no new runs
-    Hosts(hosts::Hosts),
-    /// Upgrade the database schema, or recover after a restore
-    Migrate(migrate::Migrate),
-    /// Print a shell completion script
-    Completions(completions::Completions),
-    /// Check whether this binary can take over from a running daemon
-    #[command(hide = true)]
-    CheckHandover(check_handover::CheckHandover),
-    /// Write the manual pages
-    #[command(hide = true)]
-    Man(man::Man),
-}
-
-/// Runs the command that the arguments name.
+/// Parses the process's arguments, runs the selected command and returns its exit code.
 pub fn main() -> ExitCode {
     if let Some(code) = crate::shim::enter() {
         return code;
     }
-    let arguments = match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
-        Ok(arguments) => arguments,
-        Err(error) => return failure::refused(&error),
-    };
-    let path = crate::config::locate(arguments.config);
-    let done = match arguments.command {
-        Command::Demo(demo) => demo.run(&path),
-        Command::Daemon => daemon::run(&path),
-        Command::Check(check) => check.run(&path),
-        Command::CheckHandover(check) => check.run(&path),
-        Command::Next(next) => next.run(&path),
-        Command::Status(status) => match status.run(&path) {
-            Ok(code) => return code,
-            Err(failure) => Err(failure),
-        },
-        Command::Hosts(hosts) => hosts.run(&path),
-        Command::Locks(locks) => locks.run(&path),
-        Command::Runs(runs) => runs.run(&path),
-        Command::Logs(logs) => logs.run(&path),
-        Command::Why(why) => why.run(&path),
-        Command::Contention(contention) => contention.run(&path),
-        Command::Cancel(cancel) => cancel.run(&path),
-        Command::Trigger(trigger) => trigger.run(&path),
-        Command::Rerun(rerun) => rerun.run(&path),
-        Command::Pause(pause) => pause.run(&path),
-        Command::Resume(resume) => resume.run(&path),
-        Command::Doctor(doctor) => doctor.run(&path),
-        Command::Selftest(selftest) => match selftest.run(&path) {
-            Ok(code) => return code,
-            Err(failure) => Err(failure),
-        },
-        Command::Migrate(migrate) => migrate.run(&path),
-        Command::Import(import) => import.run(),
-        Command::Env(env) => env.run(&path),
-        Command::Run(run) => match run.run(&path) {
-            Ok(code) => return code,
-            Err(failure) => Err(failure),
-        },
-        Command::Lock(lock) => match lock.run(&path) {
-            Ok(code) => return code,
-            Err(failure) => Err(failure),
-        },
-        Command::Completions(completions) => completions.run(),
-        Command::Man(man) => man.run(),
-    };
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(),
+    match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => arguments.run().unwrap_or_else(Failure::report),
+        Err(error) => failure::report_clap_error(&error),
     }
-}
-
-/// Writes to standard output. A reader that is gone (`| head`) is no failure.
-///
-/// # Errors
-/// When the output can't be written for another reason.
-fn print(text: &str) -> Result<(), Failure> {
-    use std::io::Write;
-    let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
-            Err(Failure::io(format!("cannot write to standard output: {error}")))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Writes one JSON document.
-///
-/// # Errors
-/// As [`print`].
-fn print_json(rows: &[impl serde::Serialize]) -> Result<(), Failure> {
-    let text = serde_json::to_string_pretty(rows).map_err(|error| Failure::bug(error.to_string()))?;
-    print(&format!("{text}\n"))
 }

@@ -1,55 +1,57 @@
+//! Lays out text tables for a terminal or a pipe.
+
 use std::io::IsTerminal;
 use std::os::fd::AsFd;
 
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, presets};
 use rustix::termios::tcgetwinsize;
 
-/// What becomes of a column where the terminal is too narrow for all.
+/// How a column behaves when the table is wider than the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fit {
-    /// It is never broken over lines: an instant, a number.
+    /// Never wrapped. For times and numbers.
     Whole,
-    /// It is broken over lines.
+    /// Wrapped over several lines.
     Wraps,
-    /// It is left out.
+    /// Omitted.
     IfRoom,
 }
 
-/// A column: its heading, and what becomes of it.
+/// A column's heading and its behavior on a narrow terminal.
 pub(super) type Column<'a> = (&'a str, Fit);
 
-/// The terminal's width in columns; `None` where standard output is something else.
+/// Returns the terminal's width in columns, or `None` if standard output is not a terminal.
 pub(super) fn width() -> Option<usize> {
     width_of(&std::io::stdout())
 }
 
-/// The same of another stream.
+/// Like [`width`], for any stream.
 pub(super) fn width_of(stream: &(impl IsTerminal + AsFd)) -> Option<usize> {
-    const LEAST: usize = 80;
+    const MIN_WIDTH: usize = 80;
     if !stream.is_terminal() {
         return None;
     }
-    let typed = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
-    let width = typed.or_else(|| tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col)));
-    Some(width.unwrap_or(LEAST).max(LEAST))
+    let from_env = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
+    let width = from_env.or_else(|| tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col)));
+    Some(width.unwrap_or(MIN_WIDTH).max(MIN_WIDTH))
 }
 
-/// A table for people: a heading and no lines. Without a width each row is one line, for `grep`, and
-/// has no empty cell, for `awk`.
+/// Formats a table with a header and no borders. Without a `width`, each row is one line, for `grep`. Empty cells are
+/// shown as `-`, for `awk`.
 pub(super) fn table(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -> String {
     let lines = lay_out(columns, rows, None);
     let Some(width) = width.filter(|width| lines.iter().any(|line| line.chars().count() > *width)) else {
-        return joined(&lines);
+        return join_lines(&lines);
     };
     let kept: Vec<bool> = columns.iter().map(|(_, fit)| *fit != Fit::IfRoom).collect();
     let keep =
         |row: &[String]| row.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(cell, _)| cell.clone()).collect();
     let rows: Vec<Vec<String>> = rows.iter().map(|row| keep(row)).collect();
     let columns: Vec<Column<'_>> = columns.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(c, _)| *c).collect();
-    joined(&lay_out(&columns, &rows, Some(width)))
+    join_lines(&lay_out(&columns, &rows, Some(width)))
 }
 
-fn joined(lines: &[String]) -> String {
+fn join_lines(lines: &[String]) -> String {
     format!("{}\n", lines.join("\n"))
 }
 
@@ -62,10 +64,10 @@ fn lay_out(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -
         table.set_width(u16::try_from(width).unwrap_or(u16::MAX));
     }
     for row in rows {
-        table.add_row(row.iter().map(|cell| shown(cell)));
+        table.add_row(row.iter().map(|cell| format_cell(cell)));
     }
-    for (at, (_, fit)) in columns.iter().enumerate() {
-        if let Some(column) = table.column_mut(at) {
+    for (index, (_, fit)) in columns.iter().enumerate() {
+        if let Some(column) = table.column_mut(index) {
             column.set_padding((0, 2));
             if *fit == Fit::Whole && width.is_some() {
                 column.set_constraint(ColumnConstraint::ContentWidth);
@@ -75,8 +77,7 @@ fn lay_out(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -
     table.lines().map(|line| line.trim_end().to_owned()).collect()
 }
 
-/// A cell on one line.
-fn shown(cell: &str) -> String {
+fn format_cell(cell: &str) -> String {
     match cell {
         "" => "-".to_owned(),
         cell => cell.chars().map(|c| if c.is_control() { ' ' } else { c }).collect(),
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn at_80_columns_long_names_and_reasons_wrap_and_no_instant_is_broken() {
+    fn long_cells_wrap_at_80_columns_but_times_do_not() {
         let job = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
         let why = "could not be started: /usr/local/bin/copy-warehouse: No such file or directory (os error 2)";
         let text = table(&COLUMNS, &[row(job, why), row("b", "")], Some(80));
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_room_stays_on_one_line() {
+    fn a_row_that_fits_stays_on_one_line() {
         let text = table(&COLUMNS, &[row("a", "drained")], Some(100));
         assert_eq!(text.lines().count(), 2, "{text}");
         assert!(text.contains(ID), "{text}");

@@ -1,0 +1,158 @@
+//! `cronlatch cancel`: cancels a run, or withdraws a manual trigger that no host has claimed.
+
+use std::path::Path;
+use std::time::Duration;
+
+use chrono::Utc;
+use clap::Args;
+
+use crate::cli::lookup::{no_run_or_job, single_run};
+use crate::cli::process::requester;
+use crate::cli::{Database, Failure, print, when};
+use crate::job::JobName;
+use crate::operator::fate::why;
+use crate::operator::history::{Found, find, is_part_of, newest_of, open_runs, run_of};
+use crate::operator::stopping::cancel_in_words;
+use crate::operator::{reason, stopping};
+use crate::store::{Cancel as Cancellation, CancelAsked, OpenStart, RunRow, SharedStore, StoreError};
+use crate::trigger::{RunId, RunState};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch cancel backup                            # Cancel a job's current run
+  cronlatch cancel a390bfce --reason \"hangs\" --wait  # Cancel one run and wait for it to end")]
+pub(super) struct Cancel {
+    /// A job name or an ID. A job name cancels its active run, otherwise its waiting run, otherwise its pending
+    /// request. An ID can be shortened to at least six hex digits from its start or end
+    #[arg(value_name = "RUN")]
+    run: String,
+    /// Reason for the cancellation, recorded in the history
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: Option<String>,
+    /// Wait until the run has ended
+    #[arg(long)]
+    wait: bool,
+}
+
+impl Cancel {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        let cancellation = Cancellation { by: requester(), reason: self.reason.clone() };
+        let run = match self.find_target(&db)? {
+            CancelTarget::Run(run) => *run,
+            CancelTarget::Request(open) => match withdraw_request(&db, &open, cancellation.clone())? {
+                Some(run) => db.query(async |store| run_of(store, run).await)?.ok_or_else(|| run_was_pruned(&open))?,
+                None => {
+                    let (job, at) = (&open.job, when::people(open.made_at));
+                    return print(&format!(
+                        "Cancelled the request for job {job} made at {at}. No host had claimed it.\n"
+                    ));
+                }
+            },
+        };
+        let reply = db.query(async |store| store.request_cancel(run.run, &cancellation).await)?;
+        if self.wait && reply == CancelAsked::Asked {
+            let name = format!("{} ({} at {})", run.run, run.job, when::people(run.scheduled_at));
+            let finished = db.query(async |store| wait_until_finished(store, &run).await)?;
+            let outcome =
+                finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_outcome);
+            return print(&format!("Run {name} has ended: {outcome}.\n"));
+        }
+        print(&format!("{}\n", cancel_in_words(&run, reply)?))
+    }
+
+    fn find_target(&self, db: &Database) -> Result<CancelTarget, Failure> {
+        let input = self.run.as_str();
+        let runs = db.query_checked(async |store| find_job_runs(store, input).await)?;
+        let all_finished = matches!(runs, JobRuns::AllFinished);
+        let found = match runs {
+            JobRuns::Open(found) => found,
+            JobRuns::AllFinished => Found::None,
+            JobRuns::Unknown => db.query(async |store| find(store, input).await)?,
+        };
+        if let (Found::None, Some(open)) = (&found, find_request(db, input)?) {
+            return Ok(CancelTarget::Request(Box::new(open)));
+        }
+        if all_finished {
+            return Err(Failure::nothing_to_do(format!("nothing to cancel: job {input} has no active or waiting run")));
+        }
+        let run = single_run(found, input, || no_run_or_job(db, input))?;
+        Ok(CancelTarget::Run(Box::new(run)))
+    }
+}
+
+enum CancelTarget {
+    Run(Box<RunRow>),
+    /// A manual trigger that no host has claimed.
+    Request(Box<OpenStart>),
+}
+
+fn run_was_pruned(OpenStart { job, .. }: &OpenStart) -> Failure {
+    Failure::nothing_to_do(format!("cannot cancel the requested run of job {job}: it is no longer in the history"))
+}
+
+/// The result of reading the argument as a job name, which takes precedence over part of an ID.
+enum JobRuns {
+    Open(Found),
+    /// The job has runs, but all of them have finished.
+    AllFinished,
+    /// The history has no such job.
+    Unknown,
+}
+
+/// Finds the job's active runs or, if there are none, its waiting runs.
+async fn find_job_runs(store: &SharedStore, input: &str) -> Result<JobRuns, StoreError> {
+    let Ok(job) = JobName::new(input) else { return Ok(JobRuns::Unknown) };
+    let open = open_runs(store, Some(&job)).await?;
+    let (waiting, active): (Vec<_>, Vec<_>) = open.into_iter().partition(|run| run.state == RunState::Waiting);
+    let open = if active.is_empty() { waiting } else { active };
+    if !open.is_empty() {
+        return Ok(JobRuns::Open(open.into()));
+    }
+    Ok(if newest_of(store, &job).await?.is_some() { JobRuns::AllFinished } else { JobRuns::Unknown })
+}
+
+/// Waits until the run has finished. Returns `None` if it was pruned in the meantime.
+async fn wait_until_finished(store: &SharedStore, run: &RunRow) -> Result<Option<RunRow>, StoreError> {
+    loop {
+        match run_of(store, run.run).await? {
+            Some(row) if !row.state.is_final() => tokio::time::sleep(POLL_INTERVAL).await,
+            row => return Ok(row),
+        }
+    }
+}
+
+fn describe_outcome(row: &RunRow) -> String {
+    match why(row, Utc::now()) {
+        // "cancelled by ..." already names the state.
+        Some(why) if why.starts_with(row.state.as_str()) => why,
+        Some(why) => format!("{} ({why})", row.state),
+        None => row.state.to_string(),
+    }
+}
+
+/// Finds a pending request by its job's name or by part of its ID. Fails if several match.
+fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure> {
+    let mut pending = db.query(async |store| store.open_starts().await)?;
+    let is_job_name = pending.iter().any(|request| request.job == input);
+    pending.retain(|request| if is_job_name { request.job == input } else { is_part_of(input, request.request) });
+    match pending.as_slice() {
+        [] | [_] => Ok(pending.pop()),
+        several => {
+            let line = |request: &OpenStart| {
+                format!("\n  {}  {}, requested at {}", request.request, request.job, when::people(request.made_at))
+            };
+            let lines: String = several.iter().map(line).collect();
+            Err(Failure::usage(format!("{input:?} matches several pending requests; specify one by its ID:{lines}")))
+        }
+    }
+}
+
+/// Withdraws a request. Returns the run if a host has claimed the request in the meantime.
+fn withdraw_request(db: &Database, request: &OpenStart, cancel: Cancellation) -> Result<Option<RunId>, Failure> {
+    let name = JobName::new(request.job.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
+    let job = db.config().job(&name);
+    db.query(async |store| stopping::take_back(store, request, &name, job, cancel).await)
+}

@@ -1,0 +1,96 @@
+//! `cronlatch check`: validates the configuration and describes each job.
+
+use std::path::Path;
+
+use clap::Args;
+use serde_json::json;
+
+use crate::cli::{Failure, print, print_json};
+use crate::clock::{counted, human};
+use crate::config::{self, InWords, Loaded, Problem, Settings};
+use crate::job::OnLeaseLost;
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch check
+  cronlatch check --config ./cronlatch.toml
+  cronlatch check --json")]
+pub(super) struct Check {
+    /// Print errors, warnings and job schedule descriptions as a JSON array
+    #[arg(long)]
+    json: bool,
+}
+
+impl Check {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let loaded = config::check(path);
+        if self.json {
+            let problems = loaded.problems.iter().map(|problem| problem_json(problem, "error"));
+            let warnings = loaded.warnings.iter().map(|warning| problem_json(warning, "warning"));
+            let descriptions = loaded.words.iter().map(description_json);
+            print_json(&problems.chain(warnings).chain(descriptions).collect::<Vec<_>>())?;
+        } else {
+            let problems = loaded.problems.iter().map(|problem| format!("{problem}\n"));
+            let warnings = loaded.warnings.iter().map(|warning| format!("warning: {warning}\n"));
+            // Descriptions of valid jobs would bury the problems.
+            let descriptions = loaded.words.iter().filter(|_| loaded.problems.is_empty());
+            let descriptions = descriptions.map(|description| format!("{}: {}\n", description.job, description.words));
+            print(&problems.chain(warnings).chain(descriptions).collect::<String>())?;
+        }
+        if !loaded.problems.is_empty() {
+            let problems = counted(loaded.problems.len(), "problem");
+            return Err(Failure::config(format!("found {problems} in the configuration")));
+        }
+        match &loaded.settings {
+            Some(settings) if !self.json => print(&summary(path, &loaded, settings)),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
+    let jobs = counted(loaded.jobs.len(), "job");
+    let warnings = match loaded.warnings.len() {
+        0 => String::new(),
+        number => format!(", {}", counted(number, "warning")),
+    };
+    format!("{}: {jobs}, no problems{warnings}\n{}\n", path.display(), outage_tolerance(loaded, settings))
+}
+
+/// States the longest database outage that every job survives. Names the limiting job if it overrides the timing.
+fn outage_tolerance(loaded: &Loaded, settings: &Settings) -> String {
+    let stoppable =
+        loaded.jobs.iter().filter(|job| job.enabled && job.on_lease_lost == OnLeaseLost::Kill && !job.runs_alone());
+    let weakest = stoppable.min_by_key(|job| job.timing.survived_outage());
+    let timing = weakest.map_or(settings.lock, |job| job.timing);
+    let limit = weakest.filter(|_| timing != settings.lock).map(|job| format!(" (limited by {})", job.name));
+    let outage = human(timing.survived_outage());
+    format!("Running jobs survive a database outage of up to {outage}{}.", limit.unwrap_or_default())
+}
+
+fn problem_json(problem: &Problem, severity: &str) -> serde_json::Value {
+    json!({
+        "severity": severity,
+        "file": problem.file.display().to_string(),
+        "line": problem.position.map(|position| position.line),
+        "column": problem.position.map(|position| position.column),
+        "key": problem.key,
+        "value": problem.value,
+        "wrong": problem.wrong,
+        "remedy": problem.remedy,
+        "problem": problem.to_string(),
+    })
+}
+
+fn description_json(description: &InWords) -> serde_json::Value {
+    json!({
+        "severity": "info",
+        "file": description.file.display().to_string(),
+        "line": description.position.map(|position| position.line),
+        "column": description.position.map(|position| position.column),
+        "key": description.key,
+        "value": description.value,
+        "job": description.job.as_str(),
+        "words": description.words,
+    })
+}

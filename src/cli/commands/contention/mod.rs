@@ -1,0 +1,151 @@
+//! `cronlatch contention`: reports who held each lock, for how long, and which triggers it blocked. The data comes from
+//! the database or from the hosts' logs.
+
+mod json;
+mod logs;
+mod text;
+
+use std::path::{Path, PathBuf};
+
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
+use clap::Args;
+
+use crate::cli::args::resolve_time;
+use crate::cli::lookup::require_lock;
+use crate::cli::table::width;
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::contention::{LockReport, Tally, Window};
+use crate::job::instant::{Side, Typed, typed};
+use crate::lock::Resource;
+use crate::operator::did_you_mean;
+use crate::{config, store};
+
+/// The number of bars in a sparkline.
+const SPARKLINE_BARS: u32 = 24;
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Use this command to find which job blocked another. Locks that blocked the most
+triggers are listed first. A job's default lock is named job:NAME.
+
+Examples:
+  cronlatch contention
+  cronlatch contention job:backup --since 7d
+  cronlatch contention --from-log web-1.log web-2.log
+  cronlatch contention --from-journal --since 2h --json")]
+pub(super) struct Contention {
+    /// Show only this lock [default: all locks]
+    #[arg(conflicts_with = "lock")]
+    resource: Option<String>,
+    /// Show only this lock (same as the RESOURCE argument)
+    #[arg(long, value_name = "RESOURCE")]
+    lock: Option<String>,
+    /// Show activity since a time, a date or a duration ago, such as 2h [default: 24h, or all with `--from-log`]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    since: Option<Typed>,
+    /// Read JSON log files from one or more hosts instead of the database. Use `-` for standard input
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "from_journal")]
+    from_log: Vec<PathBuf>,
+    /// Read this host's systemd journal instead of the database
+    #[arg(long)]
+    from_journal: bool,
+    /// Print a JSON array with one object per lock instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+/// The lock activity of one period.
+struct Activity {
+    tally: Tally,
+    window: Window,
+    source: &'static str,
+    /// `None` if the activity was read from logs.
+    db: Option<Database>,
+}
+
+impl Activity {
+    /// The first line of the report: its period and source.
+    fn heading(&self) -> String {
+        let (Window { from, to, .. }, source) = (self.window, self.source);
+        let since = when::people(from);
+        if self.db.is_some() {
+            return format!("Lock activity in {source} since {since} ({}).\n", when::relative(from, to));
+        }
+        let until = when::people(to);
+        format!(
+            "Lock activity in {source} from {since} to {until}.\n\
+             Times marked \"ago\" count back from the end of this period.\n"
+        )
+    }
+
+    /// Fails if the source does not know the lock.
+    fn require(&self, lock: &Resource, path: &Path) -> Result<(), Failure> {
+        if let Some(db) = &self.db {
+            return require_lock(db, lock, path);
+        }
+        let known: Vec<_> = self.tally.locks().collect();
+        if known.contains(&lock.as_str()) {
+            return Ok(());
+        }
+        let (source, suggestion) = (self.source, did_you_mean(lock.as_str(), known));
+        Err(Failure::usage(format!("no lock {:?} in {source}{suggestion}", lock.as_str())))
+    }
+}
+
+impl Contention {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let lock = self.resource.as_deref().or(self.lock.as_deref()).map(Resource::new).transpose();
+        let lock = lock.map_err(|error| Failure::usage(error.to_string()))?;
+        let activity = if self.from_journal {
+            let since = self.since(configured_zone(path))?;
+            log_activity(since, logs::read_journal(since.unwrap_or_else(a_day_ago))?, "the journal")
+        } else if !self.from_log.is_empty() {
+            log_activity(self.since(configured_zone(path))?, logs::read_files(&self.from_log)?, "the logs")
+        } else {
+            self.database_activity(path, lock.as_ref())?
+        };
+        let is_selected = |report: &LockReport| lock.as_ref().is_none_or(|lock| lock.as_str() == report.lock);
+        let reports: Vec<_> = activity.tally.reports(activity.window).into_iter().filter(is_selected).collect();
+        if let (Some(lock), []) = (&lock, reports.as_slice()) {
+            activity.require(lock, path)?;
+        }
+        if self.json {
+            let objects: Vec<_> = reports.iter().map(|report| json::report_json(report, activity.window)).collect();
+            return print_json(&objects);
+        }
+        print(&text::render(&reports, activity.window, &activity.heading(), width()))
+    }
+
+    fn database_activity(&self, path: &Path, lock: Option<&Resource>) -> Result<Activity, Failure> {
+        let db = Database::open(path)?;
+        let from = self.since(db.timezone())?.unwrap_or_else(a_day_ago);
+        let (uses, holds) = db.query_checked(async |store| {
+            Ok((store.lock_uses(from, lock).await?, store.lock_holds(from, lock).await?))
+        })?;
+        let tally = store::tally(uses, holds);
+        let to = Utc::now().max(from);
+        Ok(Activity { tally, window: Window { from, to, parts: SPARKLINE_BARS }, source: "the database", db: Some(db) })
+    }
+
+    fn since(&self, zone: Tz) -> Result<Option<DateTime<Utc>>, Failure> {
+        resolve_time("--since", self.since.as_ref(), zone, Utc::now(), Side::Past)
+    }
+}
+
+/// The period ends at the last event in the logs, not at the current time.
+fn log_activity(since: Option<DateTime<Utc>>, events: logs::LogEvents, source: &'static str) -> Activity {
+    let (first, last) = events.span.unwrap_or_else(|| (a_day_ago(), Utc::now()));
+    let from = since.unwrap_or(first);
+    let window = Window { from, to: last.max(from), parts: SPARKLINE_BARS };
+    Activity { tally: events.tally, window, source, db: None }
+}
+
+/// Returns the `[daemon]` time zone, or UTC, because logs can be read without a configuration.
+fn configured_zone(path: &Path) -> Tz {
+    config::load(path).settings.map_or(Tz::UTC, |settings| settings.daemon.timezone)
+}
+
+fn a_day_ago() -> DateTime<Utc> {
+    Utc::now() - TimeDelta::days(1)
+}

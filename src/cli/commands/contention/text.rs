@@ -1,0 +1,141 @@
+//! The text output of `contention`.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+
+use crate::cli::output::time_with_age;
+use crate::cli::table::{Column, Fit, table};
+use crate::cli::wrap::{LabeledLine, wrap_line};
+use crate::clock::{counted, human};
+use crate::contention::{Blocker, HeldOffTrigger, LockReport, Spread, Window, bar, fates, spark_line, times, who};
+
+/// The table of locks without contention.
+const UNCONTENDED: [Column<'static>; 6] = [
+    ("LOCK", Fit::Wraps),
+    ("ACQUIRED", Fit::Whole),
+    ("MEDIAN", Fit::Whole),
+    ("P99", Fit::Whole),
+    ("MAX", Fit::Whole),
+    ("USAGE", Fit::Whole),
+];
+
+/// The most trigger groups, lost runs and hosts listed per lock. `--json` lists all.
+const MAX_LISTED: usize = 5;
+
+const BAR_WIDTH: usize = 20;
+
+pub(super) fn render(reports: &[LockReport], window: Window, heading: &str, width: Option<usize>) -> String {
+    let mut text = heading.to_owned();
+    if reports.is_empty() {
+        return text + "\nNo lock was held and no trigger was blocked.\n";
+    }
+    let (contended, uncontended): (Vec<_>, Vec<_>) = reports.iter().partition(|report| is_contended(report));
+    for report in contended {
+        text.push('\n');
+        text.push_str(&lock_section(report, window, width));
+    }
+    if !uncontended.is_empty() {
+        let rows: Vec<_> = uncontended.into_iter().map(cells).collect();
+        text.push_str("\nLocks that blocked no triggers (MEDIAN, P99 and MAX are hold times):\n");
+        text.push_str(&table(&UNCONTENDED, &rows, width));
+    }
+    text
+}
+
+/// Returns whether the lock gets its own section instead of a table row.
+fn is_contended(report: &LockReport) -> bool {
+    !report.held_off.is_empty() || !report.lost.is_empty() || report.taken_over + report.expired > 0
+}
+
+fn cells(report: &LockReport) -> Vec<String> {
+    let held = |duration| if report.held.count == 0 { String::new() } else { human(duration) };
+    vec![
+        report.lock.clone(),
+        report.grants.to_string(),
+        held(report.held.median),
+        held(report.held.p99),
+        held(report.held.longest),
+        spark_line(&report.parts),
+    ]
+}
+
+/// The report on one lock. Blocked jobs come first because they are what most readers are looking for.
+fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> String {
+    let now = window.to;
+    let blocked = counted(report.held_off.len(), "trigger");
+    let head = format!("Lock {}: acquired {}, {blocked} blocked", report.lock, times(report.grants));
+    let mut lines: Vec<LabeledLine> = vec![(None, head)];
+    lines.extend(blocked_lines(&report.held_off, now));
+    let waited = format!(" ({} waited)", counted(report.waits.count, "trigger"));
+    lines.extend(distribution_line("  wait time", report.waits, &waited));
+    if let Some(holder) = &report.holder {
+        let pid = holder.command.as_ref().and_then(|command| command.pid);
+        let pid = pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
+        let who = who(holder.what().as_deref(), holder.host.as_deref());
+        lines.push((Some("  held by"), format!("{who}{pid} since {}", time_with_age(holder.since, now))));
+    }
+    lines.extend(distribution_line("  hold time", report.held, ""));
+    let percent = (report.share * 100.0).round();
+    let interval = human((window.to - window.from).to_std().unwrap_or_default() / window.parts.max(1));
+    lines.push((Some("  usage"), spark_line(&report.parts)));
+    lines.push((Some(""), format!("Held {percent}% of the time. Each bar covers {interval}.")));
+    let max_grants = report.hosts.first().map_or(1, |host| host.grants);
+    let hosts = report.hosts.iter().take(MAX_LISTED).enumerate().map(|(index, host)| {
+        let bar = bar(host.grants, max_grants, BAR_WIDTH);
+        let label = if index == 0 { "  hosts" } else { "" };
+        (
+            Some(label),
+            format!("{bar:<BAR_WIDTH$}  {}: {}, {} in total", host.host, times(host.grants), human(host.held)),
+        )
+    });
+    lines.extend(hosts);
+    lines.extend(omitted_line(report.hosts.len(), "host"));
+    if report.expired + report.taken_over > 0 {
+        let (leases, takeovers) = (counted(report.expired, "lease"), counted(report.taken_over, "takeover"));
+        lines.push((Some("  expired"), format!("{leases}, {takeovers}")));
+    }
+    lines.extend(report.lost.iter().rev().take(MAX_LISTED).map(|loss| {
+        let who = who(Some(&loss.job), loss.host.as_deref());
+        (Some("  lost run"), format!("{who} at {}: {}, run {}", time_with_age(loss.at, now), loss.reason, loss.run))
+    }));
+    lines.extend(omitted_line(report.lost.len(), "lost run"));
+    lines.iter().map(|line| wrap_line(line, width)).collect()
+}
+
+fn distribution_line(name: &'static str, spread: Spread, suffix: &str) -> Option<LabeledLine> {
+    let Spread { count, median, p99, longest, .. } = spread;
+    let [median, p99, longest] = [median, p99, longest].map(human);
+    (count > 0).then(|| (Some(name), format!("median {median}, p99 {p99}, max {longest}{suffix}")))
+}
+
+fn omitted_line(count: usize, noun: &str) -> Option<LabeledLine> {
+    let more = || counted(count - MAX_LISTED, &format!("more {noun}"));
+    (count > MAX_LISTED).then(|| (Some(""), format!("... and {}. Use `--json` to see all.", more())))
+}
+
+/// Groups blocked triggers by job and holder, and describes each group with its latest trigger.
+fn blocked_lines(all: &[HeldOffTrigger], now: DateTime<Utc>) -> Vec<LabeledLine> {
+    let mut groups: BTreeMap<(&str, String), Vec<&HeldOffTrigger>> = BTreeMap::new();
+    for trigger in all {
+        groups.entry((&trigger.job, trigger.by.in_words())).or_default().push(trigger);
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, triggers)| std::cmp::Reverse(triggers.len()));
+    let count = groups.len();
+    let lines = groups.into_iter().take(MAX_LISTED).flat_map(|((job, by), triggers)| {
+        let head = format!("{job} was blocked {} by {by}: {}", times(triggers.len()), fates(triggers.iter().copied()));
+        let latest = triggers.last().map(|last| (Some(""), describe_latest(last, now)));
+        [(Some("  blocked"), head)].into_iter().chain(latest)
+    });
+    lines.chain(omitted_line(count, "job/holder pair")).collect()
+}
+
+fn describe_latest(last: &HeldOffTrigger, now: DateTime<Utc>) -> String {
+    let Blocker { run, held, left, command, .. } = &last.by;
+    let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
+    let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();
+    let held = held.map(|held| format!(", lock held for {}", human(held))).unwrap_or_default();
+    let left = left.map(|left| format!(", {} left on the lease", human(left))).unwrap_or_default();
+    format!("most recently at {}{run}{held}{left}", time_with_age(last.at, now))
+}

@@ -1,0 +1,178 @@
+//! `cronlatch daemon`: builds the daemon from the configuration and runs it until it stops or is upgraded.
+//!
+//! This is the composition root. It opens the stores, starts the HTTP server, and turns signals into control messages
+//! and reloads. On an upgrade it shuts the runtime down and executes the new binary. If that fails, it starts a new
+//! daemon from the same handover state.
+
+mod http_server;
+mod options;
+mod reload;
+
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::path::Path;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::sync::{Notify, mpsc};
+
+use self::http_server::HttpTask;
+use self::reload::{LoadedJobs, Reloader};
+use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options};
+use crate::cli::process::{block_on_workers, own_executable};
+use crate::cli::{Failure, internal_error, print_notice};
+use crate::config::{self, DatabaseUrl, Loaded, Settings};
+use crate::daemon::{Daemon, Departure, Left, Order, Plan, State};
+use crate::shim::{self, Executable, Legacy, Signals};
+use crate::store::{OpenOptions, SharedStore};
+use crate::{events, store, telemetry};
+
+pub(super) use options::{describe_database, state_dir};
+
+pub(super) fn run(path: &Path) -> Result<(), Failure> {
+    // These come first: inherited descriptors have no owner yet, and every later thread must block the signals.
+    let mut handover = shim::inherited().map_err(|error| {
+        Failure::bug(format!("cannot read the previous version's handover state, so its jobs will be stopped: {error}"))
+    })?;
+    Signals::block().map_err(internal_error("cannot block signals"))?;
+    // Opened early because a package upgrade can replace the file at any time.
+    let executable = own_executable()?;
+    let loaded = config::load_to_run(path);
+    let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
+        return Err(startup_failure(&loaded));
+    };
+    // After an upgrade the daemon has running jobs, and offline jobs do not need the database.
+    if handover.is_none() && !loaded.jobs.iter().any(|job| job.runs_alone()) {
+        require_access(&settings.database.url)?;
+    }
+    let log = telemetry::start(options::log_format(&settings)?, settings.log.level.as_str());
+    let log = log.map_err(|error| Failure::config(error.to_string()))?;
+    // A panicking task is a bug, and operators look for it in the log.
+    std::panic::set_hook(Box::new(|panic| events::daemon_panicked(&panic.to_string())));
+    for problem in &loaded.problems {
+        events::schedule_problem(&problem.to_string());
+    }
+    let jobs = LoadedJobs::new(loaded);
+    shim::give_memory_back();
+    let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
+    let result = loop {
+        match block_on_workers(workers, serve(path, &settings, &jobs, &executable, handover.take())) {
+            Ok(Left::Stopped) => break Ok(()),
+            Ok(Left::Departs(departure)) => handover = Some(exec_new_binary(*departure, &log)),
+            Err(failure) => break Err(failure),
+        }
+    };
+    let dropped = log.dropped_lines();
+    log.finish();
+    if dropped > 0 {
+        let lines = crate::clock::counted(dropped, "log line");
+        print_notice(&format!("dropped {lines} because the log destination was too slow or not writable"));
+    }
+    result
+}
+
+/// Builds a daemon, from the handover state if there is one, and runs it until it stops or is ready to upgrade.
+async fn serve(
+    path: &Path,
+    settings: &Settings,
+    jobs: &LoadedJobs,
+    executable: &Executable,
+    mut handover: Option<Legacy<State>>,
+) -> Result<Left, Failure> {
+    let plan = jobs.plan.borrow().clone();
+    let (store, http_store) = open_stores(settings, &plan)?;
+    let server = http_server::bind(settings, handover.as_mut())?;
+    let executable = executable.copy().map_err(internal_error("cannot duplicate the executable's file descriptor"))?;
+    let options = options::daemon_options(path, settings);
+    let daemon = match handover {
+        None => Daemon::new(options, store, plan, executable)?,
+        Some(handover) => Daemon::again(options, store, plan, executable, handover)?,
+    };
+    let http = server.zip(http_store).map(|(server, store)| HttpTask::spawn(server, store, settings, &daemon));
+
+    let (control_sender, control) = mpsc::channel(8);
+    let (plan_sender, plans) = mpsc::channel(8);
+    let signals = Signals::listen().map_err(internal_error("cannot listen for signals"))?;
+    let reload_requested = Notify::new();
+    let (systemd, config_valid) = (daemon.manager(), daemon.files_fit());
+    config_valid.set(jobs.is_config_valid.get());
+    let reloader = Reloader { path, settings, jobs, systemd: &systemd, config_valid: &config_valid };
+    let mut exit = tokio::select! {
+        // The daemon is polled first, because a signal that is read after it has handed over would be lost.
+        biased;
+        exit = daemon.run(control, plans) => exit.map_err(Failure::from),
+        result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
+        () = reloader.run(&reload_requested, plan_sender) => Ok(Left::Stopped),
+    };
+    jobs.is_config_valid.set(config_valid.get());
+    if let Some(http) = http {
+        http.shut_down(exit.as_mut().ok()).await;
+    }
+    exit
+}
+
+/// Fails if the SQLite files exist but this user cannot access them. A missing or unwritable directory may be a file
+/// system that is not mounted yet, so the daemon waits for that.
+fn require_access(url: &DatabaseUrl) -> Result<(), Failure> {
+    match url.sqlite_path().map(store::check_sqlite_files) {
+        Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => Err(Failure::config(error.to_string())),
+        _ => Ok(()),
+    }
+}
+
+/// Executes the new binary. Returns only on failure, with the state from which this process resumes.
+fn exec_new_binary(departure: Departure, log: &telemetry::Log) -> Legacy<State> {
+    if !log.flush() {
+        events::daemon_upgrade_refused("cannot flush the log, so queued log lines would be lost");
+        return departure.stay();
+    }
+    let (error, handover) = departure.take_over();
+    events::daemon_upgrade_refused(&format!("cannot execute the new binary: {error}"));
+    handover
+}
+
+fn startup_failure(loaded: &Loaded) -> Failure {
+    let mut lines: Vec<_> = loaded.problems.iter().map(ToString::to_string).collect();
+    lines.push("cannot start the daemon: the configuration is invalid; fix it and run `cronlatch check`".to_owned());
+    Failure::config(lines.join("\n"))
+}
+
+/// Opens the daemon's store and, if HTTP is enabled, a second one so that requests cannot use up the connections that
+/// renewals need.
+fn open_stores(settings: &Settings, plan: &Plan) -> Result<(SharedStore, Option<SharedStore>), Failure> {
+    // A renewal has to finish within the time that the job with the shortest heartbeat allows.
+    let job_timeouts = plan.jobs().map(|job| job.timing.call_timeout());
+    let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
+    let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout, IfMissing::Create)?;
+    let options = OpenOptions { listens: true, ..options };
+    let Some(http) = &settings.http else { return Ok((store::open(&options)?, None)) };
+    let http_options = OpenOptions {
+        max_connections: http.max_connections,
+        listens: false,
+        heartbeat_timeout: CALL_TIMEOUT,
+        ..options.clone()
+    };
+    let (store, http_store) = store::open_pair(&options, &http_options)?;
+    Ok((store, Some(http_store)))
+}
+
+/// Turns signals into control messages until dropped. A reload is only requested here, so that reading the files cannot
+/// delay a SIGTERM.
+async fn handle_signals(
+    signals: Signals,
+    reload: &Notify,
+    control: mpsc::Sender<Order>,
+) -> Result<Infallible, Failure> {
+    loop {
+        let signal = signals.next().await.map_err(internal_error("cannot receive signals"))?;
+        // Send errors are ignored: the channel is full or closed only while the daemon shuts down.
+        match signal {
+            Signal::SIGHUP => reload.notify_one(),
+            // These never wait for space in the channel, which could also delay a SIGTERM.
+            Signal::SIGUSR1 => control.try_send(Order::State).ok().unwrap_or_default(),
+            Signal::SIGUSR2 => control.try_send(Order::Upgrade).ok().unwrap_or_default(),
+            Signal::SIGINT => control.send(Order::Stop("SIGINT")).await.ok().unwrap_or_default(),
+            _ => control.send(Order::Stop("SIGTERM")).await.ok().unwrap_or_default(),
+        }
+    }
+}

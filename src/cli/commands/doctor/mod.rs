@@ -1,0 +1,101 @@
+//! `cronlatch doctor`: checks everything that a daemon on this host depends on and prints one line per check.
+//!
+//! Each module reads some state and turns it into findings. The only change to the database is a test lock.
+
+mod database;
+mod files;
+mod finding;
+mod fleet;
+mod host;
+mod postgres;
+mod sqlite;
+mod time_zones;
+
+use std::path::Path;
+
+use clap::Args;
+
+use self::finding::{Finding, Status, sentence};
+use crate::cli::database::{IfMissing, open_store};
+use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::{Failure, print, print_json};
+use crate::clock::counted;
+use crate::config::{self, Loaded};
+
+const COLUMNS: [Column<'static>; 3] = [("STATE", Fit::Whole), ("CHECK", Fit::Whole), ("DETAILS", Fit::Wraps)];
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Run this command as the user that the daemon runs as.
+
+Exit codes:
+  0   No check failed (there may be warnings)
+  69  A database check failed
+  71  A host check failed
+  78  A configuration check failed
+
+Examples:
+  cronlatch doctor
+  cronlatch doctor --config ./cronlatch.toml
+  cronlatch doctor --json | jq '.[] | select(.status != \"ok\")'")]
+pub(super) struct Doctor {
+    /// Print the checks as a JSON array instead of a table
+    #[arg(long)]
+    json: bool,
+}
+
+impl Doctor {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let loaded = config::check(path);
+        let findings = run_checks(path, &loaded);
+        if self.json {
+            print_json(&findings.iter().map(Finding::to_json).collect::<Vec<_>>())?;
+        } else {
+            print(&table(&COLUMNS, &findings.iter().map(Finding::cells).collect::<Vec<_>>(), width()))?;
+        }
+        let failed: Vec<_> = findings.iter().filter(|finding| finding.status == Status::Fail).collect();
+        match failed.first() {
+            None => Ok(()),
+            Some(first) => Err(first.to_failure(format!("{} failed", counted(failed.len(), "check")))),
+        }
+    }
+}
+
+fn run_checks(path: &Path, loaded: &Loaded) -> Vec<Finding> {
+    let mut findings = check_configuration(path, loaded);
+    findings.extend(files::findings(path, loaded));
+    if let Some(settings) = &loaded.settings {
+        let timings = loaded.jobs.iter().map(|job| job.timing).chain([settings.lock]);
+        let timing = timings.min_by_key(|timing| (timing.ttl(), timing.heartbeat())).unwrap_or(settings.lock);
+        if let config::DatabaseUrl::Sqlite(file) = &settings.database.url {
+            findings.extend(sqlite::check_location(file));
+        }
+        match open_store(settings, timing.call_timeout(), IfMissing::Fail) {
+            Ok(store) => findings.extend(database::findings(&store, settings, timing)),
+            // The message includes its own advice, for example for a file on a network file system.
+            Err(failure) => findings.push(Finding::fail("database", sentence(failure.message()), "")),
+        }
+        if findings.iter().any(|finding| finding.check == "schema" && finding.status == Status::Ok) {
+            // A new store, because connections belong to the runtime that opened them.
+            let store = open_store(settings, timing.call_timeout(), IfMissing::Fail);
+            findings.extend(store.ok().and_then(|store| time_zones::check_cluster_rules(&store, loaded)));
+        }
+        findings.extend(host::findings(loaded, settings));
+        findings.push(time_zones::check_host_tzdata(loaded));
+    }
+    findings
+}
+
+fn check_configuration(path: &Path, loaded: &Loaded) -> Vec<Finding> {
+    let problems = loaded.problems.iter().map(|problem| Finding::fail("configuration", problem.to_string(), ""));
+    let mut findings: Vec<_> = problems.collect();
+    if !loaded.warnings.is_empty() {
+        let found = format!("The configuration has {}.", counted(loaded.warnings.len(), "warning"));
+        findings.push(Finding::warn("configuration", found, "Run `cronlatch check` for details."));
+    }
+    if findings.is_empty() {
+        let found = format!("File {} is valid ({}).", path.display(), counted(loaded.jobs.len(), "job"));
+        findings.push(Finding::ok("configuration", found));
+    }
+    findings
+}

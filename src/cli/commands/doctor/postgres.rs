@@ -1,0 +1,115 @@
+//! Checks the version and settings of a PostgreSQL server.
+
+use super::finding::Finding;
+use crate::store::PostgresFacts;
+
+/// PostgreSQL 13.
+const MIN_VERSION: i32 = 130_000;
+
+/// A claim may wait 500 ms for a row lock and 2 s for a migration.
+const MIN_STATEMENT_TIMEOUT_MS: i64 = 5_000;
+
+pub(super) fn findings(facts: &PostgresFacts) -> Vec<Finding> {
+    let checks = [version, pooler, writes, isolation, statement_timeout, durability, privileges];
+    checks.map(|check| check(facts)).to_vec()
+}
+
+fn version(facts: &PostgresFacts) -> Finding {
+    let found = format!("Connected to PostgreSQL {}.", facts.version);
+    if facts.version_number < MIN_VERSION {
+        return Finding::fail("database", found, "Upgrade to PostgreSQL 13 or later.");
+    }
+    Finding::ok("database", found)
+}
+
+fn pooler(facts: &PostgresFacts) -> Finding {
+    if facts.keeps_sessions {
+        return Finding::ok("pooler", "No undeclared transaction pooler detected.");
+    }
+    let found = "Detected a transaction pooler, which switches sessions between transactions.";
+    Finding::fail("pooler", found, "Under [database], set `pooler = true`, and set `direct_url` for migrations.")
+}
+
+fn writes(facts: &PostgresFacts) -> Finding {
+    if facts.is_standby {
+        let found = "The server is a hot standby and does not accept writes.";
+        return Finding::fail("writes", found, "Point `database.url` at the primary.");
+    }
+    if facts.is_read_only {
+        let remedy = "Run `ALTER ROLE ... RESET default_transaction_read_only`, or the same with `ALTER DATABASE`.";
+        return Finding::fail("writes", "`default_transaction_read_only` is on.", remedy);
+    }
+    Finding::ok("writes", "The server is a primary and accepts writes.")
+}
+
+fn isolation(facts: &PostgresFacts) -> Finding {
+    let found = format!("The transaction isolation level is {}.", facts.isolation);
+    if facts.isolation != "read committed" {
+        let remedy = "At this level, concurrent claims cause errors and retries. \
+                      Reset `default_transaction_isolation` for the role or the database.";
+        return Finding::warn("isolation", found, remedy);
+    }
+    Finding::ok("isolation", found)
+}
+
+fn statement_timeout(facts: &PostgresFacts) -> Finding {
+    match facts.statement_timeout_ms {
+        0 => Finding::ok("statement timeout", "No statement timeout is set."),
+        ms if ms < MIN_STATEMENT_TIMEOUT_MS => {
+            let found = format!("`statement_timeout` is {ms} ms, but some of cronlatch's queries can take longer.");
+            Finding::warn("statement timeout", found, "Run `ALTER ROLE ... SET statement_timeout = 0`.")
+        }
+        ms => Finding::ok("statement timeout", format!("`statement_timeout` is {ms} ms.")),
+    }
+}
+
+fn durability(facts: &PostgresFacts) -> Finding {
+    let found = format!("`synchronous_commit` is {}.", facts.synchronous_commit);
+    if facts.synchronous_commit == "off" {
+        let remedy = "A server crash can lose the latest claims. Run `ALTER ROLE ... SET synchronous_commit = on`.";
+        return Finding::warn("durability", found, remedy);
+    }
+    Finding::ok("durability", found)
+}
+
+fn privileges(facts: &PostgresFacts) -> Finding {
+    if facts.missing_rights.is_empty() {
+        return Finding::ok("rights", "The database role has all required privileges.");
+    }
+    let missing = facts.missing_rights.join(", ");
+    let found = format!("The database role lacks these privileges: {missing}.");
+    Finding::fail("rights", found, "Connect as the owner of the tables and `GRANT` them.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::finding::Status;
+    use super::*;
+
+    fn statuses(change: impl FnOnce(&mut PostgresFacts)) -> Vec<(&'static str, Status)> {
+        let mut facts = PostgresFacts {
+            version: "15.6".to_owned(),
+            version_number: 150_006,
+            is_standby: false,
+            is_read_only: false,
+            isolation: "read committed".to_owned(),
+            statement_timeout_ms: 0,
+            synchronous_commit: "on".to_owned(),
+            max_connections: 97,
+            missing_rights: Vec::new(),
+            keeps_sessions: true,
+        };
+        change(&mut facts);
+        let all = findings(&facts).into_iter().map(|finding| (finding.check, finding.status));
+        all.filter(|(_, status)| *status != Status::Ok).collect()
+    }
+
+    #[test]
+    fn each_bad_setting_produces_one_finding() {
+        assert_eq!(statuses(|_| ()), []);
+        assert_eq!(statuses(|facts| facts.version_number = 120_000), [("database", Status::Fail)]);
+        assert_eq!(statuses(|facts| facts.is_standby = true), [("writes", Status::Fail)]);
+        assert_eq!(statuses(|facts| facts.synchronous_commit = "off".to_owned()), [("durability", Status::Warn)]);
+        assert_eq!(statuses(|facts| facts.statement_timeout_ms = 500), [("statement timeout", Status::Warn)]);
+    }
+}

@@ -1,0 +1,118 @@
+//! `cronlatch env`: shows the environment that a job would have on this host.
+
+use std::path::Path;
+
+use chrono::{SubsecRound, Utc};
+use clap::Args;
+use serde_json::json;
+
+use crate::cli::lookup::configured_job;
+use crate::cli::{Failure, print, print_json, print_notice};
+use crate::clock::counted;
+use crate::config;
+use crate::job::{Job, JobName};
+use crate::lock::FencingToken;
+use crate::run::{Marks, request};
+use crate::shim::{Variable, VariableFrom, environment_of};
+use crate::trigger::{Particulars, RunId};
+
+/// Shown instead of a value that may be a secret.
+const MASK: &str = "********";
+
+/// Parts of variable names that usually indicate a secret.
+const SECRET_NAME_PARTS: [&str; 7] = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH", "DSN"];
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch env backup
+  cronlatch env backup --reveal")]
+pub(super) struct Env {
+    /// The job name
+    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
+    job: JobName,
+    /// Show masked values: everything from `env_file`, and `env` values that look like secrets
+    #[arg(long)]
+    reveal: bool,
+    /// Print a JSON array instead of NAME=VALUE lines
+    #[arg(long)]
+    json: bool,
+}
+
+impl Env {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let loaded = config::load(path);
+        let (settings, job) = configured_job(&loaded, &self.job, path)?;
+        let host = &settings.daemon.host;
+        let resource = job.resource_on(host);
+        let identity = Marks {
+            job,
+            run: RunId::generate(),
+            scheduled_at: Utc::now().trunc_subsecs(0),
+            attempt: 1,
+            host,
+            // Lower than any granted token, so a system that checks fencing tokens rejects it.
+            lock: Some((&resource, FencingToken::new(0))),
+            particulars: &Particulars::default(),
+        };
+        let mut variables = environment_of(&request(&identity)).map_err(Failure::host)?;
+        variables.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        let is_masked = |variable: &Variable| !self.reveal && may_be_secret(variable);
+        if self.json {
+            let object = |variable: &Variable| {
+                let masked = is_masked(variable);
+                json!({
+                    "name": variable.name,
+                    "value": (!masked).then_some(&variable.value),
+                    "masked": masked,
+                    "source": source(variable, job),
+                })
+            };
+            return print_json(&variables.iter().map(object).collect::<Vec<_>>());
+        }
+        let line = |variable: &Variable| {
+            let value = if is_masked(variable) { MASK.to_owned() } else { escape_controls(&variable.value) };
+            format!("{}={value}\n", variable.name)
+        };
+        print(&variables.iter().map(line).collect::<String>())?;
+        let masked = variables.iter().filter(|variable| is_masked(variable)).count();
+        if masked > 0 {
+            print_notice(&format!("{} masked; use `--reveal` to show masked values", counted(masked, "value")));
+        }
+        Ok(())
+    }
+}
+
+/// Values from `env_file` are always treated as secrets. Values from `env` are visible to anyone who can read the
+/// configuration, but are masked if they look like secrets, to hide them from onlookers.
+fn may_be_secret(variable: &Variable) -> bool {
+    match variable.from {
+        VariableFrom::Base | VariableFrom::User => false,
+        VariableFrom::EnvFile => true,
+        VariableFrom::Request if is_run_variable(&variable.name) => false,
+        VariableFrom::Request => {
+            let name = variable.name.to_uppercase();
+            let has_userinfo = variable.value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
+            has_userinfo || SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
+        }
+    }
+}
+
+/// Returns whether cronlatch sets the variable to identify the run.
+fn is_run_variable(name: &str) -> bool {
+    name.starts_with("CRONLATCH_")
+}
+
+fn source(variable: &Variable, job: &Job) -> &'static str {
+    match variable.from {
+        VariableFrom::Base => "base",
+        VariableFrom::User => "user",
+        VariableFrom::EnvFile => "env_file",
+        VariableFrom::Request if !is_run_variable(&variable.name) && job.env.contains_key(&variable.name) => "env",
+        VariableFrom::Request => "run",
+    }
+}
+
+fn escape_controls(value: &str) -> String {
+    let escape = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
+    value.chars().map(escape).collect()
+}

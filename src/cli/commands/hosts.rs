@@ -1,0 +1,260 @@
+//! `cronlatch hosts`: lists, drains and undrains hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::cli::process::requester;
+use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::job::RunOn;
+use crate::operator::reason;
+use crate::operator::time_zones::host_versions;
+use crate::store::{Drained, Draining, HostDrain, SharedStore, StoreError};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const COLUMNS: [Column<'static>; 6] = [
+    ("HOST", Fit::Wraps),
+    ("STATE", Fit::Whole),
+    ("SEEN", Fit::Whole),
+    ("RUNNING", Fit::Whole),
+    ("DRAINED", Fit::Wraps),
+    ("VERSION", Fit::Whole),
+];
+
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true)]
+#[command(after_help = "Examples:
+  cronlatch hosts                                          # List the hosts
+  cronlatch hosts drain web-1 --reason \"new disks\" --wait  # Prepare a host for maintenance
+  cronlatch hosts undrain web-1                            # Return it to service")]
+pub(super) struct Hosts {
+    #[command(subcommand)]
+    action: Option<Action>,
+    /// Print a JSON array instead of a table
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Subcommand, Debug)]
+enum Action {
+    /// Stop a host from claiming new runs. Runs in progress continue, and other hosts take over its triggers
+    Drain(Drain),
+    /// Let a drained host claim runs again
+    Undrain {
+        /// The host name, as shown by `hosts`
+        #[arg(value_parser = |name: &str| HostName::new(name))]
+        host: HostName,
+    },
+}
+
+#[derive(Args, Debug)]
+struct Drain {
+    /// The host name, as shown by `hosts`
+    #[arg(value_parser = |name: &str| HostName::new(name))]
+    host: HostName,
+    /// Reason for the drain, shown in `hosts`, `status` and the web UI
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: Option<String>,
+    /// Wait until the host has no active runs
+    #[arg(long)]
+    wait: bool,
+}
+
+/// The state of one host name. `newest` is its most recently seen daemon.
+struct HostState {
+    name: HostName,
+    newest: Option<HostRow>,
+    is_alive: bool,
+    tzdata: Option<String>,
+    running: u64,
+    drain: Option<HostDrain>,
+}
+
+impl Hosts {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        match &self.action {
+            None => self.list(&db),
+            Some(Action::Drain(drain)) => drain.run(&db),
+            Some(Action::Undrain { host }) => undrain(&db, host),
+        }
+    }
+
+    fn list(&self, db: &Database) -> Result<(), Failure> {
+        let known = db.query_checked(read_hosts)?;
+        if self.json {
+            return print_json(&known.iter().map(HostState::to_json).collect::<Vec<_>>());
+        }
+        if known.is_empty() {
+            return print("No hosts are registered.\n");
+        }
+        let now = Utc::now();
+        print(&table(&COLUMNS, &known.iter().map(|host| host.cells(now)).collect::<Vec<_>>(), width()))
+    }
+}
+
+impl Drain {
+    fn run(&self, db: &Database) -> Result<(), Failure> {
+        let known = db.query_checked(read_hosts)?;
+        let Some(host) = known.iter().find(|host| host.name == self.host) else {
+            return Err(unknown_host(&self.host, &known));
+        };
+        let draining = Draining { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
+        let drained = db.query(async |store| store.drain(&draining).await)?;
+        print(&drained_message(&self.host, drained))?;
+        let stranded = jobs_without_fallback(db, host, &known);
+        if !stranded.is_empty() {
+            let jobs = stranded.join(", ");
+            print(&format!("No other live host can take over these jobs, so their triggers may be missed: {jobs}.\n"))?;
+        }
+        let running = self.count_active_runs(db)?;
+        if running > 0 {
+            print(&active_runs_message(running))?;
+        }
+        if self.wait { self.wait(db, running) } else { Ok(()) }
+    }
+
+    fn wait(&self, db: &Database, mut running: u64) -> Result<(), Failure> {
+        while running > 0 {
+            db.sleep(POLL_INTERVAL);
+            running = match self.count_active_runs(db) {
+                // The runs continue during a database outage, so keep waiting.
+                Err(failure) if failure.is_unavailable() => continue,
+                result => result?,
+            };
+        }
+        print(&format!("Host {} has no active runs.\n", self.host))
+    }
+
+    fn count_active_runs(&self, db: &Database) -> Result<u64, Failure> {
+        let active = db.query(async |store| store.under_way().await)?;
+        Ok(active.get(self.host.as_str()).copied().unwrap_or_default())
+    }
+}
+
+fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
+    match db.query_checked(async |store| store.undrain(host).await)? {
+        Some(drain) => {
+            let (since, drained) = (when::people(drain.from), drain.in_words());
+            print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
+        }
+        None => {
+            let known = db.query(read_hosts)?;
+            if known.iter().any(|known| known.name == *host) {
+                return print(&format!("Host {host} is not drained.\n"));
+            }
+            Err(unknown_host(host, &known))
+        }
+    }
+}
+
+/// Returns every host that has a registered daemon or is drained.
+async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, StoreError> {
+    let alive: BTreeSet<InstanceId> = store.hosts().await?.into_iter().map(|host| host.instance).collect();
+    let daemons = store.known_hosts().await?;
+    let mut active = store.under_way().await?;
+    let mut drains: BTreeMap<HostName, HostDrain> =
+        store.drains().await?.into_iter().map(|drain| (drain.host.clone(), drain)).collect();
+    let mut newest: BTreeMap<HostName, HostRow> = BTreeMap::new();
+    for daemon in daemons {
+        if newest.get(&daemon.name).is_none_or(|known| known.seen_at < daemon.seen_at) {
+            newest.insert(daemon.name.clone(), daemon);
+        }
+    }
+    let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).cloned().collect();
+    let versions = host_versions(store).await?;
+    let known = |name: HostName| HostState {
+        tzdata: newest.get(&name).and_then(|host| versions.version_of(host.instance)),
+        is_alive: newest.get(&name).is_some_and(|host| alive.contains(&host.instance)),
+        newest: newest.remove(&name),
+        running: active.remove(name.as_str()).unwrap_or_default(),
+        drain: drains.remove(&name),
+        name,
+    };
+    Ok(names.into_iter().map(known).collect())
+}
+
+impl HostState {
+    fn state(&self) -> &'static str {
+        match (&self.newest, &self.drain) {
+            (_, Some(_)) if self.is_alive => "drained",
+            (_, Some(_)) => "drained, down",
+            (Some(host), None) if self.is_alive && host.draining => "stopping",
+            _ if self.is_alive => "alive",
+            _ => "down",
+        }
+    }
+
+    fn cells(&self, now: DateTime<Utc>) -> Vec<String> {
+        let drained = self.drain.as_ref().map(|drain| {
+            let by = drain.in_words();
+            format!("{} {}", when::relative(drain.from.min(now), now), by.trim_start_matches("drained "))
+        });
+        vec![
+            self.name.to_string(),
+            self.state().to_owned(),
+            self.newest.as_ref().map(|host| when::relative(host.seen_at.min(now), now)).unwrap_or_default(),
+            self.running.to_string(),
+            drained.unwrap_or_default(),
+            self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),
+        ]
+    }
+
+    fn to_json(&self) -> Value {
+        let (newest, drain) = (self.newest.as_ref(), self.drain.as_ref());
+        json!({
+            "host": self.name.as_str(),
+            "alive": self.is_alive,
+            "stopping": newest.is_some_and(|host| self.is_alive && host.draining),
+            "seen_at": newest.map(|host| when::json(host.seen_at)),
+            "running": self.running,
+            "version": newest.map(|host| host.version.as_str()),
+            "tzdata": self.tzdata,
+            "drained": drain.is_some(),
+            "drained_since": drain.map(|drain| when::json(drain.from)),
+            "drained_by": drain.map(|drain| drain.by.as_str()),
+            "drained_reason": drain.and_then(|drain| drain.reason.as_deref()),
+        })
+    }
+}
+
+/// Returns the configured jobs whose triggers no other live, undrained host can take over from `host`.
+fn jobs_without_fallback(db: &Database, host: &HostState, known: &[HostState]) -> Vec<String> {
+    let Some(row) = &host.newest else { return Vec::new() };
+    let is_available = |other: &&HostState| other.is_alive && other.drain.is_none() && other.name != host.name;
+    let others: Vec<&HostRow> = known.iter().filter(is_available).filter_map(|other| other.newest.as_ref()).collect();
+    let jobs = db.config().jobs.iter().filter(|job| {
+        let placement = &job.placement;
+        let elsewhere = || others.iter().any(|other| placement.admits(&other.name, &other.labels));
+        placement.admits(&row.name, &row.labels) && (placement.run_on == RunOn::Every || !elsewhere())
+    });
+    jobs.map(|job| job.name.to_string()).collect()
+}
+
+fn unknown_host(host: &HostName, known: &[HostState]) -> Failure {
+    let names: Vec<_> = known.iter().map(|known| known.name.as_str()).collect();
+    let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    Failure::usage(format!("no host {:?}; known hosts: {known}", host.as_str()))
+}
+
+fn drained_message(host: &HostName, drained: Drained) -> String {
+    let from = when::people(drained.from);
+    match drained.before {
+        true => format!("Host {host} has already been drained since {from}.\n"),
+        false => format!("Host {host} is drained as of {from}. To undo this, run `cronlatch hosts undrain {host}`.\n"),
+    }
+}
+
+fn active_runs_message(running: u64) -> String {
+    match running {
+        1 => "1 run is in progress on that host and will continue.\n".to_owned(),
+        many => format!("{many} runs are in progress on that host and will continue.\n"),
+    }
+}

@@ -1,0 +1,212 @@
+//! `cronlatch locks`: lists the lock holders, or force-releases a lock.
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+
+use crate::cli::database::database_time;
+use crate::cli::lookup::require_lock;
+use crate::cli::process::requester;
+use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::clock::human;
+use crate::lock::Resource;
+use crate::operator::held::Held;
+use crate::operator::reason;
+use crate::operator::releasing::{evicted, release, take_away};
+use crate::store::{Forced, ForcedRelease, Freed, LockRow, SharedStore, StoreError};
+
+const COLUMNS: [Column<'static>; 7] = [
+    ("LOCK", Fit::Wraps),
+    ("JOB OR COMMAND", Fit::Wraps),
+    ("HOST", Fit::Wraps),
+    ("TOKEN", Fit::Whole),
+    ("HELD", Fit::Whole),
+    ("LEFT", Fit::Whole),
+    ("HEARTBEAT", Fit::Whole),
+];
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  cronlatch locks                                                   # All held locks
+  cronlatch locks job:backup                                        # One lock
+  cronlatch locks release job:backup --force --reason \"disk hangs\"  # Force-release a lock")]
+pub(super) struct Locks {
+    #[command(subcommand)]
+    command: Option<LocksCommand>,
+    /// Show only this lock, even if it has expired
+    resource: Option<String>,
+    /// Print a JSON array instead of a table
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum LocksCommand {
+    /// Force-release a lock and stop the run that holds it
+    Release(Release),
+}
+
+impl Locks {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        if let Some(LocksCommand::Release(release)) = &self.command {
+            return release.run(path);
+        }
+        let resource = self.resource.as_deref().map(Resource::new).transpose();
+        let resource = resource.map_err(|error| Failure::usage(error.to_string()))?;
+        let db = Database::open(path)?;
+        let rows = db.query_checked(async |store| {
+            let rows = match &resource {
+                Some(resource) => find_lock(store, resource).await?,
+                // An expired lock has no holder, even though it was never released.
+                None => store.locks().await?.into_iter().filter(LockRow::is_live).collect(),
+            };
+            Held::of(store, rows).await
+        })?;
+        if let (Some(resource), []) = (&resource, rows.as_slice()) {
+            require_lock(&db, resource, path)?;
+        }
+        if self.json {
+            return print_json(&rows.iter().map(to_json).collect::<Vec<_>>());
+        }
+        if rows.is_empty() {
+            let none =
+                resource.map_or_else(|| "No locks are held.".to_owned(), |name| format!("Lock {name} is not held."));
+            return print(&format!("{none}\n"));
+        }
+        print(&table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()))
+    }
+}
+
+/// Finds a lock that is held, or that has expired and has not been taken over.
+async fn find_lock(store: &SharedStore, resource: &Resource) -> Result<Vec<LockRow>, StoreError> {
+    let held = store.lock(resource).await?;
+    if held.is_some() {
+        return Ok(held.into_iter().collect());
+    }
+    Ok(store.locks().await?.into_iter().filter(|row| row.holder.resource == *resource).collect())
+}
+
+fn cells(held: &Held) -> Vec<String> {
+    let row = &held.row;
+    let holder = &row.holder;
+    let left = if row.is_live() { human(holder.remaining) } else { "expired".to_owned() };
+    vec![
+        holder.resource.to_string(),
+        held.what(),
+        held.place().unwrap_or_default().to_owned(),
+        holder.token.to_string(),
+        human(holder.held),
+        left,
+        when::relative(row.renewed_at, database_time(holder)),
+    ]
+}
+
+/// The JSON form of a lock. The field names are a stable interface.
+#[derive(Serialize)]
+struct LockJson<'a> {
+    resource: &'a str,
+    /// Null after a force-release.
+    owner: Option<&'a str>,
+    host: Option<&'a str>,
+    token: i64,
+    state: &'static str,
+    acquired_at: String,
+    renewed_at: String,
+    expires_at: String,
+    held_ms: u128,
+    remaining_ms: u128,
+    run: Option<String>,
+    job: Option<&'a str>,
+    /// The user who force-released the lock.
+    forced_by: Option<&'a str>,
+    user: Option<&'a str>,
+    command: Option<&'a str>,
+    pid: Option<i32>,
+}
+
+fn to_json(Held { row, job, holding }: &Held) -> LockJson<'_> {
+    let command = holding.as_ref();
+    let holder = &row.holder;
+    LockJson {
+        resource: holder.resource.as_str(),
+        owner: holder.owner.forced_by().is_none().then(|| holder.owner.as_str()),
+        host: holder.owner.host(),
+        token: holder.token.get(),
+        state: match row.is_live() {
+            true if holder.owner.forced_by().is_some() => "forced",
+            true => "held",
+            false => "expired",
+        },
+        forced_by: holder.owner.forced_by(),
+        acquired_at: when::json(holder.acquired_at),
+        renewed_at: when::json(row.renewed_at),
+        expires_at: when::json(holder.expires_at),
+        held_ms: holder.held.as_millis(),
+        remaining_ms: holder.remaining.as_millis(),
+        run: holder.run.map(|run| run.to_string()),
+        job: job.as_deref(),
+        user: command.map(|holding| holding.user.as_str()),
+        command: command.map(|holding| holding.command.as_str()),
+        pid: command.and_then(|holding| holding.pid),
+    }
+}
+
+#[derive(Args, Debug)]
+struct Release {
+    /// The lock name, as shown by `locks`
+    #[arg(value_parser = |name: &str| Resource::new(name))]
+    resource: Resource,
+    /// Confirm the release of a lock that another process holds (required)
+    #[arg(long, required = true)]
+    force: bool,
+    /// Reason for the release, recorded in the history
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: String,
+    /// Free the lock immediately, without giving its holder time to stop. UNSAFE: the current and the next holder may
+    /// run at the same time
+    #[arg(long)]
+    now: bool,
+    /// Wait until the lock is free
+    #[arg(long)]
+    wait: bool,
+}
+
+impl Release {
+    fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        let freed = if self.now { Freed::Now } else { Freed::AfterItsHolder };
+        let release = release(self.resource.clone(), requester(), self.reason.clone(), freed);
+        let name = &self.resource;
+        match db.query_checked(async |store| take_away(store, &release).await)? {
+            Forced::Free => {
+                require_lock(&db, name, path)?;
+                return Err(Failure::nothing_to_do(format!("cannot release lock {name}: it is not held")));
+            }
+            Forced::Before { owner, free_at } => {
+                let by = owner.forced_by().unwrap_or(owner.as_str());
+                let at = when::people(free_at);
+                print(&format!("Lock {name} was already force-released by {by}. It will be free by {at}.\n"))?;
+            }
+            Forced::Forced(previous) => print(&evicted(&release, &previous))?,
+        }
+        if !self.wait || self.now {
+            return Ok(());
+        }
+        db.query(async |store| wait_until_free(store, &release).await)?;
+        print(&format!("Lock {name} is free.\n"))
+    }
+}
+
+/// Waits until the tombstone, which blocks the lock while its previous holder stops, is gone.
+async fn wait_until_free(store: &SharedStore, release: &ForcedRelease) -> Result<(), StoreError> {
+    while store.lock(&release.resource).await?.is_some_and(|row| row.holder.owner.forced_by().is_some()) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}

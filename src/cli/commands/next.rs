@@ -1,0 +1,194 @@
+//! `cronlatch next`: shows the upcoming run times of jobs or of a cron expression.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
+use clap::Args;
+use serde_json::json;
+
+use crate::cli::args::resolve_time;
+use crate::cli::failure::invalid_config;
+use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::{Failure, print, print_json, when};
+use crate::config;
+use crate::job::instant::{Side, Typed, typed};
+use crate::job::schedule::{FieldProblem, InvalidSchedule, Reading, Schedule, parse_zone};
+use crate::job::{Job, JobName};
+use crate::operator::did_you_mean;
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch next
+  cronlatch next nightly-backup -n 10
+  cronlatch next --expr '15 2 * * MON-FRI' --timezone Europe/Berlin
+  cronlatch next --expr 'H 3 * * *' --name nightly-backup --from 2027-01-01")]
+pub(super) struct Next {
+    /// Show only this job [default: all enabled jobs]
+    #[arg(conflicts_with = "expr")]
+    job: Option<String>,
+    /// Evaluate this cron expression instead of the configured jobs (repeatable)
+    #[arg(long)]
+    expr: Vec<String>,
+    /// Job name from which `H` in `--expr` is derived
+    #[arg(long, requires = "expr", value_parser = |name: &str| JobName::new(name))]
+    name: Option<JobName>,
+    /// Time zone for `--expr`, `--from` and the output [default: each job's time zone, or UTC with `--expr`]
+    #[arg(long, value_parser = parse_zone)]
+    timezone: Option<Tz>,
+    /// Number of run times to show, from 1 to 10000
+    #[arg(short = 'n', default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    count: u32,
+    /// Show run times after this time: a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02T08:00 or 08:00),
+    /// a date (2026-12-02, meaning midnight) or a duration from now (24h) [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    from: Option<Typed>,
+    /// Show times in UTC
+    #[arg(long)]
+    utc: bool,
+    /// Print a JSON array instead of a table
+    #[arg(long)]
+    json: bool,
+}
+
+/// The schedule of a job or of `--expr`.
+struct NamedSchedule {
+    name: Option<String>,
+    schedule: Schedule,
+    start_delay: Duration,
+}
+
+struct RunTime {
+    name: Option<String>,
+    at: DateTime<Utc>,
+    /// Later than `at` if the job has a splay.
+    starts_at: DateTime<Utc>,
+    zone: Tz,
+}
+
+enum Selection {
+    Schedules(Vec<NamedSchedule>),
+    /// The selected job has no schedule. Contains the explanation.
+    Unscheduled(String),
+}
+
+impl Next {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let selection = if self.expr.is_empty() {
+            self.select_jobs(path)?
+        } else {
+            Selection::Schedules(vec![self.parse_expressions()?])
+        };
+        let now = Utc::now();
+        let times = match selection {
+            Selection::Schedules(schedules) => self.next_times(&schedules, now)?,
+            Selection::Unscheduled(explanation) if !self.json => return print(&explanation),
+            Selection::Unscheduled(_) => Vec::new(),
+        };
+        if self.json {
+            return print_json(&times.iter().map(|time| self.to_json(time)).collect::<Vec<_>>());
+        }
+        if times.is_empty() { print("No runs are scheduled.\n") } else { print(&self.table(times, now)) }
+    }
+
+    fn parse_expressions(&self) -> Result<NamedSchedule, Failure> {
+        let zone = self.timezone.unwrap_or(Tz::UTC);
+        let reading = Reading { job: self.name.as_ref(), ..Reading::in_zone(zone) };
+        let schedule = Schedule::read(&self.expr, &reading).map_err(|error| match &error {
+            InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => Failure::usage(format!(
+                "cannot parse `--expr`: {error} To use `H` here, pass the job name with `--name NAME`."
+            )),
+            _ => Failure::usage(format!("cannot parse `--expr`: {error}")),
+        })?;
+        let name = self.name.as_ref().map(ToString::to_string);
+        Ok(NamedSchedule { name, schedule, start_delay: Duration::ZERO })
+    }
+
+    fn select_jobs(&self, path: &Path) -> Result<Selection, Failure> {
+        let loaded = config::load(path);
+        let is_selected = |name: &str| self.job.as_deref().is_none_or(|job| job == name);
+        let found: Vec<&Arc<Job>> =
+            loaded.jobs.iter().filter(|job| job.enabled && is_selected(job.name.as_str())).collect();
+        match (&self.job, found.as_slice()) {
+            (Some(name), [job]) if job.schedule.is_by_hand() => {
+                let description = job.ticks_in_words();
+                Ok(Selection::Unscheduled(format!("Job {name} has no schedule of its own. It runs {description}.\n")))
+            }
+            (_, [_, ..]) => {
+                let schedules = found.into_iter().filter(|job| !job.schedule.is_by_hand());
+                Ok(Selection::Schedules(schedules.map(|job| NamedSchedule::from_job(job)).collect()))
+            }
+            _ if !loaded.problems.is_empty() => Err(invalid_config(&loaded)),
+            (Some(job), []) => {
+                let suggestion = did_you_mean(job, loaded.jobs.iter().map(|known| known.name.as_str()));
+                Err(Failure::usage(format!("no enabled job named {job:?} in {}{suggestion}", path.display())))
+            }
+            (None, []) => Ok(Selection::Schedules(Vec::new())),
+        }
+    }
+
+    /// Merges the next `count` run times of all schedules in order.
+    fn next_times(&self, schedules: &[NamedSchedule], now: DateTime<Utc>) -> Result<Vec<RunTime>, Failure> {
+        let mut next = BinaryHeap::new();
+        for (index, named) in schedules.iter().enumerate() {
+            let zone = self.timezone.unwrap_or(named.schedule.zone());
+            let from = resolve_time("--from", self.from.as_ref(), zone, now, Side::Future)?.unwrap_or(now);
+            next.extend(named.schedule.next_after(from).map(|at| Reverse((at, index))));
+        }
+        let mut times = Vec::new();
+        for _ in 0..self.count {
+            let Some(Reverse((at, index))) = next.pop() else { break };
+            let named = &schedules[index];
+            next.extend(named.schedule.next_after(at).map(|at| Reverse((at, index))));
+            let zone = if self.utc { Tz::UTC } else { self.timezone.unwrap_or(named.schedule.zone()) };
+            times.push(RunTime { name: named.name.clone(), at, starts_at: at + named.start_delay, zone });
+        }
+        Ok(times)
+    }
+
+    fn table(&self, times: Vec<RunTime>, now: DateTime<Utc>) -> String {
+        let at = common_zone(&times).map_or_else(|| "AT".to_owned(), |zone| format!("AT ({zone})"));
+        let is_splayed = times.iter().any(|time| time.starts_at > time.at);
+        let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Fit::Wraps));
+        let starts: Option<Column<'_>> = is_splayed.then_some(("STARTS", Fit::Whole));
+        let rest = [(at.as_str(), Fit::Whole)].into_iter().chain(starts).chain([("DUE", Fit::Whole)]);
+        let columns: Vec<_> = job.into_iter().chain(rest).collect();
+        let cells = |time: RunTime| {
+            let name = time.name.clone().filter(|_| self.expr.is_empty());
+            let starts = is_splayed.then(|| self.format_time(time.starts_at, time.zone));
+            let shown = [self.format_time(time.at, time.zone)].into_iter().chain(starts);
+            name.into_iter().chain(shown).chain([when::relative(time.at, now)]).collect()
+        };
+        table(&columns, &times.into_iter().map(cells).collect::<Vec<_>>(), width())
+    }
+
+    /// Includes `starts_at` only if a splay delays the start.
+    fn to_json(&self, time: &RunTime) -> serde_json::Value {
+        let local = self.format_time(time.at, time.zone);
+        let mut object = json!({ "job": time.name, "at": when::json(time.at), "local": local });
+        if time.starts_at > time.at {
+            object["starts_at"] = when::json(time.starts_at).into();
+        }
+        object
+    }
+
+    fn format_time(&self, at: DateTime<Utc>, zone: Tz) -> String {
+        if self.utc { when::people(at) } else { when::local(at, zone) }
+    }
+}
+
+impl NamedSchedule {
+    fn from_job(job: &Job) -> Self {
+        Self { name: Some(job.name.to_string()), schedule: job.schedule.clone(), start_delay: job.start_delay }
+    }
+}
+
+/// Returns the time zone if all run times share one.
+fn common_zone(times: &[RunTime]) -> Option<Tz> {
+    let zone = times.first()?.zone;
+    times.iter().all(|time| time.zone == zone).then_some(zone)
+}

@@ -1,0 +1,155 @@
+//! `cronlatch pause` and `cronlatch resume`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use clap::Args;
+
+use crate::cli::args::resolve_time;
+use crate::cli::lookup::unregistered_job;
+use crate::cli::process::requester;
+use crate::cli::{Database, Failure, print, when};
+use crate::job::JobName;
+use crate::job::instant::{Side, Typed, beyond, typed};
+use crate::operator::{pausing, reason};
+use crate::store::{Paused, Pausing, Resumed};
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch pause backup --reason \"disk is full\"  # Until `cronlatch resume backup`
+  cronlatch pause backup report --for 2h          # Two jobs, for two hours
+  cronlatch pause --all --until \"tomorrow 08:00\"  # All jobs, until a given time")]
+pub(super) struct Pause {
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Reason for the pause, shown in `status` and the web UI
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: Option<String>,
+    /// Resume automatically at this time, such as 2026-12-02T08:00:00Z, 08:00 or "tomorrow 08:00". Without an offset,
+    /// the `[daemon]` time zone applies [default: stay paused until resumed]
+    #[arg(long, value_name = "TIME", value_parser = typed, conflicts_with = "for_")]
+    until: Option<Typed>,
+    /// Resume automatically after this duration, such as 2h
+    #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = parse_pause_duration)]
+    duration: Option<Duration>,
+}
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch resume backup
+  cronlatch resume --all")]
+pub(super) struct Resume {
+    #[command(flatten)]
+    jobs: Jobs,
+}
+
+#[derive(Args, Debug)]
+#[group(required = true, multiple = false)]
+struct Jobs {
+    /// One or more job names
+    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
+    names: Vec<JobName>,
+    /// Apply to every job that any host has loaded
+    #[arg(long)]
+    all: bool,
+}
+
+impl Pause {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        let jobs = match self.jobs.all {
+            true => db.query_checked(async |store| store.job_names().await)?,
+            false => self.jobs.validated(&db, path)?,
+        };
+        if jobs.is_empty() {
+            return print("No host has loaded any jobs.\n");
+        }
+        jobs.iter().try_for_each(|job| self.pause(&db, job))
+    }
+
+    fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
+        let Some(row) = db.query(async |store| store.job(job).await)? else { return Err(never_loaded(job)) };
+        let until = self.end_time(db, row.now)?;
+        let request = Pausing { by: requester(), reason: self.reason.clone(), until };
+        match db.query(async |store| store.pause(job, &request).await)? {
+            Paused::Paused { from, closed } => {
+                let manual_end = format!("you run `cronlatch resume {job}`");
+                let lines = [
+                    pausing::paused(job, from, until, row.now, &manual_end),
+                    pausing::goes_on(row.under_way),
+                    pausing::closed(closed),
+                ];
+                print(&lines.concat())
+            }
+            Paused::Over => {
+                let now = when::people(row.now);
+                Err(Failure::usage(format!(
+                    "cannot pause job {job}: the end of the pause is in the past (the database time is {now})"
+                )))
+            }
+            Paused::Unknown => Err(never_loaded(job)),
+        }
+    }
+
+    fn end_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
+        if let Some(duration) = self.duration {
+            let end = TimeDelta::from_std(duration).ok().and_then(|duration| beyond(now, duration));
+            return end.map(Some).ok_or_else(|| Failure::usage("--for: the duration is too long"));
+        }
+        resolve_time("--until", self.until.as_ref(), db.timezone(), now, Side::Future)
+    }
+}
+
+impl Resume {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        let jobs = match self.jobs.all {
+            true => paused_jobs(&db)?,
+            false => self.jobs.validated(&db, path)?,
+        };
+        if jobs.is_empty() {
+            return print("No jobs are paused.\n");
+        }
+        jobs.iter().try_for_each(|job| resume(&db, job))
+    }
+}
+
+fn resume(db: &Database, job: &JobName) -> Result<(), Failure> {
+    match db.query(async |store| store.resume(job).await)? {
+        Resumed::Resumed { from, closed } => {
+            print(&pausing::resumed(job, from))?;
+            print(&pausing::closed(closed))
+        }
+        Resumed::NotPaused => print(&format!("Job {job} is not paused.\n")),
+        Resumed::Unknown => Err(never_loaded(job)),
+    }
+}
+
+fn paused_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
+    let paused = db.query_checked(async |store| store.paused_jobs().await)?;
+    Ok(paused.into_iter().filter_map(|paused| JobName::new(paused.job).ok()).collect())
+}
+
+impl Jobs {
+    /// Returns the named jobs after checking all of them, so that a typo cannot leave the work half done.
+    fn validated(&self, db: &Database, path: &Path) -> Result<Vec<JobName>, Failure> {
+        for job in &self.names {
+            if db.query_checked(async |store| store.job(job).await)?.is_none() {
+                return Err(unregistered_job(db, job, path));
+            }
+        }
+        Ok(self.names.clone())
+    }
+}
+
+fn never_loaded(job: &JobName) -> Failure {
+    Failure::usage(format!("no job {:?}: no daemon has ever loaded it", job.as_str()))
+}
+
+fn parse_pause_duration(text: &str) -> Result<Duration, String> {
+    match humantime::parse_duration(text) {
+        Ok(duration) if !duration.is_zero() => Ok(duration),
+        _ => Err("expected a duration such as 30m, 2h or 1d".to_owned()),
+    }
+}

@@ -1,0 +1,93 @@
+//! `cronlatch run`: runs a job once in the foreground, as the daemon would.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use chrono::{SubsecRound, Utc};
+use clap::Args;
+
+use crate::cli::args::{parse_parameter, resolve_time};
+use crate::cli::foreground::{
+    Caller, LockRequest, LockedCommand, Payload, Wait, describe_event, run_to_exit, run_without_lock,
+};
+use crate::cli::lookup::configured_job;
+use crate::cli::process::own_executable;
+use crate::cli::{Failure, print_notice};
+use crate::config;
+use crate::job::instant::{Side, Typed, typed};
+use crate::job::{Job, JobName, judge_parameters};
+use crate::run::{Marks, request};
+use crate::trigger::{Particulars, RunId};
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch run backup                             # Run under the job's lock
+  cronlatch run backup --no-lock                   # Run without the lock or the database
+  cronlatch run backup --as-now \"yesterday 02:15\"  # Pass an earlier scheduled time
+
+Exit codes:
+  The job's own exit code, or:
+  69     The database is unreachable
+  75     The job's lock is already held
+  76     The lock was lost, and the job has ended
+  124    The job exceeded its `timeout`
+  126    The command cannot be executed
+  127    The command was not found
+  128+N  The job was killed by signal N")]
+pub(super) struct Run {
+    /// The job name
+    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
+    job: JobName,
+    /// Run without taking the lock or connecting to the database. The job may overlap with its other runs
+    #[arg(long)]
+    no_lock: bool,
+    /// The time to pass as `CRONLATCH_SCHEDULED_AT`, such as 2026-12-02T08:00:00Z. Without an offset, the `[daemon]`
+    /// time zone applies [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    as_now: Option<Typed>,
+    /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
+    parameters: Vec<(String, String)>,
+}
+
+impl Run {
+    pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
+        let caller = Caller::capture()?;
+        let executable = own_executable()?;
+        let loaded = config::load_to_run(path);
+        let (settings, job) = configured_job(&loaded, &self.job, path)?;
+        let parameters = self.parameters.iter().cloned().collect();
+        judge_parameters(&job.parameters, &parameters)
+            .map_err(|error| Failure::usage(format!("cannot run job {}: {error}", job.name)))?;
+        let particulars = Particulars { parameters, ..Particulars::default() };
+        let as_now = resolve_time("--as-now", self.as_now.as_ref(), settings.daemon.timezone, Utc::now(), Side::Today)?;
+        let identity = Marks {
+            job,
+            run: RunId::generate(),
+            scheduled_at: as_now.unwrap_or_else(|| Utc::now().trunc_subsecs(0)),
+            attempt: 1,
+            host: &settings.daemon.host,
+            lock: None,
+            particulars: &particulars,
+        };
+        let request = request(&identity);
+        if self.no_lock {
+            let Job { name, resource, .. } = job;
+            print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
+            let on_event = |event| print_notice(&describe_event(resource, name.as_str(), &event));
+            let start_error = "cannot start a process";
+            return run_to_exit(run_without_lock(&request, job.timeout, &caller, executable, start_error, on_event));
+        }
+        let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
+        let command = LockedCommand {
+            payload: Payload::Job(Box::new(request)),
+            lock: LockRequest::new(settings, resource, job.timing, name, Wait::Within(Duration::ZERO))?,
+            is_quiet: false,
+            on_lease_lost: job.on_lease_lost,
+            timeout: job.timeout,
+            caller,
+        };
+        run_to_exit(command.run(executable))
+    }
+}

@@ -1,0 +1,270 @@
+//! `cronlatch runs`: lists the run history, or shows the details of one run.
+
+use std::path::Path;
+
+use chrono::{DateTime, Utc};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::cli::args::resolve_time;
+use crate::cli::lookup::{find_run, single_run, unknown_job};
+use crate::cli::output::{millis, output_tail, time_with_age};
+use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::clock::human;
+use crate::job::JobName;
+use crate::job::instant::{Side, Typed, typed};
+use crate::operator::entry::{Entry, ShownState, entries, missed_why, shown_state};
+use crate::operator::fate::{took, why, why_of_attempt};
+use crate::operator::history::{find, newest, newest_of};
+use crate::operator::told::{Told, blocked_by, memory, parameters, who};
+use crate::store::{RunFilter, RunRow, StartedBy};
+
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = "Examples:
+  cronlatch runs backup -n 5                      # The last five runs of a job
+  cronlatch runs --state failed,lost --since 24h  # Failures in the last day
+  cronlatch runs show a390bfce                    # The details of one run")]
+pub(super) struct Runs {
+    #[command(subcommand)]
+    command: Option<RunsCommand>,
+    /// Show only the runs of this job
+    job: Option<String>,
+    /// Filter by state (comma-separated): waiting, claimed, running, succeeded, failed, cancelled, lost, skipped,
+    /// missed, paused or blackout
+    #[arg(long, value_delimiter = ',', value_parser = shown_state)]
+    state: Vec<ShownState>,
+    /// Show runs since a time, a date or a duration ago, such as 24h
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    since: Option<Typed>,
+    /// Show runs older than the run with this ID (or at least six hex digits from its start or end)
+    #[arg(long, value_name = "ID")]
+    before: Option<String>,
+    /// Maximum number of rows to show
+    #[arg(short = 'n', long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+    /// Print a JSON array instead of a table
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum RunsCommand {
+    /// Show the details of one run and the end of its output
+    Show(Show),
+}
+
+const COLUMNS: [Column<'static>; 8] = [
+    ("JOB", Fit::Wraps),
+    ("SCHEDULED", Fit::Whole),
+    ("AGO", Fit::Whole),
+    ("STATE", Fit::Whole),
+    ("HOST", Fit::Wraps),
+    ("TOOK", Fit::Whole),
+    ("REASON", Fit::Wraps),
+    ("ID", Fit::IfRoom),
+];
+
+impl Runs {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        if let Some(RunsCommand::Show(show)) = &self.command {
+            return show.run(path);
+        }
+        let job = self.job.as_deref().map(JobName::new).transpose();
+        let job = job.map_err(|error| Failure::usage(error.to_string()))?;
+        let db = Database::open(path)?;
+        let since = resolve_time("--since", self.since.as_ref(), db.timezone(), Utc::now(), Side::Past)?;
+        let before = match &self.before {
+            Some(id) => {
+                let none = || Failure::usage(format!("no run {id:?} in the history; check the ID, or omit `--before`"));
+                Some(single_run(db.query_checked(async |store| find(store, id).await)?, id, none)?.run)
+            }
+            None => None,
+        };
+        let filter = RunFilter { job, since, before, ..newest(self.limit) };
+        let entries = db.query_checked(async |store| entries(store, &filter, &self.state).await)?;
+        if let (Some(job), true) = (&filter.job, entries.is_empty()) {
+            require_known(&db, job, path)?;
+        }
+        if self.json {
+            return print_json(&entries.iter().map(entry_json).collect::<Vec<_>>());
+        }
+        if entries.is_empty() {
+            return print("No runs found.\n");
+        }
+        let now = Utc::now();
+        let cells: Vec<_> = entries.iter().map(|entry| entry_cells(entry, now)).collect();
+        print(&table(&COLUMNS, &cells, width()))?;
+        match entries.iter().rev().find_map(Entry::id) {
+            // The ID column may have been omitted on a terminal.
+            Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
+                print(&format!("For older runs, repeat the command with `--before {id}`.\n"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Fails if the job is in neither the configuration nor the history. Passes if a configuration file has problems,
+/// because that file may define the job.
+fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failure> {
+    let loaded = db.config();
+    if !loaded.problems.is_empty() || loaded.jobs.iter().any(|known| known.name == *job) {
+        return Ok(());
+    }
+    let ran = db.query(async |store| newest_of(store, job).await)?.is_some();
+    if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
+}
+
+fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
+    match entry {
+        Entry::Run(row) => vec![
+            row.job.clone(),
+            when::people(row.scheduled_at),
+            when::ago(row.scheduled_at, now),
+            row.state.to_string(),
+            row.host.clone().unwrap_or_default(),
+            took(row).unwrap_or_default(),
+            why_of_attempt(row, now),
+            row.run.to_string(),
+        ],
+        Entry::Range(missed) => vec![
+            missed.job.clone(),
+            when::people(missed.to),
+            when::ago(missed.to, now),
+            missed.kind.to_string(),
+            missed.target.as_str().to_owned(),
+            String::new(),
+            missed_why(missed),
+            String::new(),
+        ],
+    }
+}
+
+pub(super) fn run_json(row: &RunRow) -> Value {
+    json!({
+        "id": row.run.to_string(),
+        "job": row.job,
+        "scheduled_at": when::json(row.scheduled_at),
+        "target": row.target.as_str(),
+        "attempt": row.attempt,
+        "trigger": row.kind.as_str(),
+        "state": row.state.as_str(),
+        "host": row.host,
+        "lock": row.resource,
+        "token": row.token.map(crate::lock::FencingToken::get),
+        "claimed_at": row.claimed_at.map(when::json),
+        "started_at": row.started_at.map(when::json),
+        "finished_at": row.finished_at.map(when::json),
+        "wait_until": row.wait_until.map(when::json),
+        "exit_code": row.exit_code,
+        "signal": row.signal,
+        "reason": row.reason,
+        "blocked_by": row.blocked_by.map(|run| run.to_string()),
+        "cpu_ms": row.cpu.map(millis),
+        "memory_peak_kib": row.memory_peak_kib,
+        "output_tail": row.output_tail,
+    })
+}
+
+fn entry_json(entry: &Entry) -> Value {
+    match entry {
+        Entry::Run(run) => run_json(run),
+        Entry::Range(missed) => json!({
+            "id": null,
+            "job": missed.job,
+            "scheduled_at": when::json(missed.from),
+            "scheduled_until": when::json(missed.to),
+            "target": missed.target.as_str(),
+            "count": missed.count,
+            "state": missed.kind.as_str(),
+            "reason": missed.reason,
+            "finished_at": when::json(missed.recorded_at),
+        }),
+    }
+}
+
+#[derive(Args, Debug)]
+struct Show {
+    /// A run ID (or at least six hex digits from its start or end), or a job name for its active run, otherwise its
+    /// latest run
+    #[arg(value_name = "ID")]
+    run: String,
+    /// Print a JSON array with one object instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl Show {
+    fn run(&self, path: &Path) -> Result<(), Failure> {
+        let db = Database::open(path)?;
+        let row = find_run(&db, &self.run)?;
+        let Told { blocker, started_by, held } = db.query(async |store| Told::of(store, &row).await)?;
+        if self.json {
+            let mut object = run_json(&row);
+            object["asked_by"] = started_by.as_ref().map(|request| request.by.as_str()).into();
+            object["asked_reason"] = started_by.as_ref().and_then(|request| request.reason.as_deref()).into();
+            let holding = held.as_ref().and_then(|held| held.holding.as_ref());
+            object["holder_host"] = held.as_ref().and_then(|held| held.host.as_deref()).into();
+            object["holder_user"] = holding.map(|holding| holding.user.as_str()).into();
+            object["holder_command"] = holding.map(|holding| holding.command.as_str()).into();
+            object["holder_pid"] = holding.and_then(|holding| holding.pid).into();
+            add_request_fields(&mut object, started_by.as_ref());
+            return print_json(&[object]);
+        }
+        let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(who);
+        print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))
+    }
+}
+
+fn run_details(
+    row: &RunRow,
+    blocker: Option<&RunRow>,
+    held: Option<String>,
+    started_by: Option<&StartedBy>,
+    now: DateTime<Utc>,
+) -> String {
+    let at = |at: DateTime<Utc>| time_with_age(at, now);
+    let blocked_by = row.blocked_by.map(|run| blocked_by(run, blocker)).or(held);
+    let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
+    let fields = [
+        ("id", Some(row.run.to_string())),
+        ("job", Some(row.job.clone())),
+        ("scheduled", Some(at(row.scheduled_at))),
+        ("trigger", Some(row.kind.to_string())),
+        ("requested by", started_by.map(StartedBy::in_words)),
+        ("parameters", started_by.map(parameters).filter(|text| !text.is_empty())),
+        ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", of.run, at(of.scheduled_at)))),
+        ("attempt", Some(row.attempt.to_string())),
+        ("state", Some(row.state.to_string())),
+        ("reason", why(row, now)),
+        ("host", row.host.clone()),
+        ("lock", Some(row.resource.clone())),
+        ("token", row.token.map(|token| token.to_string())),
+        ("blocked by", blocked_by),
+        ("deadline", row.wait_until.map(at)),
+        ("claimed", row.claimed_at.map(at)),
+        ("started", row.started_at.map(at)),
+        ("finished", row.finished_at.map(at)),
+        ("took", took(row)),
+        ("cpu time", row.cpu.map(human)),
+        ("memory", row.memory_peak_kib.map(|kib| format!("{} (peak of the largest process)", memory(kib)))),
+        ("exit code", row.exit_code.map(|code| code.to_string())),
+        ("signal", row.signal.map(|signal| signal.to_string())),
+    ];
+    let line = |(name, value): (&str, Option<String>)| value.map(|value| format!("{name:<12} {value}\n"));
+    let mut text: String = fields.into_iter().filter_map(line).collect();
+    if let Some(tail) = output_tail(row) {
+        text += &format!("\nEnd of the output:\n{tail}");
+    }
+    text
+}
+
+/// Adds the parameters and the rerun fields of a manual trigger.
+fn add_request_fields(object: &mut Value, started_by: Option<&StartedBy>) {
+    let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
+    object["parameters"] = started_by.map(|request| json!(request.particulars.parameters)).unwrap_or(json!({}));
+    object["rerun_of"] = rerun_of.map(|of| of.run.to_string()).into();
+    object["rerun_scheduled_at"] = rerun_of.map(|of| when::json(of.scheduled_at)).into();
+}

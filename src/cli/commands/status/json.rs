@@ -1,0 +1,153 @@
+//! The JSON output of `status`: one array of objects, distinguished by `kind`. The field names are a stable interface.
+
+use serde_json::{Value, json};
+
+use super::{host_names, state_since};
+use crate::cli::output::millis;
+use crate::cli::when;
+use crate::fleet::{HostName, HostRow};
+use crate::lock::FencingToken;
+use crate::operator::Situation;
+use crate::operator::restored::highest;
+use crate::operator::time_zones::TzdataReport;
+use crate::store::{Counter, Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence};
+
+pub(super) fn render(status: &Situation, tzdata: &TzdataReport) -> Vec<Value> {
+    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata));
+    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata)))
+        .chain(status.open.iter().map(run_json))
+        .chain(status.asked.iter().map(request_json))
+        .chain(status.overdue().map(overdue_json))
+        .chain(status.paused.iter().map(paused_json))
+        .chain(status.drains.iter().map(drain_json))
+        .chain(status.disagreements.iter().map(disagreement_json))
+        .chain(restore_json(&status.counter))
+        .chain(time_zones_json(tzdata))
+        .collect()
+}
+
+fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport) -> Value {
+    json!({
+        "kind": kind,
+        "host": host.name.as_str(),
+        "instance": host.instance.to_string(),
+        "version": host.version,
+        "tzdata": tzdata.version_of(host.instance),
+        "labels": host.labels.iter().map(crate::fleet::Label::as_str).collect::<Vec<_>>(),
+        "schedule_digest": host.schedule_digest,
+        "clock_offset_ms": host.clock_offset_ms,
+        "draining": host.draining,
+        "started_at": when::json(host.started_at),
+        "seen_at": when::json(host.seen_at),
+    })
+}
+
+fn run_json(run: &RunRow) -> Value {
+    json!({
+        "kind": "run",
+        "id": run.run.to_string(),
+        "job": run.job,
+        "scheduled_at": when::json(run.scheduled_at),
+        "attempt": run.attempt,
+        "state": run.state.as_str(),
+        "host": run.host,
+        "target": run.target.as_str(),
+        "lock": run.resource,
+        "since": when::json(state_since(run)),
+        "wait_until": run.wait_until.map(when::json),
+        "reason": run.reason,
+    })
+}
+
+fn paused_json(paused: &PausedJob) -> Value {
+    json!({
+        "kind": "pause",
+        "job": paused.job,
+        "since": when::json(paused.from),
+        "until": paused.until.map(when::json),
+        "by": paused.by,
+        "reason": paused.reason,
+    })
+}
+
+fn disagreement_json(disagreement: &Disagreement) -> Value {
+    let version = |(digest, hosts): &(String, Vec<HostName>)| json!({ "digest": digest, "hosts": host_names(hosts) });
+    json!({
+        "kind": "disagreement",
+        "job": disagreement.job,
+        "versions": disagreement.versions.iter().map(version).collect::<Vec<_>>(),
+        "missing_on": host_names(&disagreement.missing_on),
+    })
+}
+
+fn request_json(request: &OpenStart) -> Value {
+    json!({
+        "kind": "request",
+        "id": request.request.to_string(),
+        "job": request.job,
+        "asked_at": when::json(request.made_at),
+        "start_at": when::json(request.at),
+        "host": request.host.as_ref().map(|host| host.as_str()),
+        "asked_by": request.by,
+        "asked_reason": request.reason,
+    })
+}
+
+fn drain_json(drain: &HostDrain) -> Value {
+    json!({
+        "kind": "drain",
+        "host": drain.host.as_str(),
+        "since": when::json(drain.from),
+        "by": drain.by,
+        "reason": drain.reason,
+    })
+}
+
+fn overdue_json(overdue: &Silence) -> Value {
+    json!({
+        "kind": "overdue",
+        "job": overdue.job,
+        "target": overdue.target.as_str(),
+        "last_success_at": overdue.last_success.map(when::json),
+        "silent_since": when::json(overdue.since),
+        "quiet_ms": millis(overdue.quiet),
+        "alert_after_ms": millis(overdue.alert_after),
+        "told": overdue.told_for.is_some(),
+    })
+}
+
+/// Returns an object only if the database needs a repair after a restore or has just had one.
+fn restore_json(counter: &Counter) -> Option<Value> {
+    let highest = highest(counter);
+    let is_restored = highest.is_some() || counter.held_until.is_some();
+    is_restored.then(|| {
+        json!({
+            "kind": "database",
+            "is_behind": highest.is_some(),
+            "token": counter.last.get(),
+            "highest_token": highest.or(counter.told).map(FencingToken::get),
+            "held_until": counter.held_until.map(when::json),
+        })
+    })
+}
+
+fn time_zones_json(report: &TzdataReport) -> impl Iterator<Item = Value> {
+    let zones = report.zones.iter().map(|history| {
+        let latest = history.latest();
+        json!({
+            "kind": "time_zone",
+            "zone": history.zone().name(),
+            "tzdata": latest.rules.version.to_string(),
+            "since": when::json(latest.switch_from),
+        })
+    });
+    zones.chain(report.mismatches.iter().map(|mismatch| {
+        json!({
+            "kind": "tzdata_mismatch",
+            "zone": mismatch.zone.name(),
+            "hosts": mismatch.hosts,
+            "jobs": mismatch.jobs,
+            "may_run_twice": mismatch.may_run_twice,
+        })
+    }))
+}

@@ -1,0 +1,197 @@
+//! `cronlatch trigger`: records a request to run a job and reports what the hosts do with it.
+
+mod follow;
+
+use std::path::Path;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use clap::Args;
+use serde_json::json;
+
+use self::follow::{Request, RequestWatcher};
+use super::runs::run_json;
+use crate::cli::args::{parse_parameter, resolve_time};
+use crate::cli::lookup::unregistered_job;
+use crate::cli::output::output_tail;
+use crate::cli::process::requester;
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::clock::human;
+use crate::fleet::HostName;
+use crate::job::JobName;
+use crate::job::instant::{Side, Typed, typed};
+use crate::operator::starting::{InFile, Start};
+use crate::operator::{reason, restored};
+use crate::store::Counter;
+use crate::trigger::{Particulars, RunState};
+
+/// Without `--wait`, how long to wait for a host to claim the run. Hosts poll every second.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch trigger backup                         # Run now on any eligible host
+  cronlatch trigger backup --host db-1 --wait      # Run on one host and wait
+  cronlatch trigger backup --at \"tomorrow 02:30\"   # Run once, later
+  cronlatch trigger report --param day=2026-12-01  # Set a parameter that the job declares")]
+pub(super) struct Trigger {
+    /// The job name
+    #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
+    job: JobName,
+    /// Run on this host [default: any eligible host, or all of them for a job with `run_on = "every"`]
+    #[arg(long, value_parser = |name: &str| HostName::new(name))]
+    host: Option<HostName>,
+    #[command(flatten)]
+    options: TriggerOptions,
+    /// Run once at this time, such as 2026-12-02T08:00:00Z or "tomorrow 08:00". Without an offset, the `[daemon]` time
+    /// zone applies [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    at: Option<Typed>,
+    /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
+    parameters: Vec<(String, String)>,
+    /// Set by `rerun`: the original run and its parameters.
+    #[arg(skip)]
+    particulars: Particulars,
+}
+
+/// The options that `trigger` and `rerun` share.
+#[derive(Args, Clone, Debug)]
+pub(super) struct TriggerOptions {
+    /// Wait for the run to finish and print the end of its output. Exit with 0 if it succeeded, 75 if its lock was
+    /// held, and 1 otherwise
+    #[arg(long)]
+    wait: bool,
+    /// Run the job even if it is paused
+    #[arg(long)]
+    even_if_paused: bool,
+    /// Reason for the run, recorded in the history
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: Option<String>,
+    /// Print the result as a JSON array instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+impl Trigger {
+    pub(super) fn for_rerun(
+        job: JobName,
+        host: Option<HostName>,
+        particulars: Particulars,
+        options: TriggerOptions,
+    ) -> Self {
+        Self { job, host, options, at: None, parameters: Vec::new(), particulars }
+    }
+
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        self.request(&Database::open(path)?, path)
+    }
+
+    /// Records the request and reports its progress.
+    pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
+        let Some(row) = db.query_checked(async |store| store.job(&self.job).await)? else {
+            return Err(unregistered_job(db, &self.job, path));
+        };
+        let at = self.start_time(db, row.now)?;
+        let local_job = db.config().job(&self.job);
+        let file = path.display().to_string();
+        let in_file = local_job.map(|job| InFile { job, file: &file });
+        let recorded = db.query(async |store| self.start(at).ask(store, &row, in_file).await)??;
+        let mut requests: Vec<_> =
+            recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
+        let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };
+        if let (Some(at), false) = (at, self.options.wait) {
+            return self.print_planned(&requests, at, row.now);
+        }
+        watcher.report(&format!("Requested a run of {}.", self.job));
+        if self.options.wait {
+            // The request is already recorded, so a failure of this query must not fail the command.
+            let counter = db.query(async |store| store.counter().await).ok();
+            if let Some(refusal) = counter.as_ref().and_then(restored::refusal) {
+                watcher.report(&format!("Waiting: {refusal}"));
+            }
+        }
+        let claim_timeout = (!self.options.wait).then_some(CLAIM_TIMEOUT);
+        watcher.follow(&mut requests, claim_timeout)?;
+        self.print_result(db, &requests, local_job.map(|job| job.start_deadline))
+    }
+
+    fn start(&self, at: Option<DateTime<Utc>>) -> Start {
+        let mut particulars = self.particulars.clone();
+        particulars.parameters.extend(self.parameters.iter().cloned());
+        Start {
+            job: self.job.clone(),
+            host: self.host.clone(),
+            by: requester(),
+            reason: self.options.reason.clone(),
+            even_if_paused: self.options.even_if_paused,
+            at,
+            particulars,
+        }
+    }
+
+    /// Returns the time given with `--at`, which must be in the future.
+    fn start_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
+        match resolve_time("--at", self.at.as_ref(), db.timezone(), now, Side::Future)? {
+            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", when::people(at)))),
+            at => Ok(at),
+        }
+    }
+
+    fn print_planned(&self, planned: &[Request], at: DateTime<Utc>, now: DateTime<Utc>) -> Result<(), Failure> {
+        if self.options.json {
+            let (job, start_at) = (self.job.as_str(), when::json(at));
+            let object =
+                |request: &Request| json!({ "request": request.id.to_string(), "job": job, "start_at": start_at });
+            return print_json(&planned.iter().map(object).collect::<Vec<_>>());
+        }
+        let line = |request: &Request| {
+            let (job, at, until) = (&self.job, when::people(at), when::relative(at, now));
+            format!("Scheduled a run of {job} for {at} ({until}) as request {}.\n", request.id)
+        };
+        print(&planned.iter().map(line).collect::<String>())
+    }
+
+    /// Explains why no host has claimed the run. Other hosts may configure a different `deadline`; the first host whose
+    /// deadline passes records the run as missed.
+    fn unclaimed_message(&self, counter: Option<&Counter>, deadline: Option<Duration>) -> String {
+        let job = &self.job;
+        if let Some(behind) = counter.and_then(restored::behind_with_fix) {
+            return format!("No host has claimed the run: {behind}, then request the run again.\n");
+        }
+        let cause = match counter.and_then(|counter| counter.held_until) {
+            Some(until) => format!("The database was repaired, and no jobs start before {}.", when::people(until)),
+            None => "The eligible hosts may be unreachable or have no free run slot.".to_owned(),
+        };
+        let late = deadline.map_or_else(
+            || "within the job's `start_deadline`".to_owned(),
+            |deadline| format!("within {} (`start_deadline`)", human(deadline)),
+        );
+        format!(
+            "No host has claimed the run yet. {cause}\n\
+             It will be recorded as missed unless it starts {late}.\n\
+             To withdraw the request, run `cronlatch cancel {job}`.\n"
+        )
+    }
+
+    fn print_result(&self, db: &Database, requests: &[Request], deadline: Option<Duration>) -> Result<(), Failure> {
+        if self.options.json {
+            print_json(&requests.iter().filter_map(|request| request.run.as_ref()).map(run_json).collect::<Vec<_>>())?;
+        }
+        if self.options.wait {
+            for request in requests.iter().filter(|_| !self.options.json) {
+                print(&request.run.as_ref().and_then(output_tail).unwrap_or_default())?;
+            }
+            return requests.iter().try_for_each(Request::to_result);
+        }
+        if !self.options.json && requests.iter().any(|request| request.run.is_none()) {
+            // The request is already recorded, so a failure to find the cause must not fail the command.
+            let counter = db.query(async |store| store.counter().await).ok();
+            print(&self.unclaimed_message(counter.as_ref(), deadline))?;
+        }
+        let never_runs = |request: &&Request| {
+            request.run.as_ref().is_some_and(|row| matches!(row.state, RunState::Skipped | RunState::Missed))
+        };
+        requests.iter().filter(never_runs).try_for_each(Request::to_result)
+    }
+}

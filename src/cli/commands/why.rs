@@ -1,0 +1,176 @@
+//! `cronlatch why`: explains what happened to one trigger of a job, or to all triggers of a day.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
+use clap::Args;
+use serde_json::Value;
+
+use crate::cli::lookup::unknown_job;
+use crate::cli::table::width;
+use crate::cli::wrap::wrap_line;
+use crate::cli::{Database, Failure, print, print_json, when};
+use crate::job::instant::typed;
+use crate::job::{Job, JobName};
+use crate::operator::overdue;
+use crate::operator::time_zones::load_shared_rules;
+use crate::operator::why::{Evidence, Finding, Standing, local, upstream_attempts};
+use crate::store::{Attempt, Silence};
+use crate::trigger::RunState;
+
+/// The most triggers that are explained at once.
+const MAX_TRIGGERS: usize = 50;
+
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  cronlatch why backup 02:15                        # Today's 02:15 trigger
+  cronlatch why backup yesterday                    # Every trigger of a day
+  cronlatch why backup 2026-12-02T01:15:00Z --json  # One trigger, as JSON")]
+pub(super) struct Why {
+    /// The job name
+    job: String,
+    /// The scheduled time, as shown by `runs` (2026-12-02T01:15:00Z) or in the job's time zone (2026-12-02 02:15,
+    /// 02:15, today 02:15, yesterday 02:15). A date alone selects every trigger of that day
+    #[arg(value_name = "TIME", required = true, num_args = 1..=3)]
+    instant: Vec<String>,
+    /// Print a JSON array instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+/// The findings about one trigger.
+struct Explanation {
+    at: DateTime<Utc>,
+    findings: Vec<Finding>,
+}
+
+impl Why {
+    pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
+        let name = JobName::new(&self.job).map_err(|error| Failure::usage(error.to_string()))?;
+        let time = typed(&self.instant.join(" ")).map_err(Failure::usage)?;
+        let db = Database::open(path)?;
+        let zone = db.config().job(&name).map_or_else(|| db.timezone(), |job| job.schedule.zone());
+        // Checked before any query, so that an invalid time is a usage error even if the database is down.
+        time.span(zone, Utc::now()).map_err(Failure::usage)?;
+        db.query_checked(load_shared_rules)?;
+        let job = db.config().job(&name).map(|job| Job {
+            schedule: job.schedule.by_shared_rules().unwrap_or_else(|| job.schedule.clone()),
+            ..job.clone()
+        });
+        let job = job.as_ref();
+        let range = under_earlier_rules(job, time.span(zone, Utc::now()).map_err(Failure::usage)?);
+        let standing = db.query(async |store| Standing::gather(store, &name).await)?;
+        let attempts = db.query(async |store| store.attempts(&name, &range).await)?;
+        let mut attempts = by_scheduled_time(attempts);
+        let mut upstream = by_scheduled_time(db.query(async |store| upstream_attempts(store, job, &range).await)?);
+        let failed_upstream = failure_times(&upstream);
+        let mut times = times_to_explain(job, &range, &attempts, &failed_upstream);
+        let is_truncated = times.len() > MAX_TRIGGERS || failed_upstream.iter().any(|at| !times.contains(at));
+        times.truncate(MAX_TRIGGERS);
+        let mut all = Vec::with_capacity(times.len());
+        for at in times {
+            let attempts = attempts.remove(&at).unwrap_or_default();
+            let evidence =
+                db.query(async |store| Evidence::gather(store, &name, at, attempts, standing.clone()).await)?;
+            if job.is_none() && evidence.is_empty() {
+                return Err(unknown_job(&db, &self.job, path));
+            }
+            let findings = evidence.findings_with_upstream(job, &upstream.remove(&at).unwrap_or_default());
+            let findings = findings.into_iter().chain(earlier_rules_finding(job, at));
+            all.push(Explanation { at, findings: findings.collect() });
+        }
+        if let Some(newest) = all.last_mut().filter(|one| one.at <= standing.now) {
+            newest.findings.extend(standing.overdue.iter().map(overdue_finding));
+        }
+        if self.json {
+            return print_json(&all.iter().flat_map(|one| one.to_json(&name)).collect::<Vec<_>>());
+        }
+        let groups = all.chunk_by(Explanation::has_same_findings);
+        let text: Vec<_> = groups.map(|group| group_text(group, &name, zone, standing.now)).collect();
+        print(&text.join("\n"))?;
+        if is_truncated {
+            print(&format!("\nOnly {MAX_TRIGGERS} triggers are shown. Specify a time to see another one.\n"))?;
+        }
+        Ok(())
+    }
+}
+
+impl Explanation {
+    fn to_json(&self, name: &JobName) -> Vec<Value> {
+        self.findings.iter().map(|finding| finding.object(name, self.at)).collect()
+    }
+
+    fn has_same_findings(&self, other: &Self) -> bool {
+        let sentences = |one: &Self| one.findings.iter().map(|finding| finding.sentence.clone()).collect::<Vec<_>>();
+        sentences(self) == sentences(other)
+    }
+}
+
+/// Formats consecutive triggers that have the same findings. `group` must not be empty.
+fn group_text(group: &[Explanation], name: &JobName, zone: Tz, now: DateTime<Utc>) -> String {
+    let at = |one: &Explanation| format!("{} ({})", local(one.at, zone), when::relative(one.at, now));
+    let head = match group {
+        [first, .., last] => format!("{name}, {} triggers from {} to {}", group.len(), at(first), at(last)),
+        one => format!("{name} at {}", one.iter().map(at).collect::<String>()),
+    };
+    let lines = group.iter().take(1).flat_map(|one| &one.findings);
+    let lines = lines.map(|finding| wrap_line(&(None, finding.sentence.clone()), width()));
+    format!("{}{}", wrap_line(&(None, head), width()), lines.collect::<String>())
+}
+
+/// Describes the job's current overdue state. It is shown once, after the newest trigger.
+fn overdue_finding(overdue_job: &Silence) -> Finding {
+    Finding::new("overdue", overdue::sentence(overdue_job))
+        .with("target", overdue_job.target.as_str())
+        .with("last_success_at", overdue_job.last_success.map(when::json))
+}
+
+/// If `range` is a single time without a trigger, and earlier time zone rules put that trigger at another time, returns
+/// that time instead.
+fn under_earlier_rules(job: Option<&Job>, range: Range<DateTime<Utc>>) -> Range<DateTime<Utc>> {
+    let second = TimeDelta::seconds(1);
+    let job = job.filter(|job| range.end - range.start == second && !job.schedule.has_trigger_at(range.start));
+    job.and_then(|job| job.schedule.trigger_under_earlier_rules(range.start)).map_or(range, |at| at..at + second)
+}
+
+fn earlier_rules_finding(job: Option<&Job>, at: DateTime<Utc>) -> Option<Finding> {
+    let version = job?.schedule.earlier_rules_at(at)?.to_string();
+    let sentence =
+        format!("The scheduled time was set by the time zone rules of tzdata {version}, which have since changed.");
+    Some(Finding::new("earlier_rules", sentence).with("tzdata", version))
+}
+
+fn by_scheduled_time(attempts: Vec<Attempt>) -> BTreeMap<DateTime<Utc>, Vec<Attempt>> {
+    let mut by_scheduled_time: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for attempt in attempts {
+        by_scheduled_time.entry(attempt.row.scheduled_at).or_default().push(attempt);
+    }
+    by_scheduled_time
+}
+
+/// The scheduled times at which an attempt ended without success.
+fn failure_times(attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>) -> Vec<DateTime<Utc>> {
+    let has_failed = |attempt: &Attempt| attempt.row.state.is_final() && attempt.row.state != RunState::Succeeded;
+    attempts.iter().filter(|(_, attempts)| attempts.iter().any(has_failed)).map(|(at, _)| *at).collect()
+}
+
+/// Returns the times to explain: those of the schedule, of the job's attempts, and of upstream failures. If there are
+/// none, returns the requested time. A result longer than `MAX_TRIGGERS` is incomplete.
+fn times_to_explain(
+    job: Option<&Job>,
+    range: &Range<DateTime<Utc>>,
+    attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>,
+    failed_upstream: &[DateTime<Utc>],
+) -> Vec<DateTime<Utc>> {
+    let first = range.start - TimeDelta::milliseconds(1);
+    let next = |after: DateTime<Utc>| job?.schedule.next_after(after).filter(|at| *at < range.end);
+    let scheduled = std::iter::successors(next(first), |at| next(*at)).take(MAX_TRIGGERS + 1);
+    let mut all: BTreeSet<_> = scheduled.chain(attempts.keys().copied()).collect();
+    // An upstream job may run far more often than this one, and must not push its runs off the list.
+    let others: Vec<_> = failed_upstream.iter().filter(|at| !all.contains(at)).copied().collect();
+    all.extend(others.into_iter().take(MAX_TRIGGERS.saturating_sub(all.len())));
+    if all.is_empty() { vec![range.start] } else { all.into_iter().collect() }
+}

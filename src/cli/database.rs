@@ -1,0 +1,171 @@
+//! Opens the configured database and gives commands blocking access to it.
+
+use std::path::Path;
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use chrono_tz::Tz;
+
+use super::failure::invalid_config;
+use super::process::current_thread_runtime;
+use super::{Failure, internal_error};
+use crate::config::{self, DatabaseUrl, Loaded, Settings};
+use crate::store::{self, Holder, Location, OpenOptions, SharedStore, StoreError};
+
+/// The timeout of one database call.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A store, the configuration that names it, and a runtime for blocking calls.
+pub(super) struct Database {
+    loaded: Loaded,
+    store: SharedStore,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Database {
+    /// Loads the configuration at `path` and opens its database. Fails if a SQLite file does not exist.
+    pub(super) fn open(path: &Path) -> Result<Self, Failure> {
+        Self::open_with(path, IfMissing::Fail)
+    }
+
+    /// Like [`Self::open`], but creates a missing SQLite file.
+    pub(super) fn open_or_create(path: &Path) -> Result<Self, Failure> {
+        Self::open_with(path, IfMissing::Create)
+    }
+
+    fn open_with(path: &Path, if_missing: IfMissing) -> Result<Self, Failure> {
+        let loaded = config::load(path);
+        let store = open_store(require_settings(&loaded)?, CALL_TIMEOUT, if_missing)?;
+        let runtime = current_thread_runtime().map_err(internal_error("cannot start the async runtime"))?;
+        Ok(Self { loaded, store, runtime })
+    }
+
+    pub(super) fn config(&self) -> &Loaded {
+        &self.loaded
+    }
+
+    /// Returns the time zone for time arguments that have no offset.
+    pub(super) fn timezone(&self) -> Tz {
+        self.loaded.settings.as_ref().map_or(Tz::UTC, |settings| settings.daemon.timezone)
+    }
+
+    /// Runs `query` to completion without checking the schema version.
+    pub(super) fn query<T>(
+        &self,
+        query: impl AsyncFnOnce(&SharedStore) -> Result<T, StoreError>,
+    ) -> Result<T, Failure> {
+        Ok(self.runtime.block_on(query(&self.store))?)
+    }
+
+    /// Like [`Self::query`], for an operation that returns its own failures.
+    pub(super) fn block_on<T>(
+        &self,
+        operation: impl AsyncFnOnce(&SharedStore) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        self.runtime.block_on(operation(&self.store))
+    }
+
+    /// Drops the runtime without waiting for blocking calls that are still running.
+    pub(super) fn abandon(self) {
+        self.runtime.shutdown_background();
+    }
+
+    /// Sleeps while the runtime keeps driving background tasks.
+    pub(super) fn sleep(&self, duration: Duration) {
+        self.runtime.block_on(async { tokio::time::sleep(duration).await });
+    }
+
+    /// Checks that this binary supports the database's schema, then runs `query`.
+    pub(super) fn query_checked<T>(
+        &self,
+        query: impl AsyncFnOnce(&SharedStore) -> Result<T, StoreError>,
+    ) -> Result<T, Failure> {
+        self.query(async |store| {
+            store.check_schema().await?;
+            query(store).await
+        })
+    }
+}
+
+/// Opens the store with the default call timeout.
+pub(super) fn open_store(
+    settings: &Settings,
+    heartbeat_timeout: Duration,
+    if_missing: IfMissing,
+) -> Result<SharedStore, Failure> {
+    let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout.min(CALL_TIMEOUT), if_missing)?;
+    if let (Location::Sqlite { path }, false) = (&options.location, options.create) {
+        require_exists(path)?;
+    }
+    Ok(store::open(&options)?)
+}
+
+/// Returns the settings even if some jobs are invalid, so that the database can still be inspected.
+pub(super) fn require_settings(loaded: &Loaded) -> Result<&Settings, Failure> {
+    loaded.settings.as_ref().ok_or_else(|| invalid_config(loaded))
+}
+
+/// What to do if the SQLite file does not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum IfMissing {
+    Create,
+    Fail,
+}
+
+fn require_exists(file: &Path) -> Result<(), Failure> {
+    match std::fs::metadata(file) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Err(Failure::unavailable(format!(
+            "the database {} does not exist; start the daemon, run `cronlatch migrate`, or correct `database.url`",
+            file.display()
+        ))),
+        // The store reports any other error.
+        _ => Ok(()),
+    }
+}
+
+/// Converts the settings to store options, reading the password file if there is one.
+pub(super) fn open_options(
+    settings: &Settings,
+    call_timeout: Duration,
+    heartbeat_timeout: Duration,
+    if_missing: IfMissing,
+) -> Result<OpenOptions, Failure> {
+    let database = &settings.database;
+    let location = match &database.url {
+        DatabaseUrl::Sqlite(path) => Location::Sqlite { path: path.clone() },
+        DatabaseUrl::Postgres(url) => Location::Postgres {
+            url: url.reveal().to_owned(),
+            password: database.password_file.as_deref().map(read_password).transpose()?,
+            pooler: database.pooler,
+            direct_url: database.direct_url.as_ref().and_then(|url| match url {
+                DatabaseUrl::Postgres(url) => Some(url.reveal().to_owned()),
+                DatabaseUrl::Sqlite(_) => None,
+            }),
+        },
+    };
+    Ok(OpenOptions {
+        location,
+        create: if_missing == IfMissing::Create,
+        max_connections: database.max_connections,
+        listens: false,
+        call_timeout,
+        heartbeat_timeout,
+        cluster: database.cluster.clone(),
+        application: format!("cronlatch {}", settings.daemon.host),
+    })
+}
+
+/// Returns the database time at which `holder` was read.
+pub(super) fn database_time(holder: &Holder) -> DateTime<Utc> {
+    holder.acquired_at + TimeDelta::from_std(holder.held).unwrap_or_default()
+}
+
+fn read_password(path: &Path) -> Result<String, Failure> {
+    config::read_password(path).map_err(|error| {
+        let remedy = error.remedy(path);
+        Failure::config(format!(
+            "cannot use `database.password_file` {:?}: {error} {remedy}",
+            path.display().to_string()
+        ))
+    })
+}

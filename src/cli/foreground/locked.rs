@@ -1,0 +1,192 @@
+//! Acquires a lock, runs a command while renewing it, and releases it.
+
+use std::ffi::OsString;
+use std::io;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::sync::mpsc;
+
+use super::acquire::{AcquireOutcome, LockRequest};
+use super::signals::{ReceivedSignal, SuspendLimit, forward_signals};
+use super::{Caller, Termination, job_streams};
+use crate::cli::{Failure, print_notice, when};
+use crate::clock::human;
+use crate::job::OnLeaseLost;
+use crate::lease::Keeper;
+use crate::lock::Resource;
+use crate::operator::history::run_of;
+use crate::operator::restored;
+use crate::operator::told::whose;
+use crate::run::{Command, Errand, ErrandEnd, ErrandNews, LockAfter, What};
+use crate::shim::{CallersStreams, Executable, Exit, SpawnRequest, Spawner, Survivors};
+use crate::store::{Grant, Holder, SharedStore};
+
+/// How long to wait for the signal reader thread to deliver a signal that has already arrived.
+const SIGNAL_DELAY: Duration = Duration::from_secs(1);
+
+/// A command and the lock to run it under.
+pub(in crate::cli) struct LockedCommand<'a> {
+    pub(in crate::cli) payload: Payload<'a>,
+    pub(in crate::cli) lock: LockRequest,
+    /// Suppresses the error message if the lock is already held.
+    pub(in crate::cli) is_quiet: bool,
+    pub(in crate::cli) on_lease_lost: OnLeaseLost,
+    pub(in crate::cli) timeout: Option<Duration>,
+    pub(in crate::cli) caller: Caller,
+}
+
+pub(in crate::cli) enum Payload<'a> {
+    /// A command line that runs in the caller's session, directory and environment.
+    CommandLine { argv: &'a [OsString], linger: Option<Duration> },
+    /// A job that runs as under the daemon, but with the caller's streams.
+    Job(Box<SpawnRequest>),
+}
+
+impl Payload<'_> {
+    fn has_terminal(&self) -> bool {
+        matches!(self, Self::CommandLine { .. }) && Caller::terminal_group().is_some()
+    }
+
+    /// A job gets its own session, as under the daemon.
+    fn spawner(&self, executable: Executable) -> io::Result<Spawner> {
+        match self {
+            Self::CommandLine { .. } => Spawner::start_in_session(executable),
+            Self::Job(_) => Spawner::start_as_reaper(executable),
+        }
+    }
+
+    fn command(&self, caller: &Caller) -> io::Result<Command> {
+        Ok(match self {
+            Self::CommandLine { argv, linger } => {
+                Command { what: caller.inherit(argv, *linger), streams: CallersStreams::own()? }
+            }
+            Self::Job(request) => Command { what: What::Job(request.clone()), streams: job_streams(request)? },
+        })
+    }
+}
+
+impl LockedCommand<'_> {
+    pub(in crate::cli) async fn run(&self, executable: Executable) -> Result<Termination, Failure> {
+        let LockRequest { store, resource, timing, .. } = &self.lock;
+        let within = (timing.ttl().get() - timing.slack() - timing.kill_grace()).saturating_sub(timing.heartbeat());
+        let mut signals = self.caller.signals(Some(SuspendLimit { within, store: store.clone() }))?;
+        match self.lock.acquire(&mut signals).await {
+            AcquireOutcome::Granted(grant) => self.supervise(executable, &grant, &mut signals).await,
+            AcquireOutcome::Interrupted(number) => Ok(Termination::from_signal(number)),
+            AcquireOutcome::Failed(error) => Err(error.into()),
+            AcquireOutcome::Held(_) | AcquireOutcome::ClockStepped if self.is_quiet => Err(Failure::lock_held("")),
+            AcquireOutcome::Held(holder) => Err(Failure::lock_held(describe_holder(store, resource, &holder).await)),
+            AcquireOutcome::ClockStepped => Err(Failure::lock_held(format!(
+                "cannot acquire lock {resource}: the database clock jumped, so lock expiry times are unreliable; try \
+                 again in {}",
+                human(timing.ttl().get())
+            ))),
+        }
+    }
+
+    async fn supervise(
+        &self,
+        executable: Executable,
+        grant: &Grant,
+        signals: &mut mpsc::Receiver<ReceivedSignal>,
+    ) -> Result<Termination, Failure> {
+        let LockRequest { store, resource, owner, timing, holding, .. } = &self.lock;
+        let renewer = Keeper::start(store.clone());
+        let handle = renewer.handle();
+        let prepared =
+            self.payload.spawner(executable).and_then(|spawner| Ok((spawner, self.payload.command(&self.caller)?)));
+        let (spawner, command) = match prepared {
+            Ok(prepared) => prepared,
+            Err(error) => {
+                store.let_go(resource, owner, Some(grant.token)).await.ok();
+                return Err(Failure::bug(format!("cannot start a process: {error}")));
+            }
+        };
+        let errand = Errand {
+            store,
+            keeper: &handle,
+            spawner: &spawner,
+            resource: resource.clone(),
+            owner: owner.clone(),
+            timing: *timing,
+            on_lease_lost: self.on_lease_lost,
+            timeout: self.timeout,
+        };
+        let has_terminal = self.payload.has_terminal();
+        let mut stop_signal = None;
+        let (sender, mut forwarded) = mpsc::channel(64);
+        let on_event = |event| print_notice(&describe_event(resource, &holding.command, &event));
+        let (end, after) = tokio::select! {
+            result = errand.run(grant, command, &mut forwarded, on_event) => result,
+            never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
+        };
+        self.report_release(&after);
+        if has_terminal
+            && stop_signal.is_none()
+            && matches!(end, ErrandEnd::Ended(Exit::Signal(n)) if n == Signal::SIGINT as i32)
+        {
+            // Ctrl-C reaches both processes, but on a busy machine the command's exit can be seen first.
+            stop_signal =
+                tokio::time::timeout(SIGNAL_DELAY, signals.recv()).await.ok().flatten().map(|signal| signal.number);
+        }
+        Ok(Termination::new(end, stop_signal))
+    }
+
+    fn report_release(&self, after: &LockAfter) {
+        let message = match after {
+            LockAfter::Free => return,
+            LockAfter::Lost => format!("lock {} was lost before the command ended", self.lock.resource),
+            LockAfter::RunsOut(cause) => {
+                let cause = cause.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+                let within = human(self.lock.timing.ttl().get());
+                format!("cannot release lock {}{cause}; it expires within {within}", self.lock.resource)
+            }
+        };
+        print_notice(&message);
+    }
+}
+
+/// Describes the holder of a lock. Details that need another query are omitted if that query fails.
+async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Holder) -> String {
+    if let Some(reason) = restore_in_progress(store, holder).await {
+        return format!("cannot acquire lock {resource}: {reason}");
+    }
+    let by = match holder.run {
+        Some(run) => run_of(store, run).await.ok().flatten().map(|row| format!("job {}, run {run}", row.job)),
+        None => store.holdings().await.ok().and_then(|mut all| all.remove(&holder.token)).as_ref().map(whose),
+    };
+    let host = holder.owner.in_words();
+    let by = by.map(|by| format!(" ({by})")).unwrap_or_default();
+    format!(
+        "lock {resource} is held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
+        when::people(holder.acquired_at),
+        human(holder.held),
+        human(holder.remaining)
+    )
+}
+
+/// A database that needs or has just had a repair refuses every lock, and reports a placeholder holder with token 0.
+async fn restore_in_progress(store: &SharedStore, holder: &Holder) -> Option<String> {
+    if holder.token.get() != 0 {
+        return None;
+    }
+    restored::refusal(&store.counter().await.ok()?)
+}
+
+/// Describes an event that occurs while the command runs or stops.
+pub(in crate::cli) fn describe_event(resource: &Resource, command: &str, event: &ErrandNews) -> String {
+    let list = |survivors: &Survivors| format!("{} ({} in total)", survivors.names.join(", "), survivors.count);
+    match event {
+        ErrandNews::LeaseOver(reason) => format!("lost lock {resource} ({reason}); terminating {command}"),
+        ErrandNews::TimedOut(timeout) => {
+            format!("{command} exceeded its `timeout` of {}; terminating it", human(*timeout))
+        }
+        ErrandNews::LeftBehind(survivors) => {
+            format!("terminating the processes that {command} left running: {}", list(survivors))
+        }
+        ErrandNews::Unkillable(survivors) => {
+            format!("holding lock {resource} until the processes that survived SIGKILL exit: {}", list(survivors))
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Resolves the job, run and lock names in arguments, and suggests corrections for unknown ones.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::database::require_settings;
+use super::failure::invalid_config;
+use super::{Database, Failure, when};
+use crate::config::{Loaded, Settings};
+use crate::job::{Job, JobName};
+use crate::lock::Resource;
+use crate::operator::history::{Found, MOST_NAMED, wanted};
+use crate::operator::{did_you_mean, restored};
+use crate::store::RunRow;
+
+/// Returns a "did you mean" suffix from the jobs in the local configuration and in the database.
+fn suggest_job(db: &Database, input: &str) -> String {
+    let registered = db.query(async |store| store.job_names().await).unwrap_or_default();
+    let configured = db.config().jobs.iter().map(|job| job.name.as_str());
+    did_you_mean(input, registered.iter().map(JobName::as_str).chain(configured))
+}
+
+pub(super) fn no_run_or_job(db: &Database, input: &str) -> Failure {
+    Failure::usage(format!("no run or job {input:?} in the history{}", suggest_job(db, input)))
+}
+
+/// Returns the failure for a job that is in neither the configuration nor the history.
+pub(super) fn unknown_job(db: &Database, input: &str, path: &Path) -> Failure {
+    let path = path.display();
+    Failure::usage(format!("no job {input:?} in {path} or in the history{}", suggest_job(db, input)))
+}
+
+/// Fails if the lock has never been held and no configured job uses it.
+pub(super) fn require_lock(db: &Database, resource: &Resource, path: &Path) -> Result<(), Failure> {
+    let held = db.query_checked(async |store| store.lock_names(resource).await)?;
+    let jobs = db.config().jobs.iter();
+    let configured = jobs.map(|job| job.resource.as_str());
+    let known: BTreeSet<&str> = held.iter().map(String::as_str).chain(configured).collect();
+    if known.contains(resource.as_str()) {
+        return Ok(());
+    }
+    let (name, path) = (resource.as_str(), path.display());
+    let suggestion = did_you_mean(name, known);
+    Err(Failure::usage(format!("no lock {name:?}: it has never been held, and no job in {path} uses it{suggestion}")))
+}
+
+/// Finds a run by its ID, by part of its ID, or by its job's name.
+pub(super) fn find_run(db: &Database, input: &str) -> Result<RunRow, Failure> {
+    let found = db.query_checked(async |store| wanted(store, input).await)?;
+    single_run(found, input, || no_run_or_job(db, input))
+}
+
+/// Returns the only run that matched `input`. Lists the candidates if there are several.
+pub(super) fn single_run(found: Found, input: &str, not_found: impl FnOnce() -> Failure) -> Result<RunRow, Failure> {
+    match found {
+        Found::One(row) => Ok(*row),
+        Found::None => Err(not_found()),
+        Found::Many(runs) => Err(Failure::usage(ambiguous_run_message(input, &runs))),
+    }
+}
+
+fn ambiguous_run_message(input: &str, runs: &[RunRow]) -> String {
+    let limit = usize::try_from(MOST_NAMED).unwrap_or(usize::MAX);
+    let line = |row: &RunRow| {
+        let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+        format!("\n  {}  {} at {}, {}{host}", row.run, row.job, when::people(row.scheduled_at), row.state)
+    };
+    let lines: String = runs.iter().take(limit).map(line).collect();
+    format!("{input:?} matches several runs; specify one by its ID or its last digits:{lines}")
+}
+
+/// Returns the settings and a job from the local configuration.
+pub(super) fn configured_job<'a>(
+    loaded: &'a Loaded,
+    name: &JobName,
+    path: &Path,
+) -> Result<(&'a Settings, &'a Job), Failure> {
+    let settings = require_settings(loaded)?;
+    if let Some(job) = loaded.job(name) {
+        return Ok((settings, job));
+    }
+    // A file with a problem may be the one that defines the job.
+    if !loaded.problems.is_empty() {
+        return Err(invalid_config(loaded));
+    }
+    Err(Failure::usage(format!("no job {:?} in {}", name.as_str(), path.display())))
+}
+
+/// Returns the failure for a job that no daemon has registered. It may still be in the local configuration.
+pub(super) fn unregistered_job(db: &Database, job: &JobName, path: &Path) -> Failure {
+    let is_configured = db.config().job(job).is_some();
+    // A daemon that starts while the database is behind does not register its jobs.
+    let behind = || restored::behind_with_fix(&db.query(async |store| store.counter().await).ok()?);
+    let (job, path) = (job.as_str(), path.display());
+    Failure::usage(match is_configured {
+        true => match behind() {
+            Some(behind) => format!("job {job:?} is in {path} but not in the database: {behind}"),
+            None => format!("job {job:?} is in {path}, but no daemon has loaded it yet; start or reload a daemon"),
+        },
+        false => {
+            let suggestion = suggest_job(db, job);
+            format!("no job {job:?}: it is not in {path}, and no daemon has ever loaded it{suggestion}")
+        }
+    })
+}

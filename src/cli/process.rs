@@ -1,0 +1,40 @@
+//! This process's user, executable and async runtimes.
+
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+
+use super::{Failure, internal_error};
+use crate::shim::{Executable, current_user};
+
+/// Returns `user@host`, which the history records as the origin of a manual action.
+pub(super) fn requester() -> String {
+    format!("{}@{}", requesting_user(), rustix::system::uname().nodename().to_string_lossy())
+}
+
+/// Returns the user who invoked `sudo`, or else the current user.
+pub(super) fn requesting_user() -> String {
+    let is_name = |name: &String| !name.is_empty() && !name.chars().any(char::is_control);
+    std::env::var("SUDO_USER").ok().filter(is_name).unwrap_or_else(|| current_user().name)
+}
+
+pub(super) fn own_executable() -> Result<Executable, Failure> {
+    Executable::own().map_err(internal_error("cannot open the cronlatch executable"))
+}
+
+pub(super) fn current_thread_runtime() -> std::io::Result<Runtime> {
+    Builder::new_current_thread().enable_all().build()
+}
+
+/// Runs `future` on a new runtime with `workers` threads, then shuts the runtime down.
+pub(super) fn block_on_workers<T>(
+    workers: usize,
+    future: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let runtime = Builder::new_multi_thread().worker_threads(workers).enable_all().build();
+    let runtime = runtime.map_err(internal_error("cannot start the async runtime"))?;
+    let result = runtime.block_on(future);
+    // Dropping the runtime would wait for blocking calls that may hang, such as a DNS lookup or SQLite I/O.
+    runtime.shutdown_timeout(Duration::from_millis(200));
+    result
+}
