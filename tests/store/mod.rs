@@ -107,6 +107,7 @@ mod upgrading;
 
 mod postgres_alone;
 mod postgres_former;
+mod postgres_functions;
 mod postgres_lock_order;
 mod postgres_locking;
 mod postgres_migrating;

@@ -1,0 +1,29 @@
+-- Functions that only older daemons call. This version must not call them. They stay so that hosts can be upgraded one
+-- at a time: the migrations' min_reader (see ../schema.rs), now 2, still admits those daemons. Drop a function only
+-- when min_reader excludes all its callers. The definitions are in migrations/postgres.
+
+-- Superseded by migration 0003.
+--   cronlatch_claim_v2(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
+--       timestamptz, timestamptz, bigint, bigint, integer)
+--   cronlatch_take_v2(uuid, text, uuid, text, text, text, bigint, timestamptz, timestamptz)
+--   cronlatch_finish_v2(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
+--       uuid, text)
+--   cronlatch_give_back_v1(uuid, text, text, text, bigint, text)
+--   cronlatch_lose_v1(uuid, uuid)
+--   cronlatch_rerun_v1(uuid, uuid)
+--   cronlatch_prune_age_v2(bigint, bigint)
+--   cronlatch_prune_count_v1(text, bigint, bigint)
+
+-- Superseded by migration 0004.
+--   cronlatch_claim_v3(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
+--       timestamptz, timestamptz, text, bigint, bigint, integer)
+--   cronlatch_take_v3(uuid, text, uuid, text, text, text, bigint, timestamptz, timestamptz)
+--   cronlatch_retry_v1(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
+--       bigint, bigint, uuid)
+--   cronlatch_finish_v3(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
+--       bigint, bigint, uuid, text)
+--   cronlatch_lose_v2(uuid, uuid)
+--   cronlatch_acquire_v1(text, text, bigint, timestamptz)
+--   cronlatch_register_v2(uuid, text[], text[], text[], boolean[], bigint[])
+--   cronlatch_pause_v1(text, text, text, timestamptz)
+--   cronlatch_prune_count_v2(text, bigint, bigint)

@@ -1,0 +1,176 @@
+-- Recovery of runs whose host crashed, shut down or could not reach the database.
+
+-- Whether recovery has work: an active run without an unexpired lock, or a waiting run past its deadline.
+CREATE OR REPLACE FUNCTION cronlatch_are_stuck_v1() RETURNS boolean LANGUAGE sql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+    SELECT cardinality(cronlatch_without_lock_v1(1)) > 0
+        OR EXISTS (SELECT FROM runs r WHERE r.state = 'waiting' AND r.wait_until <= cronlatch_now_v1())
+$$;
+
+-- Returns up to p_most active runs that appear to have no unexpired lock. cronlatch_lose_v3 checks each again.
+CREATE OR REPLACE FUNCTION cronlatch_without_lock_v1(p_most integer) RETURNS uuid[] LANGUAGE sql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+    SELECT ARRAY(
+        SELECT r.id FROM runs r
+        WHERE r.state IN ('claimed', 'running') AND NOT EXISTS (
+            SELECT FROM distributed_locks l
+            WHERE l.resource = r.resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
+              AND (l.token = r.token OR EXISTS (
+                  SELECT FROM forced_releases f WHERE f.token = l.token AND f.from_token = r.token)))
+        ORDER BY r.claimed_at, r.id LIMIT p_most)
+$$;
+
+-- Marks a run as lost if its lease has ended, releases the lock and queues a rerun. It reads the clock after locking
+-- the lock's row, so an earlier renewal keeps the run alive. If either row is locked, perhaps by a renewal, the run is
+-- left for the next scan. After a forced release, the run has until the tombstone expires to stop.
+CREATE OR REPLACE FUNCTION cronlatch_lose_v3(p_run uuid, p_rerun uuid)
+RETURNS TABLE (id uuid, job text, scheduled_at timestamptz, target text, origin text, attempt integer, host text,
+               resource text, token bigint, reruns boolean, reason text, forced boolean, claimed_at timestamptz,
+               finished_at timestamptz)
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    r runs%ROWTYPE;
+    l distributed_locks%ROWTYPE;
+    t timestamptz;
+    guard bigint;
+    why text;
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    SELECT * INTO r FROM runs
+    WHERE runs.id = p_run AND runs.state IN ('claimed', 'running') FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN RETURN; END IF;
+    -- Of a lock that was taken away the tombstone leaves it the time to stop.
+    guard := coalesce((SELECT f.token FROM forced_releases f WHERE f.resource = r.resource AND f.from_token = r.token),
+                      r.token);
+    SELECT * INTO l FROM distributed_locks
+    WHERE distributed_locks.resource = r.resource AND distributed_locks.token = guard FOR UPDATE SKIP LOCKED;
+    -- Somebody has it, and may be renewing it: the next look will tell.
+    IF NOT FOUND AND EXISTS (
+        SELECT FROM distributed_locks
+        WHERE distributed_locks.resource = r.resource AND distributed_locks.token = guard) THEN
+        RETURN;
+    END IF;
+    t := cronlatch_now_v1();
+    IF l.id IS NOT NULL AND l.released_at IS NULL THEN
+        IF l.expires_at > t THEN RETURN; END IF;
+        UPDATE distributed_locks SET expires_at = 'epoch', released_at = t WHERE distributed_locks.id = l.id;
+    END IF;
+    why := cronlatch_loss_v1(p_run, r.resource, r.token);
+    UPDATE runs
+    SET state = 'lost', reason = why, finished_at = t,
+        expired_at = CASE WHEN l.released_at IS NULL THEN l.expires_at END
+    WHERE runs.id = p_run;
+    RETURN QUERY SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.host, r.resource, r.token,
+                        cronlatch_rerun_v2(p_run, p_rerun), why, guard <> r.token, r.claimed_at, t;
+END $$;
+
+-- Returns the reason for a lost run, worded as its host would have: a forced release, or else an expired lease and any
+-- cancellation request.
+CREATE OR REPLACE FUNCTION cronlatch_loss_v1(p_run uuid, p_resource text, p_token bigint) RETURNS text LANGUAGE sql STABLE AS $$
+    SELECT coalesce(
+        cronlatch_forced_in_words_v1(p_resource, p_token),
+        (SELECT 'lease_expired; cancelled by ' || coalesce(made_by, '') || coalesce(': ' || reason, '') FROM requests
+         WHERE run = p_run AND kind = 'cancel' AND replaced_by IS NULL),
+        'lease_expired')
+$$;
+
+-- Queues the next attempt of a lost run, unless it has no reruns left or cancellation was requested. A run that was
+-- lost during its retry delay keeps the rest of that delay.
+CREATE OR REPLACE FUNCTION cronlatch_rerun_v2(p_lost uuid, p_rerun uuid) RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
+                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
+    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
+           p.rest_of_pause, p.until, r.resource, r.start_deadline_ms, p.until, r.reruns_left - 1, r.retries
+    FROM runs r CROSS JOIN LATERAL (
+        SELECT b.rest_of_pause, coalesce(b.rest_of_pause, t) + r.start_deadline_ms * interval '1 millisecond' AS until
+        FROM (SELECT CASE WHEN r.started_at IS NULL AND r.not_before > t THEN r.not_before END AS rest_of_pause) b
+    ) p
+    WHERE r.id = p_lost AND r.reruns_left > 0 AND NOT cronlatch_is_cancelled_v1(p_lost)
+    ON CONFLICT DO NOTHING;
+    RETURN FOUND;
+END $$;
+
+-- Queues the next attempt of an at-least-once run that a daemon's shutdown stopped. A shutdown is not a crash, so it
+-- does not use up a rerun. The attempt waits for seven days instead of start_deadline: the only host may be rebooting.
+CREATE OR REPLACE FUNCTION cronlatch_rerun_drained_v1(p_run uuid, p_rerun uuid) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
+                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
+    SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
+           t + interval '168 hours', r.resource, r.start_deadline_ms, t + interval '168 hours', r.reruns_left, r.retries
+    FROM runs r
+    WHERE r.id = p_run AND r.state = 'cancelled' AND r.reason = 'drained' AND NOT cronlatch_is_cancelled_v1(p_run)
+      AND cronlatch_is_at_least_once_v1(r)
+    ON CONFLICT DO NOTHING;
+    RETURN FOUND;
+END $$;
+
+-- Whether a run's job has on_crash = "rerun". If no reruns are left, an earlier rerun shows it.
+CREATE OR REPLACE FUNCTION cronlatch_is_at_least_once_v1(r runs) RETURNS boolean LANGUAGE sql STABLE AS $$
+    SELECT r.reruns_left > 0 OR EXISTS (
+        SELECT FROM runs o
+        WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
+          AND o.trigger = 'rerun')
+$$;
+
+-- Records an offline run, which its host started at p_since while the database was unreachable, acquires its lock and
+-- cancels waiting attempts of the same trigger. The checks of a claim do not apply. The row may already exist from a
+-- claim whose response was lost. Returns 'gone' if the run's result is recorded. CL001 rolls back if the lock is
+-- refused.
+CREATE OR REPLACE FUNCTION cronlatch_adopt_v1(
+    p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_trigger text, p_host text,
+    p_instance uuid, p_owner text, p_public_owner text, p_resource text, p_ttl_ms bigint, p_expected_now timestamptz,
+    p_since timestamptz, p_start_deadline_ms bigint, p_reruns_left integer
+) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    c cronlatch_claim_v1;
+    g cronlatch_grant_v1;
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
+    IF EXISTS (SELECT FROM runs WHERE id = p_run AND state IN ('succeeded', 'failed', 'cancelled')) THEN
+        c.outcome := 'gone';
+        RETURN c;
+    END IF;
+    BEGIN
+        -- The row first, then its lock, as everywhere. It may be there: of a claim that brought no answer.
+        INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
+                          resource, claimed_at, started_at, start_deadline_ms, start_by, reruns_left)
+        SELECT p_run, p_job, p_scheduled_at, p_target, p_origin, 1 + coalesce(max(attempt), 0), p_trigger, 'running',
+               p_since, p_host, p_instance, p_public_owner, p_resource, p_since, p_since, p_start_deadline_ms,
+               p_since + p_start_deadline_ms * interval '1 millisecond', p_reruns_left
+        FROM runs
+        WHERE job = p_job AND scheduled_at = p_scheduled_at AND target = p_target AND origin = p_origin
+        ON CONFLICT (id) DO UPDATE
+        SET state = 'running', host = excluded.host, instance = excluded.instance, owner = excluded.owner,
+            resource = excluded.resource, claimed_at = excluded.claimed_at, started_at = excluded.started_at,
+            reason = NULL, finished_at = NULL, wait_until = NULL, blocked_by = NULL, held_by = NULL, held_lock = NULL,
+            held_since = NULL, held_left_ms = NULL;
+        g := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+        IF g.outcome <> 'granted' THEN
+            RAISE EXCEPTION USING ERRCODE = 'CL001';
+        END IF;
+    EXCEPTION WHEN SQLSTATE 'CL001' THEN
+        -- Nothing of it is written then.
+        c.outcome := CASE g.outcome WHEN 'held' THEN 'held' ELSE 'not_now' END;
+        c.lock := g;
+        RETURN c;
+    END;
+    UPDATE distributed_locks SET acquired_at = least(acquired_at, p_since)
+    WHERE resource = p_resource AND token = g.token;
+    UPDATE runs SET token = g.token, taken_from = g.prev_token WHERE id = p_run;
+    UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = cronlatch_now_v1()
+    WHERE job = p_job AND scheduled_at = p_scheduled_at AND target = p_target AND origin = p_origin
+      AND id <> p_run AND state = 'waiting';
+    c.outcome := 'granted';
+    c.lock := g;
+    RETURN c;
+END $$;

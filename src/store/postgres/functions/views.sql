@@ -1,0 +1,47 @@
+-- The jobs that each daemon has loaded, with the digests of their definitions. On SQLite this is a table.
+CREATE OR REPLACE VIEW job_definitions AS
+SELECT s.job, r.instance, s.digest, r.read_at AS seen_at
+FROM schedules_read r JOIN scheduled_jobs s ON s.schedule = r.schedule;
+
+-- How and when each open hold ended, or when it will expire. After a forced release, the hold lasts until the lock is
+-- free. If the lock has since gone to a caller that recorded no hold, ended_at is only an upper bound.
+CREATE OR REPLACE VIEW cronlatch_hold_ends_v1 AS
+SELECT h.token,
+       CASE WHEN f.token IS NOT NULL THEN 'forced'
+            WHEN l.token = h.token AND l.released_at IS NOT NULL THEN 'released'
+            ELSE 'expired' END AS ending,
+       CASE WHEN l.token = coalesce(f.token, h.token) THEN coalesce(l.released_at, l.expires_at)
+            ELSE coalesce(f.made_at, l.acquired_at, cronlatch_now_v1()) END AS ended_at
+FROM holds h
+LEFT JOIN forced_releases f ON f.resource = h.resource AND f.from_token = h.token
+LEFT JOIN distributed_locks l ON l.resource = h.resource
+WHERE h.ended_at IS NULL;
+
+-- For each monitored job that a daemon has loaded: the time without success (quiet_ms), excluding pauses, and the state
+-- of its notifications. The `told` and `telling` columns refer to notifications that were sent or are being sent.
+CREATE OR REPLACE VIEW cronlatch_silences_v1 AS
+SELECT s.job, s.target, s.alert_after_ms, b.since, b.last_success, s.told_for,
+       floor(extract(epoch FROM c.now - b.since - coalesce(p.paused, interval '0')) * 1000)::bigint AS quiet_ms,
+       j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS is_paused,
+       coalesce(s.telling_until > c.now AND s.telling_until <= c.now + interval '5 minutes', false) AS is_being_told,
+       EXISTS (SELECT FROM notices n WHERE n.job = s.job AND n.target = s.target AND NOT n.recovery_due
+               AND n.told_through >= b.last_success) AS recovery_was_told,
+       EXISTS (SELECT FROM notices n WHERE n.job = s.job AND n.target = s.target
+               AND n.telling_until > c.now AND n.telling_until <= c.now + interval '5 minutes') AS recovery_is_told
+FROM silences s JOIN jobs j ON j.name = s.job
+CROSS JOIN LATERAL (SELECT cronlatch_now_v1() AS now) c
+CROSS JOIN LATERAL (
+    SELECT greatest(CASE WHEN s.succeeded_at <= c.now THEN s.succeeded_at END,
+                    CASE WHEN s.target = '' AND j.last_success_at <= c.now THEN j.last_success_at END) AS last_success
+) l
+CROSS JOIN LATERAL (
+    SELECT l.last_success, greatest(l.last_success, least(s.watched_since, c.now)) AS since
+) b
+LEFT JOIN LATERAL (
+    SELECT sum(least(coalesce(u.paused_until, c.now), c.now) - greatest(u.paused_from, b.since)) AS paused
+    FROM pauses u
+    WHERE u.job = s.job AND coalesce(u.paused_until, c.now) > b.since AND u.paused_from < c.now
+) p ON true
+WHERE EXISTS (
+    SELECT FROM job_definitions d JOIN hosts h ON h.instance = d.instance
+    WHERE d.job = s.job AND (s.target = '' OR h.name = s.target));

@@ -1,0 +1,246 @@
+-- Waiting runs: how catch-up and upstream jobs queue them, and how a host claims them.
+
+-- Returns the scheduled times after each job's watermark that have a run. OFFSET 0 forces one lookup per job: with
+-- stale statistics, the planner would compare the whole history with each job (0.1 s for 100 jobs and 6,000 runs).
+CREATE OR REPLACE FUNCTION cronlatch_unsettled_v1(p_jobs text[], p_targets text[])
+RETURNS TABLE (job text, target text, scheduled_at timestamptz) LANGUAGE sql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+    SELECT r.job, r.target, r.scheduled_at
+    FROM unnest(p_jobs, p_targets) AS i (job, target)
+    CROSS JOIN LATERAL (
+        SELECT greatest(p.caught_up_through, j.pruned_through) AS through
+        FROM job_progress p JOIN jobs j ON j.name = p.job
+        WHERE p.job = i.job AND p.target = i.target
+        OFFSET 0
+    ) AS settled
+    CROSS JOIN LATERAL (
+        SELECT r.job, r.target, r.scheduled_at FROM runs r
+        WHERE r.job = i.job AND r.target = i.target AND r.scheduled_at > settled.through AND r.origin = 'schedule'
+          AND r.attempt = 1
+        OFFSET 0
+    ) AS r
+    ORDER BY r.job, r.target, r.scheduled_at
+$$;
+
+-- Applies a catch-up plan: advances the watermark, records missed triggers and queues late runs. Returns false if the
+-- job's runs, pause or watermark changed since the plan was made.
+CREATE OR REPLACE FUNCTION cronlatch_catch_up_v2(
+    p_job text, p_target text, p_from timestamptz, p_through timestamptz, p_rows_since timestamptz,
+    p_rows_seen bigint, p_only_newest boolean, p_kinds text[], p_reasons text[], p_ranges_from timestamptz[],
+    p_ranges_to timestamptz[], p_counts bigint[], p_runs uuid[], p_scheduled_at timestamptz[], p_resources text[], p_not_before_ms bigint[],
+    p_waits_ms bigint[], p_start_deadlines_ms bigint[], p_reruns_left integer[]
+) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz;
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
+    t := cronlatch_now_v1();
+    IF p_rows_seen <> (SELECT count(*) FROM runs
+                       WHERE job = p_job AND scheduled_at > p_rows_since AND scheduled_at <= p_through
+                         AND origin = 'schedule' AND target = p_target AND attempt = 1) THEN
+        RETURN false;
+    END IF;
+    IF cardinality(p_runs) > 0 AND EXISTS (
+        SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
+        RETURN false;
+    END IF;
+    -- Runs scheduled in the future were written under a wrong clock and are ignored.
+    IF p_only_newest AND EXISTS (
+        SELECT FROM runs
+        WHERE job = p_job AND target = p_target AND origin = 'schedule' AND attempt = 1
+          AND scheduled_at > (SELECT max(l.at) FROM unnest(p_scheduled_at) AS l (at)) AND scheduled_at <= t) THEN
+        RETURN false;
+    END IF;
+    UPDATE job_progress SET caught_up_through = p_through
+    WHERE job = p_job AND target = p_target AND caught_up_through = p_from;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
+    SELECT p_job, p_target, m.kind, m.reason, m.range_from, m.range_to, m.count, t
+    FROM unnest(p_kinds, p_reasons, p_ranges_from, p_ranges_to, p_counts)
+         AS m (kind, reason, range_from, range_to, count);
+    INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, wait_until,
+                      resource, start_deadline_ms, start_by, reruns_left)
+    SELECT l.run, p_job, l.scheduled_at, p_target, 'catch_up', 'waiting', 'catch_up', t,
+           t + l.not_before_ms * interval '1 millisecond', t + l.waits_ms * interval '1 millisecond', l.resource,
+           l.start_deadline_ms, t + l.waits_ms * interval '1 millisecond', l.reruns_left
+    FROM unnest(p_runs, p_scheduled_at, p_resources, p_not_before_ms, p_waits_ms, p_start_deadlines_ms, p_reruns_left)
+         AS l (run, scheduled_at, resource, not_before_ms, waits_ms, start_deadline_ms, reruns_left)
+    WHERE NOT EXISTS (
+        SELECT FROM runs r
+        WHERE r.job = p_job AND r.scheduled_at = l.scheduled_at AND r.target = p_target AND r.origin = 'schedule'
+          AND r.attempt = 1
+        -- Keeps this an index lookup for each late run instead of a join with the job's history.
+        OFFSET 0)
+    ON CONFLICT DO NOTHING;
+    RETURN true;
+END $$;
+
+-- Queues the run of a downstream job once all its upstream jobs have succeeded for the scheduled time and target. The
+-- run is recorded as missed if the job is paused, and as skipped if an earlier one is still waiting. When two upstream
+-- runs finish at once, each records its success before this call, so the second to get the advisory lock sees both.
+CREATE OR REPLACE FUNCTION cronlatch_follow_v1(
+    p_upstream uuid, p_scheduled_at timestamptz, p_target text, p_run uuid, p_job text, p_upstreams text[],
+    p_resource text, p_start_deadline_ms bigint, p_reruns_left integer
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    t timestamptz;
+    until timestamptz;
+    v_state text := 'waiting';
+    v_reason text := 'after';
+BEGIN
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
+    t := cronlatch_now_v1();
+    until := t + p_start_deadline_ms * interval '1 millisecond';
+    IF EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
+        v_state := 'missed';
+        v_reason := 'paused';
+    ELSIF EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
+                  AND reason = 'after' AND wait_until > t) THEN
+        v_state := 'skipped';
+        v_reason := 'already_waiting';
+    END IF;
+    INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until,
+                      finished_at, resource, start_deadline_ms, start_by, reruns_left)
+    SELECT p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after', v_state, v_reason, t,
+           CASE WHEN v_state = 'waiting' THEN until END, CASE WHEN v_state <> 'waiting' THEN t END, p_resource,
+           p_start_deadline_ms, until, p_reruns_left
+    WHERE NOT EXISTS (
+        SELECT FROM unnest(p_upstreams) AS u (job) WHERE NOT EXISTS (
+            SELECT FROM runs r WHERE r.job = u.job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
+            AND r.state = 'succeeded'))
+      AND NOT EXISTS (
+        SELECT FROM runs r WHERE r.job = p_job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
+        AND r.trigger = 'after')
+      AND NOT EXISTS (SELECT FROM jobs WHERE name = p_job AND pruned_through >= p_scheduled_at)
+    ON CONFLICT DO NOTHING;
+END $$;
+
+-- Claims a waiting run and its lock. While the lock is held, it writes only on behalf of a replacing run. Safe to
+-- repeat after a lost response. A run that waited for the lock gets a full start deadline from now on. A catch-up run
+-- that starts late delays the rest of its plan (the runs with the same created_at) equally, which preserves their
+-- spacing; its own not_before advances so that the delay is not counted twice if it is requeued.
+CREATE OR REPLACE FUNCTION cronlatch_take_v4(
+    p_run uuid, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
+    p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz
+) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    c cronlatch_claim_v1;
+    g cronlatch_grant_v1;
+    r runs%ROWTYPE;
+    t timestamptz;
+    late_by interval;
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    c.outcome := 'gone';
+    SELECT * INTO r FROM runs WHERE id = p_run;
+    IF r.state = 'waiting' THEN
+        PERFORM pg_advisory_xact_lock(1668246382, hashtext(r.job));
+        -- Again behind the lock: the first try of this attempt may have had it.
+        SELECT * INTO r FROM runs WHERE id = p_run;
+    END IF;
+    IF r.state IN ('claimed', 'running') AND r.owner = p_public_owner THEN
+        -- The same attempt again: its first answer was lost.
+        SELECT p_resource, l.owner, l.token, l.acquired_at, l.expires_at
+        INTO g.resource, g.owner, g.token, g.acquired_at, g.expires_at
+        FROM distributed_locks l
+        WHERE l.resource = p_resource AND l.owner = p_owner AND l.token = r.token;
+        IF FOUND THEN
+            g.outcome := 'granted';
+            g.now := cronlatch_now_v1();
+            c.outcome := 'granted';
+            c.lock := g;
+        END IF;
+        RETURN c;
+    END IF;
+    IF r.state IS DISTINCT FROM 'waiting' THEN
+        RETURN c;
+    END IF;
+    t := cronlatch_now_v1();
+    IF p_give_up_at < t THEN
+        c.outcome := 'too_late';
+        c.read_at := t;
+        RETURN c;
+    END IF;
+    -- Looked at behind the lock: a pause that was under way is over.
+    IF r.not_before > t
+       OR EXISTS (SELECT FROM jobs WHERE name = r.job AND paused AND (paused_until IS NULL OR paused_until > t))
+          AND NOT cronlatch_overrides_pause_v1(r.origin)
+       OR cronlatch_is_drained_v1(p_host)
+       OR EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > t)
+       OR r.trigger = 'catch_up' AND EXISTS (
+           SELECT FROM runs o
+           WHERE o.job = r.job AND o.target = r.target AND o.state = 'waiting' AND o.trigger = 'catch_up'
+             AND o.scheduled_at < r.scheduled_at AND o.wait_until > t) THEN
+        c.outcome := 'not_now';
+        RETURN c;
+    END IF;
+    g := cronlatch_other_run_v1(r.job, r.target, p_resource);
+    IF g.outcome IS NULL THEN
+        SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1(), o.id
+        INTO g.outcome, g.resource, g.owner, g.token, g.acquired_at, g.expires_at, g.now, g.run
+        FROM distributed_locks l
+        LEFT JOIN runs o ON o.resource = l.resource AND o.token = l.token AND o.state IN ('claimed', 'running')
+        WHERE l.resource = p_resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1();
+    END IF;
+    IF g.outcome = 'held' THEN
+        c.outcome := 'held';
+        c.lock := g;
+        IF r.reason = 'replacing' THEN
+            -- Whoever holds it now may be another one than at first.
+            c.reason := cronlatch_replace_v1(p_run, r.job, r.target, r.scheduled_at, p_host, g.run);
+            IF c.reason <> 'replacing' THEN
+                UPDATE runs
+                SET state = 'skipped', reason = c.reason, blocked_by = g.run, finished_at = cronlatch_now_v1(),
+                    host = p_host, instance = p_instance, held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since,
+                    held_left_ms = h.held_left_ms
+                FROM cronlatch_held_v1(g) AS h
+                WHERE id = p_run AND state = 'waiting';
+                c.outcome := CASE WHEN FOUND THEN 'skipped' ELSE 'gone' END;
+            END IF;
+        END IF;
+        RETURN c;
+    END IF;
+    SELECT * INTO r FROM runs WHERE id = p_run AND state = 'waiting' FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND OR r.wait_until <= cronlatch_now_v1() THEN
+        RETURN c;
+    END IF;
+    g := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+    c.lock := g;
+    IF g.outcome = 'granted' THEN
+        UPDATE runs
+        SET state = 'claimed', host = p_host, instance = p_instance, owner = p_public_owner, resource = p_resource,
+            token = g.token, claimed_at = g.acquired_at, wait_until = NULL, taken_from = g.prev_token,
+            -- How long it may wait for its lock is not what it has for its start.
+            start_by = CASE WHEN reason IN ('lock_held', 'replacing')
+                            THEN greatest(start_by, g.acquired_at + start_deadline_ms * interval '1 millisecond')
+                            ELSE start_by END
+        WHERE id = p_run;
+        IF r.trigger = 'catch_up' THEN
+            -- All of a plan were made at one instant.
+            late_by := greatest(g.acquired_at - coalesce(r.not_before, r.created_at), interval '0');
+            UPDATE runs
+            SET not_before = not_before + late_by, wait_until = wait_until + late_by, start_by = start_by + late_by
+            WHERE job = r.job AND target = r.target AND state = 'waiting' AND trigger = 'catch_up'
+              AND created_at = r.created_at AND scheduled_at > r.scheduled_at AND not_before IS NOT NULL
+              AND wait_until > g.acquired_at;
+            -- Given back and taken again, it is later by the time since now alone.
+            IF FOUND THEN
+                UPDATE runs SET not_before = greatest(not_before, g.acquired_at) WHERE id = p_run;
+            END IF;
+        END IF;
+        IF r.reason = 'replacing' THEN
+            PERFORM cronlatch_supersede_v1(p_run, r.job, r.target, r.scheduled_at);
+        END IF;
+        c.outcome := 'granted';
+    ELSIF g.outcome = 'held' THEN
+        c.outcome := 'held';
+    ELSE
+        c.outcome := 'not_now';
+    END IF;
+    RETURN c;
+END $$;
