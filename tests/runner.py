@@ -33,7 +33,7 @@ class Lane:
 
 UNIT_LANE = Lane("cpu", CORES)
 INTEGRATION_LANES = (
-    Lane("cpu", CORES, ("config::", "floors::", "import::", "protocol::", "schedule::")),
+    Lane("cpu", CORES, ("config::", "import::", "layers::", "protocol::", "schedule::")),
     Lane("database", 2 * CORES, ("pooler::", "store::")),
     # Process tests that keep a core busy and would starve the heartbeats of other tests.
     Lane(
