@@ -6,7 +6,7 @@ use super::{PostgresStore, sql};
 use crate::store::connections::Call;
 use crate::store::{Checkup, Examined, PostgresFacts, StoreError};
 
-/// What a daemon and the commands do with each table and view, and no more: `config/postgresql-roles.sql` grants it.
+/// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 const RIGHTS: [(&str, &str); 24] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
@@ -40,7 +40,7 @@ impl Checkup for PostgresStore {
         const OPERATION: &str = "inspect the database server";
         let keeps_sessions = self.pooler || self.keeps_sessions().await?;
         let call = self.work.call(OPERATION).await?;
-        // Not named: behind a pooler that nobody has told of, the next one may meet another session.
+        // Unnamed statements: behind an undeclared pooler, the next statement may run in another session.
         let row = self.one(call, self.query(sql::EXAMINE).persistent(false)).await?;
         let call = self.work.call(OPERATION).await?;
         let rights = self.query(sql::MISSING_RIGHTS).persistent(false).bind(RIGHTS.map(|(table, _)| table).to_vec());
@@ -62,8 +62,8 @@ impl Checkup for PostgresStore {
 }
 
 impl PostgresStore {
-    /// Whether one connection is one session. A pooler in transaction mode hands the session that the first had to the
-    /// second, which keeps it in a transaction, and so gives the first another one.
+    /// Checks that a connection keeps its server session. A transaction-mode pooler gives the first connection's
+    /// session to the second, which pins it in a transaction, so the first connection gets a different one.
     async fn keeps_sessions(&self) -> Result<bool, StoreError> {
         const OPERATION: &str = "check for a connection pooler";
         let mut first = self.work.call("connect").await?;
@@ -73,7 +73,7 @@ impl PostgresStore {
         session(&mut second).await?;
         let after = session(&mut first).await?;
         first.done();
-        // The second one is closed with its transaction.
+        // Dropping `second` closes its connection and ends its transaction.
         Ok(before == after)
     }
 }

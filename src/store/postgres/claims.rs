@@ -1,5 +1,8 @@
-//! Claims. Those that wait for a connection go together with the first that has one, as one statement: a hundred jobs that
-//! are due at one instant cost a few round trips and commits, and one job alone waits for nobody.
+//! Sends claims, in batches under load.
+//!
+//! Claims queue while they wait for a connection. The first caller that gets one becomes the leader and sends the
+//! queued claims in one statement. A hundred jobs that are due together therefore cost a few round trips and commits,
+//! while a single claim is never delayed.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,13 +18,12 @@ use super::{PostgresStore, Statement, Timeliness, sql};
 use crate::store::connections::Call;
 use crate::store::{Claim, Claimed, StoreError, WhenHeld};
 
-/// What is asked, as errors name it.
 const OPERATION: &str = "claim a trigger";
 
-/// The most in one statement. Each is a subtransaction, of which a server keeps 64 at hand.
+/// Each claim is a subtransaction, and the server caches only 64 of those per session.
 const MOST: usize = 50;
 
-/// Claims that have no connection yet, in the order in which they came.
+/// Claims that are waiting for a connection, in arrival order.
 #[derive(Debug, Default)]
 pub(super) struct Desk {
     waiting: Mutex<Vec<Waiting>>,
@@ -33,11 +35,11 @@ struct Waiting {
     answer: oneshot::Sender<Answer>,
 }
 
-/// What those who are in company get.
+/// The leader's reply to a queued claim.
 #[derive(Debug)]
 enum Answer {
     Is(Result<Claimed, StoreError>),
-    /// Nothing was done: it has to be claimed alone.
+    /// The batch wrote nothing for this claim, so its caller must send it individually.
     None,
 }
 
@@ -52,14 +54,14 @@ impl Desk {
         answered
     }
 
-    /// Takes a claim back; false if somebody has taken it along.
+    /// Removes a claim. Returns false if a leader has already taken it into a batch.
     fn leave(&self, claim: &Claim) -> bool {
         let mut waiting = self.waiting();
         let place = waiting.iter().position(|other| other.claim.run == claim.run);
         place.map(|place| waiting.remove(place)).is_some()
     }
 
-    /// The first ones whose callers still wait.
+    /// Takes the oldest claims whose callers are still waiting.
     fn take(&self) -> Vec<Waiting> {
         let mut waiting = self.waiting();
         waiting.retain(|other| !other.answer.is_closed());
@@ -69,7 +71,7 @@ impl Desk {
 }
 
 impl PostgresStore {
-    /// Waits for a connection, or for somebody who has one, for as long as a call may take, and for the answer as long again.
+    /// Waits up to one call timeout for a connection or a leader, and up to another for the result.
     pub(super) async fn claim_in_company(&self, claim: &Claim) -> Result<Claimed, StoreError> {
         let until = Instant::now() + self.work.timeout() * 2;
         let mut answered = self.claims.join(claim);
@@ -79,7 +81,7 @@ impl PostgresStore {
             call = self.work.call(OPERATION) => call,
         };
         match call {
-            // Whoever took it along has a connection.
+            // A leader has taken the claim and is sending it on its own connection.
             _ if !self.claims.leave(claim) => {
                 if let Ok(call) = call {
                     call.done();
@@ -110,7 +112,7 @@ impl PostgresStore {
                 let left = until.saturating_duration_since(Instant::now()).min(self.work.timeout());
                 self.claim_alone(self.work.call_within(OPERATION, left).await?, claim).await
             }
-            // The call that had it was dropped.
+            // The leader's future was dropped, so the outcome is unknown.
             Err(_) => Err(StoreError::TimedOut { operation: OPERATION, after: self.work.timeout() }),
         }
     }
@@ -120,7 +122,7 @@ impl PostgresStore {
         let (call, rows) = self.begun(call, self.claim_query(claim, timely)).await?;
         let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
         match claimed(row, timely.sent)? {
-            // It came in time, so it is this host that expects another time than the database has.
+            // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
             Claimed::TooLate => {
                 let timely = timely.corrected(column(row, "read_at")?, &call);
                 let row = self.one(call, self.claim_query(claim, timely)).await?;
@@ -133,7 +135,7 @@ impl PostgresStore {
         }
     }
 
-    /// Claims for others, too, and gives each its answer.
+    /// Sends `own` and `others` in one statement and replies to each caller.
     async fn lead(
         &self,
         mut call: Call<'_, PgConnection>,
@@ -141,7 +143,7 @@ impl PostgresStore {
         others: Vec<Waiting>,
         until: Instant,
     ) -> Result<Claimed, StoreError> {
-        // What this one has spent on waiting for a connection is not the others' loss.
+        // The time that the leader waited for a connection must not count against the other claims.
         call.extend(self.work.timeout());
         let claims: Vec<&Claim> = std::iter::once(own).chain(others.iter().map(|other| &other.claim)).collect();
         let timely: Vec<_> = claims.iter().map(|claim| Timeliness::of(claim.claimant.expected_now, &call)).collect();
@@ -160,13 +162,13 @@ impl PostgresStore {
                 answers.iter_mut().skip(1).for_each(|answer| *answer = Answer::Is(Err(the_same(&error))));
                 answers[0] = Answer::Is(Err(error));
             }
-            // Nothing was done, and each finds out by itself why not.
+            // Nothing was written. Each caller retries individually and gets its own error.
             Err(_) => {}
         }
         let mut answers = answers.into_iter();
         let own_answer = answers.next().unwrap_or(Answer::None);
         for (other, answer) in others.into_iter().zip(answers) {
-            // Whoever doesn't wait any more has told its caller that this may be.
+            // A caller that stopped waiting has already reported an unknown outcome.
             other.answer.send(answer).ok();
         }
         self.heed(own, Ok(own_answer), until).await
@@ -197,7 +199,7 @@ impl PostgresStore {
             .bind(small(claim.reruns_left))
     }
 
-    /// The same of many, column by column.
+    /// Binds the parameters of `claim_query` as one array per column.
     fn claims_query<'q>(&'q self, claims: &[&'q Claim], timely: &[Timeliness]) -> Statement<'q> {
         fn each<'q, T>(claims: &[&'q Claim], of: impl Fn(&'q Claim) -> T) -> Vec<T> {
             claims.iter().map(|claim| of(claim)).collect()
@@ -227,13 +229,13 @@ impl PostgresStore {
 
 fn answer_in(row: &PgRow, timely: Timeliness) -> Answer {
     match column::<String>(row, "outcome").as_deref() {
-        // Alone, it waits for its turn, or learns what the clock shows.
+        // An individual claim can wait for the row lock, or correct its estimate of the database clock.
         Ok("busy" | "too_late") => Answer::None,
         _ => Answer::Is(claimed(row, timely.sent)),
     }
 }
 
-/// An error that says nothing of what was done, for somebody else who was in that call.
+/// Copies an error with an unknown outcome for another member of the batch.
 fn the_same(error: &StoreError) -> StoreError {
     match error {
         StoreError::TimedOut { operation, after } => StoreError::TimedOut { operation, after: *after },

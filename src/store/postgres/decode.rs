@@ -1,4 +1,4 @@
-//! Rows to answers.
+//! Reads PostgreSQL's column types and the results of the stored functions.
 
 use std::time::Duration;
 
@@ -75,7 +75,7 @@ pub(super) fn between(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
     (to - from).to_std().unwrap_or_default()
 }
 
-/// The columns of a grant's answer; `sent` is from before the request.
+/// Decodes the result of an acquisition. `sent` was read before the request was sent.
 pub(super) fn acquired(row: &PgRow, sent: BootInstant) -> Result<Acquired, StoreError> {
     let outcome: String = column(row, "lock_outcome")?;
     Ok(match outcome.as_str() {

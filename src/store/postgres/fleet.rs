@@ -22,7 +22,7 @@ impl Hosts for PostgresStore {
     async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
         let call = self.work.call("record this host's shutdown").await?;
         let (call, _) = self.begun(call, self.query(sql::LEAVE).bind(instance.as_uuid())).await?;
-        // It may have left runs to others.
+        // This host may have requeued runs that other hosts should pick up.
         self.notify_after(call, Notified::Asked).await;
         self.end_listening().await;
         Ok(())
@@ -60,7 +60,7 @@ impl TimeZones for PostgresStore {
         let received = BootInstant::now();
         call.done();
         let row = rows.last().ok_or_else(|| malformed("the query returned no rows"))?;
-        // What the server took says nothing about the way there and back (RFC 5905, 8: the offset of four instants).
+        // Exclude the server's processing time from the round trip, as NTP does (RFC 5905, section 8).
         let took = Duration::from_micros(u64::try_from(column::<i64>(row, "took_us")?).unwrap_or_default());
         let sample = Sample { sent: sent + took.min(received.since(sent)), received, at: column(row, "now")? };
         let live = rows.iter().map(host).collect::<Result<_, _>>()?;

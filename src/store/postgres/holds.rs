@@ -48,7 +48,7 @@ impl Holds for PostgresStore {
         if column(&self.one(call, query).await?, "released")? {
             return Ok(Released::Released);
         }
-        // What stood in the way is for the caller's information alone, so a second look will do.
+        // The holder is reported for information only, so it can be read in a separate transaction.
         Ok(match self.lock(resource).await? {
             Some(row) => Released::Forbidden(row.holder),
             None => Released::NotFound,

@@ -151,7 +151,7 @@ impl Jobs for PostgresStore {
     }
 }
 
-/// How many waiting runs were closed.
+/// Reads the number of waiting runs that were closed.
 fn closed(row: &PgRow) -> Result<u64, StoreError> {
     u64::try_from(column::<i64>(row, "closed")?).map_err(|error| malformed(format!("column closed: {error}")))
 }
@@ -162,7 +162,7 @@ fn paused_job(row: &PgRow) -> Result<PausedJob, StoreError> {
         from: column::<Option<DateTime<Utc>>>(row, "paused_at")?.unwrap_or_default(),
         until: column(row, "paused_until")?,
         by: column(row, "paused_by")?,
-        // What earlier versions wrote without a reason.
+        // Earlier versions stored a missing reason as an empty string.
         reason: column::<Option<String>>(row, "paused_reason")?.filter(|reason| !reason.is_empty()),
     })
 }

@@ -1,9 +1,11 @@
-//! How daemons hear that somebody asks for something: `LISTEN` and `NOTIFY`.
+//! Wakes daemons through `LISTEN` and `NOTIFY` when there is a new request.
 //!
-//! Nothing rests on it. A notification that is lost costs the time until the next look, which comes all the same, and where
-//! none comes through (a pooler, a proxy, a database that only speaks the language) [`listen`](crate::store::Requests::listen)
-//! finds out. They are sent in a transaction of their own: one that writes besides would keep every other sender of the
-//! server waiting until its commit is on the disk and on the standbys (`PreCommit_Notify` in the server's `async.c`).
+//! Correctness does not depend on notifications: a lost one only delays the request until the next poll.
+//! [`listen`](crate::store::Requests::listen) detects setups that deliver none, such as a pooler, a proxy or a server
+//! that only emulates PostgreSQL.
+//!
+//! Each notification is sent in its own transaction. A transaction that also writes would block every other sender on
+//! the server until its commit is flushed and replicated (`PreCommit_Notify` in the server's `async.c`).
 
 use std::fmt;
 use std::io;
@@ -24,39 +26,37 @@ use crate::store::{AskedFor, Listener, Notified, StoreError};
 
 const OPERATION: &str = "listen for requests";
 
-/// How long a notification of our own may take to come back.
+/// How long the probe notification may take to arrive.
 const PROOF: Duration = Duration::from_secs(1);
 
-/// How long one that no longer listens may take to end.
 const GOODBYE: Duration = Duration::from_millis(500);
 
-/// A connection that listens.
 struct Listening {
     listener: PgListener,
-    /// Lent the connection, and takes it back.
+    /// Owns the listener's connection.
     pool: PgPool,
-    /// Of the tables that it is about.
+    /// Notifications for other schemas are ignored.
     schema: String,
-    /// How long a look may take.
+    /// The timeout of a poll.
     timeout: Duration,
 }
 
 impl fmt::Debug for Listening {
-    /// Without the options, which hold the password.
+    /// Omits the connection options, which contain the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Listening").finish_non_exhaustive()
     }
 }
 
 impl Drop for Listening {
-    /// A connection that is given back to a closed pool is closed as well; an open one would keep it for nobody.
+    /// Closes the pool, so that the returned connection is closed instead of staying idle forever.
     fn drop(&mut self) {
         drop(self.pool.close());
     }
 }
 
 impl PostgresStore {
-    /// Begins to listen, if what is sent comes back.
+    /// Opens the listener connection and checks that notifications reach it.
     pub(super) async fn begin_listening(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
         if !self.listens {
             return Ok(None);
@@ -73,7 +73,7 @@ impl PostgresStore {
         Ok(Some(Box::new(listening)))
     }
 
-    /// Hears what is sent over another connection.
+    /// Sends a unique notification on another connection and waits for it to arrive.
     async fn prove(&self, listening: &mut Listening) -> Result<(), StoreError> {
         let proof = Uuid::now_v7().to_string();
         let call = self.work.call(OPERATION).await?;
@@ -85,8 +85,8 @@ impl PostgresStore {
         timeout(PROOF, heard).await.unwrap_or(Err(StoreError::TimedOut { operation: OPERATION, after: PROOF }))
     }
 
-    /// Waits until the connection of a listener that was dropped has taken its leave. The server would go on sending it what others
-    /// notify, and write into its log that it is lost: at each restart of all hosts.
+    /// Waits until the connection of a dropped listener has closed cleanly. Otherwise the server would keep sending it
+    /// notifications and log a lost connection whenever all hosts restart.
     pub(super) async fn end_listening(&self) {
         let pool = self.of_listener.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(pool) = pool
@@ -96,14 +96,14 @@ impl PostgresStore {
         }
     }
 
-    /// Sends the daemons to look at the tables, on the connection of a call that has done what they are to see. Ends the call.
+    /// Runs a statement, then wakes the daemons on the same connection so that they see its effect.
     pub(super) async fn notify_after(&self, call: Call<'_, PgConnection>, of: Notified) {
         if let Err(error) = self.notify(call, of).await {
             tracing::debug!("Cannot notify the daemons, so they will see the change at their next poll: {error}");
         }
     }
 
-    /// Sends the daemons to look at the tables.
+    /// Makes the daemons poll the database.
     pub(super) async fn notify(&self, mut call: Call<'_, PgConnection>, of: Notified) -> Result<(), StoreError> {
         self.run(&mut call, self.query(sql::NOTIFY).bind(word(of))).await?;
         call.done();
@@ -111,8 +111,8 @@ impl PostgresStore {
     }
 }
 
-/// A connection that listens; `None` if its session is older than it, and so a pooler's, who lends it to others: they would
-/// hear what they never asked for, and take it for a broken connection.
+/// Opens a connection and runs `LISTEN`. Returns `None` if the session is older than the connection, which indicates a
+/// pooler: its other clients would receive unexpected notifications and treat their connections as broken.
 async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<(PgListener, String, PgPool)>, sqlx::Error> {
     let begun = Instant::now();
     let (mut listener, pool) = endpoint.establish(|options| open_listener(options, within)).await?;
@@ -128,7 +128,7 @@ async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<(PgList
 
 async fn open_listener(options: PgConnectOptions, within: Duration) -> Result<(PgListener, PgPool), sqlx::Error> {
     let name = format!("{} listening", options.get_application_name().unwrap_or("cronlatch"));
-    // The driver's listener wants a pool; this one is its alone.
+    // The driver's listener requires a pool, so it gets a dedicated one.
     let pool = PgPoolOptions::new().max_connections(1).idle_timeout(None).max_lifetime(None).acquire_timeout(within);
     let pool = pool.connect_lazy_with(options.application_name(&name));
     let listener = PgListener::connect_with(&pool).await?;
@@ -137,7 +137,6 @@ async fn open_listener(options: PgConnectOptions, within: Duration) -> Result<(P
     Ok((listener, pool))
 }
 
-/// As it is sent.
 fn word(of: Notified) -> &'static str {
     match of {
         Notified::Asked => "asked",
@@ -146,7 +145,7 @@ fn word(of: Notified) -> &'static str {
 }
 
 impl Listening {
-    /// What the next notification says; `None`: it is about another schema.
+    /// Receives the next notification and returns its payload, or `None` if it is for another schema.
     async fn next(&mut self) -> Result<Option<String>, StoreError> {
         let next = self.listener.try_recv().await.map_err(|error| classify(OPERATION, error))?;
         let closed = || classify(OPERATION, io::Error::from(io::ErrorKind::UnexpectedEof).into());
@@ -155,11 +154,11 @@ impl Listening {
         Ok(said.map(|(said, _)| said.to_owned()))
     }
 
-    /// As [`Listener::notified`], of one notification.
+    /// Waits for one wake-up notification.
     async fn next_word(&mut self) -> Result<Notified, StoreError> {
         loop {
             let said = self.next().await?;
-            // Other words are proofs of other hosts.
+            // Any other payload is another host's probe.
             let known = [Notified::Asked, Notified::RunsWait].into_iter();
             if let Some(heard) = known.into_iter().find(|known| said.as_deref() == Some(word(*known))) {
                 return Ok(heard);
@@ -172,7 +171,7 @@ impl Listening {
 impl Listener for Listening {
     async fn notified(&mut self) -> Result<Notified, StoreError> {
         let mut heard = self.next_word().await?;
-        // Somebody may ask for hundreds of things at once: one look sees them all. Nothing is waited for from here on.
+        // Drain the notifications that have already arrived, without waiting: one poll covers hundreds of requests.
         loop {
             tokio::select! {
                 biased;

@@ -39,7 +39,7 @@ impl Locks for PostgresStore {
             call.done();
             return rows.iter().map(|row| renewed(row, timely.sent)).collect();
         }
-        // It came in time, so it is this host that expects another time than the database has, or none yet.
+        // The reply arrived before the deadline, so this host's estimate of the database clock was wrong or missing.
         let timely = timely.corrected(now, &call);
         let rows = self.all(call, self.renew_query(batch, timely)).await?;
         if rows.first().map(|row| column(row, "is_late")).transpose()?.unwrap_or(true) {
@@ -60,7 +60,7 @@ impl Locks for PostgresStore {
         if column(&self.one(call, query).await?, "released")? {
             return Ok(Released::Released);
         }
-        // What stood in the way is for the caller's information alone, so a second look will do.
+        // The holder is reported for information only, so it can be read in a separate transaction.
         Ok(match self.lock(resource).await? {
             Some(row) => Released::Forbidden(row.holder),
             None => Released::NotFound,
@@ -98,8 +98,8 @@ impl PostgresStore {
         self.heartbeat_clock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends an attempt that is granted nothing once its caller has given up. Where the database has another time than
-    /// the caller expects, or that expects none, it is sent again with the database's.
+    /// Sends an acquisition that the database refuses once the caller's deadline has passed. If the caller's estimate
+    /// of the database clock is wrong or missing, sends it again with a deadline based on the database's own time.
     pub(super) async fn acquire_in_time<'q>(
         &'q self,
         expected_now: Option<Expected>,
@@ -114,7 +114,7 @@ impl PostgresStore {
             call.done();
             return acquired(row, timely.sent);
         }
-        // It came in time, so it is this host that expects another time than the database has.
+        // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
         let after = self.work.timeout();
         let timely = timely.corrected(column(row, "now")?, &call);
         let row = self.one(call, query(timely)).await?;

@@ -1,11 +1,13 @@
-//! The adapter for PostgreSQL 13 and later, also through a transaction-mode pooler.
+//! The store backend for PostgreSQL 13 and later, connected directly or through a transaction-mode pooler.
 //!
-//! What has to be decided in one round trip are versioned functions of the schema (`..._v1`), each
-//! of whose statements sees what was committed before it. `READ COMMITTED` is set at connecting;
-//! behind a pooler, which refuses that, a serialisation failure is an error like any other lock
-//! conflict, and tried again. No session state but for a connection that listens, on which nothing
-//! rests; the advisory locks, one a job, one a host, one a schedule, one for registrations and one for
-//! the first migration, are of a transaction.
+//! Each store trait is implemented in the file named after it, and `sql/` has the statements. Decisions that must take
+//! one round trip run in versioned stored functions (`..._v1`). These rely on `READ COMMITTED`, where each statement
+//! sees everything committed before it. The isolation level is a startup parameter. Poolers refuse those, so behind one
+//! each statement runs in an explicit transaction. A serialization failure is reported as a lock conflict, which
+//! callers retry.
+//!
+//! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
+//! (per job, per host, per schedule, for registration and for the first migration) are transaction-scoped.
 
 mod checkup;
 mod claims;
@@ -52,14 +54,15 @@ use crate::fleet::ClusterName;
 
 type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
-/// So many connections let one of them listen: two for work and one for the heartbeat are needed besides.
+/// The smallest connection limit that leaves one for `LISTEN`, besides two for work and one for renewals.
 const LEAST_TO_LISTEN: u32 = 4;
 
-/// A call that may leave a run waiting, or begins one. However it ends, its drop says so.
+/// Wakes this process's request poller when dropped, however the call ends. Held during calls that may start a run or
+/// leave one waiting.
 struct Stirs<'a>(&'a Notify);
 
 impl Stirs<'_> {
-    /// It has left all as it was.
+    /// Skips the wake-up, for a call that changed nothing.
     fn never_mind(self) {
         std::mem::forget(self);
     }
@@ -71,24 +74,22 @@ impl Drop for Stirs<'_> {
     }
 }
 
-/// The shared tables in PostgreSQL.
 #[derive(Debug)]
 pub(super) struct PostgresStore {
     work: Connections<PgConnection>,
     heartbeat: Connections<PgConnection>,
-    /// Written and read by renewals: when the database's clock says that nobody waits for one any more.
+    /// The database time at the last renewal, from which the next renewal computes its deadline.
     heartbeat_clock: Mutex<Option<Expected>>,
-    /// Claims that have no connection yet.
     claims: claims::Desk,
-    /// Past any pooler.
+    /// Bypasses the pooler if `database.direct_url` is set.
     direct: Connections<PgConnection>,
     pooler: bool,
     listens: bool,
-    /// Lets the one connection that listens, if any does: who closes it has waited for that connection's end.
+    /// The pool of the `LISTEN` connection, if any. Closing it waits for that connection to end.
     of_listener: Mutex<Option<PgPool>>,
-    /// Notified by [`Stirs`].
+    /// Notified by [`WakeOnDrop`].
     stirred: Notify,
-    /// Whose tables they have to be.
+    /// The cluster that the database must belong to.
     cluster: Option<ClusterName>,
 }
 
@@ -104,8 +105,8 @@ impl PostgresStore {
                 // Poolers refuse startup parameters that they don't know.
                 return Ok(endpoint.with_options(connect.statement_cache_capacity(0).extra_float_digits(None)));
             }
-            // What is asked here is over before it would be compiled, or before others came to help: of a large history the
-            // server expects more work than there is.
+            // These queries finish faster than JIT compilation or parallel workers can start, but the planner
+            // overestimates their cost when the history is large.
             Ok(endpoint.with_options(connect.options([
                 ("default_transaction_isolation", "read committed"),
                 ("lock_timeout", sql::LOCK_TIMEOUT),
@@ -138,33 +139,33 @@ impl PostgresStore {
         Stirs(&self.stirred)
     }
 
-    /// A statement; named only where no pooler stands between.
+    /// Builds a statement that is prepared by name, except behind a pooler.
     fn query(&self, sql: &'static str) -> Statement<'_> {
         sqlx::query(sql).persistent(!self.pooler)
     }
 
-    /// A statement whose best plan depends on what is asked for. Of one that is kept the server soon makes a plan for
-    /// whatever may be asked, and takes the history of a job for a few rows, which it reads whole to sort them.
+    /// Builds a statement that is planned for its parameters on every execution. A cached statement soon gets a generic
+    /// plan, which underestimates a job's history and reads all of it in order to sort it.
     fn query_anew(&self, sql: &'static str) -> Statement<'_> {
         sqlx::query(sql).persistent(false)
     }
 }
 
 impl PostgresStore {
-    /// Runs one statement that gives one row, on a connection that serves again if it went well.
+    /// Like `run_last`, for a statement that returns one row.
     async fn one(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<PgRow, StoreError> {
         let rows = self.all(call, query).await?;
         rows.into_iter().next().ok_or_else(|| decode::malformed("the query returned no rows"))
     }
 
-    /// Runs one statement that gives any number of rows.
+    /// Runs the last statement of a call and returns the connection to the pool.
     async fn all(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
         let (call, rows) = self.begun(call, query).await?;
         call.done();
         Ok(rows)
     }
 
-    /// Runs the first statement of a call that may go on after it.
+    /// Runs a statement and keeps the call open. On failure, ends the call.
     async fn begun<'a>(
         &self,
         mut call: Call<'a, PgConnection>,
@@ -172,13 +173,13 @@ impl PostgresStore {
     ) -> Result<(Call<'a, PgConnection>, Vec<PgRow>), StoreError> {
         match self.run(&mut call, query).await {
             Ok(rows) => Ok((call, rows)),
-            // Inside a transaction, the connection can't be used any more.
+            // The connection is in an aborted transaction and cannot be reused.
             Err(error) if self.pooler => Err(error),
             Err(error) => Err(call.failed(error)),
         }
     }
 
-    /// Runs one statement whose rows may be many: each is read while the server makes the next ones, and none is kept.
+    /// Like `fetch_map`, for large results: decodes each row as it arrives instead of buffering them all.
     async fn each<T>(
         &self,
         mut call: Call<'_, PgConnection>,
@@ -204,8 +205,8 @@ impl PostgresStore {
         }
     }
 
-    /// Runs one of several statements of a call. Behind a pooler each is a transaction: the driver
-    /// prepares and executes in two steps, which may meet two sessions otherwise.
+    /// Runs one statement of a call. Behind a pooler it gets its own transaction, because the driver prepares and
+    /// executes in two steps that could otherwise reach different sessions.
     async fn run(&self, call: &mut Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
         if !self.pooler {
             return call.run(|connection| query.fetch_all(connection)).await;
@@ -217,18 +218,17 @@ impl PostgresStore {
     }
 }
 
-/// What a request says of time: what the database's clock should show, and when nobody waits for an
-/// answer any more.
+/// The time checks sent with a request: the expected database time, and the caller's deadline on the database clock.
 #[derive(Clone, Copy)]
 struct Timeliness {
-    /// Before the request is sent.
+    /// Read before the request is sent.
     sent: BootInstant,
     expected_now: Option<DateTime<Utc>>,
     give_up_at: Option<DateTime<Utc>>,
 }
 
 impl Timeliness {
-    /// To be made right before the request is sent.
+    /// Must be called immediately before the request is sent.
     fn of(expected: Option<Expected>, call: &Call<'_, PgConnection>) -> Self {
         let sent = BootInstant::now();
         let expected_now = expected.map(|expected| expected.at(sent));
@@ -236,8 +236,7 @@ impl Timeliness {
         Self { sent, expected_now, give_up_at: expected_now.map(|now| now + left) }
     }
 
-    /// The same for a second try, after the database said what its clock shows: an answer that came in
-    /// time was not late, whatever this host expected.
+    /// Recomputes the deadline from the time that the database reported, for a second attempt.
     fn corrected(mut self, read_at: DateTime<Utc>, call: &Call<'_, PgConnection>) -> Self {
         self.sent = BootInstant::now();
         self.give_up_at = Some(read_at + call.deadline().saturating_duration_since(Instant::now()));

@@ -1,5 +1,5 @@
-//! One bounded step of pruning. Each statement is a transaction of its own: a step that is broken off
-//! has done a part of its work, which is no less right.
+//! Runs one bounded step of history pruning. Each statement is its own transaction, so an interrupted step leaves
+//! consistent data.
 
 use super::decode::{column, malformed};
 use super::runs::millis;
@@ -8,7 +8,7 @@ use crate::job::JobName;
 use crate::store::{Pruned, Retention, StoreError};
 use crate::trigger::MissedReason;
 
-/// How many jobs are counted in one step.
+/// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
 const JOBS: usize = 50;
 
 impl PostgresStore {
@@ -33,7 +33,7 @@ impl PostgresStore {
         Ok(Pruned { runs, next: next.filter(|_| jobs.len() == JOBS) })
     }
 
-    /// Locks that commands held.
+    /// Closes and deletes the records of locks held by commands and API clients.
     async fn prune_holds(&self, keep: i64) -> Result<(), StoreError> {
         for query in [self.query(sql::CLOSE_HOLDS), self.query(sql::PRUNE_HOLDS).bind(keep)] {
             let call = self.work.call("prune the history").await?;

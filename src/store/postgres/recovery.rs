@@ -1,4 +1,4 @@
-//! What happens to runs that nobody ends.
+//! Marks runs without a live lock as lost, and closes waiting runs whose deadline has passed.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use tokio::time::Instant;
@@ -12,8 +12,8 @@ use crate::store::{LostRun, OverdueRun, Recovered, StoreError};
 use crate::trigger::RunId;
 
 impl PostgresStore {
-    /// A look, and a call for each run that is found. What was done is answered, whatever went wrong after
-    /// it: nobody else would tell of it. The next look meets the fault again.
+    /// Finds lost runs and marks each in its own call. Partial results take precedence over a later error, because no
+    /// other host would report those runs. The next pass encounters the error again.
     pub(super) async fn recover_what_is_lost(&self, expected: Option<Expected>) -> Result<Recovered, StoreError> {
         let (found, until) = self.recoverable(expected).await?;
         let mut recovered = Recovered::default();
@@ -32,8 +32,8 @@ impl PostgresStore {
         }
     }
 
-    /// The runs without a live lock, none of them while the clock is not as expected; and until when there
-    /// is time for them.
+    /// Returns the runs without a live lock and the deadline for this pass. Returns no runs if the database clock is
+    /// not as expected.
     async fn recoverable(&self, expected: Option<Expected>) -> Result<(Vec<Uuid>, Instant), StoreError> {
         let call = self.work.call("recover runs").await?;
         let until = call.deadline();
@@ -44,8 +44,8 @@ impl PostgresStore {
         Ok((if believed { column(&row, "lost")? } else { Vec::new() }, until))
     }
 
-    /// Marks runs lost, one after the other. One that can't be had now keeps none of the others; what there is
-    /// no time for is found by the next look.
+    /// Marks runs as lost one at a time. A locked row does not hold up the others. Runs that remain at the deadline are
+    /// left to the next pass.
     async fn lose_all(&self, runs: Vec<Uuid>, until: Instant, lost: &mut Vec<LostRun>) -> Result<(), StoreError> {
         let mut busy = Ok(());
         for run in runs {

@@ -186,7 +186,7 @@ fn attempt(row: &PgRow) -> Result<Attempt, StoreError> {
     })
 }
 
-/// The command that ran under a lock, if one did.
+/// Decodes the command that held a lock, if any.
 fn holding(row: &PgRow) -> Result<Option<Holding>, StoreError> {
     let Some(host) = starts::host(column(row, "hold_host")?)? else { return Ok(None) };
     Ok(Some(Holding {

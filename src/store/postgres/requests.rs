@@ -67,7 +67,7 @@ impl Requests for PostgresStore {
     }
 }
 
-/// The rows of `ASKED_FOR`.
+/// Decodes the rows of `PENDING_REQUESTS`, skipping unreadable requests.
 pub(super) fn read_asked_for(rows: &[PgRow]) -> Result<AskedFor, StoreError> {
     let mut asked_for = AskedFor::default();
     for row in rows {

@@ -13,10 +13,10 @@ use crate::store::connections::Call;
 use crate::store::{Audit, Counter, Receipt, Restore, Restored, Restores, StoreError, Unknown};
 use crate::trigger::{RunId, Target};
 
-/// It may wait for whoever uses the tables.
+/// Long enough to wait for other sessions to release their table locks.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The pause between two tries to have the tables.
+/// The delay between attempts to lock the tables.
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[async_trait]
@@ -63,7 +63,6 @@ impl Restores for PostgresStore {
     }
 }
 
-/// A row of `COUNTER`.
 pub(super) fn counter(row: &PgRow) -> Result<Counter, StoreError> {
     Ok(Counter {
         identity: column(row, "identity")?,
@@ -75,7 +74,7 @@ pub(super) fn counter(row: &PgRow) -> Result<Counter, StoreError> {
     })
 }
 
-/// One transaction. Dropped before its end, its connection is closed.
+/// The transaction that recovers from a restore. Dropping it early closes the connection.
 struct Restoring<'a> {
     call: Call<'a, PgConnection>,
     restore: &'a Restore<'a>,
@@ -102,7 +101,7 @@ impl Restoring<'_> {
         Ok(restored)
     }
 
-    /// Every job is accounted for up to now.
+    /// Records the triggers with an unknown outcome and moves every catch-up watermark to the current time.
     async fn account(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
         for row in self.all(query(sql::RESTORE_PROGRESS).bind(restored.at)).await? {
             let (job, target): (String, String) = (column(&row, "job")?, column(&row, "target")?);
@@ -127,7 +126,7 @@ impl Restoring<'_> {
         Ok(())
     }
 
-    /// What was open is over.
+    /// Closes the runs, locks, requests and hosts that the backup left open.
     async fn close(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
         let at = restored.at;
         for row in self.all(query(sql::RESTORE_LOSE).bind(at)).await? {
@@ -171,7 +170,7 @@ impl Restoring<'_> {
     }
 }
 
-/// A statement without a name: a pooler may stand between.
+/// Builds an unnamed statement, because the connection may go through a pooler.
 fn query(sql: &'static str) -> Statement<'static> {
     sqlx::query(sql).persistent(false)
 }

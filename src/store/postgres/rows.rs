@@ -53,7 +53,6 @@ pub(super) fn claimed(row: &PgRow, sent: BootInstant) -> Result<Claimed, StoreEr
     })
 }
 
-/// A row of `TAKE`.
 pub(super) fn taken(row: &PgRow, sent: BootInstant) -> Result<Taken, StoreError> {
     let outcome: String = column(row, "outcome")?;
     let holder = || match acquired(row, sent)? {
@@ -72,7 +71,6 @@ pub(super) fn taken(row: &PgRow, sent: BootInstant) -> Result<Taken, StoreError>
     })
 }
 
-/// A row of `RETRY`.
 pub(super) fn retried(row: &PgRow) -> Result<Retried, StoreError> {
     let outcome: String = column(row, "outcome")?;
     Ok(match outcome.as_str() {
@@ -91,7 +89,7 @@ fn became(row: &PgRow) -> Result<Became, StoreError> {
     })
 }
 
-/// The followers of a run that waits since its success.
+/// Decodes the downstream runs that a success queued.
 pub(super) fn followed(row: &PgRow) -> Result<Vec<(JobName, RunId)>, StoreError> {
     let jobs = column::<Option<Vec<String>>>(row, "followers")?.unwrap_or_default();
     let runs = column::<Option<Vec<Uuid>>>(row, "followed")?.unwrap_or_default();
@@ -115,7 +113,7 @@ pub(super) fn waiting_run(row: &PgRow) -> Result<WaitingRun, StoreError> {
     })
 }
 
-/// What a request says; the columns are empty where there is none.
+/// Decodes the details of a manual trigger. The columns are null for other triggers.
 pub(super) fn particulars(row: &PgRow) -> Result<Particulars, StoreError> {
     let parameters = column::<Option<String>>(row, "parameters")?;
     starts::particulars(parameters.as_deref(), optional_run_id(row, "rerun_of")?, column(row, "rerun_at")?)
@@ -149,7 +147,6 @@ pub(super) fn run_row(row: &PgRow) -> Result<RunRow, StoreError> {
     })
 }
 
-/// A range of triggers.
 pub(super) fn missed_row(row: &PgRow) -> Result<MissedRow, StoreError> {
     Ok(MissedRow {
         job: column(row, "job")?,
@@ -163,7 +160,6 @@ pub(super) fn missed_row(row: &PgRow) -> Result<MissedRow, StoreError> {
     })
 }
 
-/// A row of `LOSE`.
 pub(super) fn lost_run(row: &PgRow) -> Result<LostRun, StoreError> {
     Ok(LostRun {
         run: run_id(row, "id")?,
@@ -179,7 +175,7 @@ pub(super) fn lost_run(row: &PgRow) -> Result<LostRun, StoreError> {
     })
 }
 
-/// What `FINISH` found of a lock.
+/// Decodes the state in which `FINISH` found the run's lock.
 pub(super) fn lock_at_end(row: &PgRow) -> Result<LockAtEnd, StoreError> {
     let forced = column::<Option<String>>(row, "forced")?.unwrap_or_default();
     Ok(match column(row, "lock")? {
@@ -192,7 +188,6 @@ pub(super) fn lock_at_end(row: &PgRow) -> Result<LockAtEnd, StoreError> {
     })
 }
 
-/// A row of `OVERDUE`.
 pub(super) fn overdue_run(row: &PgRow) -> Result<OverdueRun, StoreError> {
     Ok(OverdueRun {
         run: run_id(row, "id")?,

@@ -121,7 +121,7 @@ impl Runs for PostgresStore {
             .bind(timely.give_up_at);
         let sent = timely.sent;
         let taken = taken(&self.one(call, query).await?, sent)?;
-        // Many hosts may try each second while its lock is held.
+        // Nothing changed. Many hosts may make this call every second while the lock is held.
         if matches!(taken, Taken::Held(_) | Taken::NotNow | Taken::Gone) {
             stirs.never_mind();
         }
@@ -212,7 +212,7 @@ impl Runs for PostgresStore {
 }
 
 impl PostgresStore {
-    /// A statement that begins with a run's key and how it ended.
+    /// Builds a statement whose first parameters are a run's key and result.
     fn ending_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &Ending, text: Text) -> Statement<'q> {
         self.query(sql)
             .bind(key.run.as_uuid())

@@ -13,23 +13,21 @@ use crate::store::connections::Call;
 use crate::store::schema::{Migration, SchemaRow, WORK, judge};
 use crate::store::{Migrated, Schema, SchemaError, StoreError};
 
-/// A migration may wait for another host's, and for whoever uses the tables.
+/// Long enough to wait for another host's migration and for other sessions' table locks.
 pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The pause between two tries to have the tables, more or less. Behind a try that waits, everything waits
-/// that uses them: in between, what has piled up has its turn.
+/// The mean delay between attempts to lock the tables. A waiting attempt blocks all later queries, and the delay lets
+/// that backlog clear.
 const PAUSE: Duration = Duration::from_secs(3);
 
-/// What is said where the tables can't be given their cluster's name: a role that may only use them can't.
+/// These operation names include the fix, because the usual cause of failure is a role that does not own the tables.
 const NAMING: &str = "set the cluster name (run `cronlatch migrate` as the role that owns the tables)";
 
-/// The same of a migration.
 const MIGRATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables)";
 
-/// `insufficient_privilege`.
 const NO_RIGHT: &str = "42501";
 
-/// What is said of a migration that never had the tables.
+/// The operation name for a migration that never obtained its table locks.
 const TABLES_IN_USE: &str = "migrate the schema while another session, such as a dump or a long transaction, is using \
                              the tables (find it in pg_stat_activity, end it and run `cronlatch migrate` again)";
 
@@ -72,7 +70,7 @@ impl Schema for PostgresStore {
         if indexes.iter().all(|(_, state)| *state == Some(true)) {
             return Ok(true);
         }
-        // Two that build at once would wait for one another.
+        // Two concurrent index builds would wait for each other.
         if self.is_indexing().await? {
             return Ok(false);
         }
@@ -80,12 +78,12 @@ impl Schema for PostgresStore {
         for (index, _) in indexes.iter().filter(|(_, state)| *state == Some(false)) {
             call.run(|connection| connection.execute(index.remove)).await?;
         }
-        // Each waits for whatever transaction is under way, be it a dump, and keeps nobody waiting.
+        // A concurrent build waits for all open transactions, even a dump, but blocks no other session.
         call.run(|connection| connection.execute(sql::WAIT_FOR_EVER)).await?;
         for (index, _) in indexes.iter().filter(|(_, state)| *state != Some(true)) {
             call.run(|connection| connection.execute(index.build_beside)).await?;
         }
-        // Dropped: nobody else is to wait so long.
+        // Close the connection, so that no other call inherits its unlimited lock timeout.
         drop(call);
         Ok(true)
     }
@@ -101,7 +99,7 @@ impl Schema for PostgresStore {
             let call = self.work.call(NAMING).await?;
             self.all(call, self.query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
         }
-        // Somebody else may have been first.
+        // Another host may have set a different name first.
         self.check_schema().await
     }
 
@@ -112,7 +110,7 @@ impl Schema for PostgresStore {
 
 impl PostgresStore {
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
-        // A role that may only use the tables has nothing to do here, and needs no right to make them.
+        // Check first, so that a role without DDL privileges succeeds when the schema is current.
         if let Some(row) = self.found().await? {
             row.require_cluster(self.cluster.as_ref())?;
             if row.is_current() {
@@ -125,7 +123,7 @@ impl PostgresStore {
         migrate_under_lock(call, self.cluster.as_ref()).await
     }
 
-    /// The indexes of the history, each with whether it is whole; `None`: it is not there.
+    /// Returns each history index and whether it is valid, or `None` if it does not exist.
     async fn history_indexes(&self) -> Result<Vec<(&'static HistoryIndex, Option<bool>)>, StoreError> {
         let call = self.work.call("check the history indexes").await?;
         let names: Vec<_> = sql::HISTORY_INDEXES.iter().map(|index| index.name).collect();
@@ -134,13 +132,13 @@ impl PostgresStore {
         Ok(sql::HISTORY_INDEXES.iter().zip(states).collect())
     }
 
-    /// Whether somebody builds an index of the history.
+    /// Checks whether any session is building an index on `runs`.
     async fn is_indexing(&self) -> Result<bool, StoreError> {
         let call = self.work.call("check the history indexes").await?;
         column(&self.one(call, self.query(sql::IS_INDEXING)).await?, "is_indexing")
     }
 
-    /// What the schema's row says, if any tables are there.
+    /// Reads the schema version row. Returns `None` before the first migration.
     async fn found(&self) -> Result<Option<SchemaRow>, StoreError> {
         let mut call = self.work.call("check the schema").await?;
         let rows = self.run(&mut call, self.query(sql::SCHEMA_FOUND)).await?;
@@ -159,7 +157,7 @@ fn lacks_a_right(error: &sqlx::Error) -> bool {
     error.as_database_error().is_some_and(|error| error.code().as_deref() == Some(NO_RIGHT))
 }
 
-/// All pending migrations in one transaction, behind the lock on the schema's row.
+/// Applies all pending migrations in one transaction, holding the lock on the schema version row.
 async fn migrate_under_lock(
     mut call: Call<'_, PgConnection>,
     cluster: Option<&ClusterName>,
@@ -183,7 +181,7 @@ async fn migrate_under_lock(
         }
     }
     call.run(|connection| connection.execute(sql::COMMIT)).await?;
-    // Dropped, not kept: it would be one more connection than this process may have.
+    // Close the connection, because keeping it would exceed this process's connection limit.
     drop(call);
     Ok(Migrated { from: found, to })
 }

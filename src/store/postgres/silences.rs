@@ -14,7 +14,7 @@ use crate::trigger::Target;
 impl Silences for PostgresStore {
     async fn watch(&self, watched: &[Watched]) -> Result<(), StoreError> {
         let mut call = self.work.call("register overdue-job alerts").await?;
-        // Most schedules watch no job, and thousands of names would say so.
+        // Most schedules have no overdue-job alerts. Avoid sending thousands of job names in that case.
         if watched.iter().all(|watched| watched.alert_after.is_none()) {
             let (begun, found) = self.begun(call, self.query(sql::ANY_SILENCE)).await?;
             if found.is_empty() {

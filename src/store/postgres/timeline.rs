@@ -44,7 +44,7 @@ impl Timelines for PostgresStore {
 }
 
 impl PostgresStore {
-    /// A statement with the parameters that all have.
+    /// Builds a statement and binds the three parameters that the timeline queries share.
     fn of(&self, sql: &'static str, reach: Reach) -> Statement<'_> {
         self.query_anew(sql).bind(reach.earliest).bind(reach.from).bind(reach.until)
     }

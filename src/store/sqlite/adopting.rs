@@ -7,7 +7,7 @@ use super::{Statement, sql};
 use crate::store::{Acquired, Claim, StoreError, Taken};
 
 impl Transaction<'_> {
-    /// Takes up a run that its host has begun by itself: what `cronlatch_adopt_v1` is on PostgreSQL.
+    /// Records a run that its host started offline. Mirrors `cronlatch_adopt_v1` on PostgreSQL.
     pub(super) async fn adopt(&mut self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {
         if self.optional(sqlx::query(sql::ADOPT_LOOK).bind(claim.run.to_string())).await?.is_some() {
             return Ok(Taken::Gone);
@@ -38,7 +38,7 @@ impl Transaction<'_> {
     }
 }
 
-/// A statement that begins with a run and its trigger.
+/// Builds a statement whose first parameters are a run ID and its trigger.
 fn of_trigger<'q>(sql: &'static str, claim: &'q Claim) -> Statement<'q> {
     sqlx::query(sql)
         .bind(claim.run.to_string())

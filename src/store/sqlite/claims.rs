@@ -1,5 +1,5 @@
-//! Claims: what `cronlatch_claim_v4` and `cronlatch_take_v4` are on PostgreSQL, step by step in one
-//! transaction.
+//! Claims triggers and waiting runs, and records offline runs, each in one transaction. Mirrors `cronlatch_claim_v4`
+//! and `cronlatch_take_v4` on PostgreSQL.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl Transaction<'_> {
             return Ok(Claimed::Forgotten);
         }
         if column::<Option<bool>>(&row, "paused")?.unwrap_or_default() {
-            // Sent ahead of its instant: the pause may end with it.
+            // If the claim was sent early, the pause may still end by the scheduled time.
             return Ok(if early.is_zero() { Claimed::Paused } else { Claimed::TooEarly { by: early } });
         }
         if self.is_drained(&claim.claimant.host).await? {
@@ -46,14 +46,14 @@ impl Transaction<'_> {
             return Ok(Claimed::Restored);
         }
         let of_schedule = claim.kind == TriggerKind::Schedule && claim.trigger.origin == Origin::schedule();
-        // A watermark in the future was left by a clock that was wrong.
+        // Ignore a watermark in the future: it was written while the clock was wrong.
         let caught_up_through = optional_instant(&row, "caught_up_through")?.filter(|at| *at <= now);
         if of_schedule && is_past(caught_up_through) {
             return Ok(Claimed::Settled);
         }
         let by = &claim.claimant;
         let other_run = self.other_run(&claim.trigger.job, &claim.trigger.target, &by.resource).await?;
-        // Sent ahead of its instant: whoever has the lock may free it by then.
+        // If the claim was sent early, the holder may still release the lock by the scheduled time.
         if !early.is_zero() && (other_run.is_some() || self.is_held(&by.resource).await?) {
             return Ok(Claimed::TooEarly { by: early });
         }
@@ -108,7 +108,7 @@ impl Transaction<'_> {
         let run = run_id(&row, "id")?;
         let state = word(&row, "state", RunState::from_column)?;
         if run == claim.run {
-            // The same claim again: its first answer was lost.
+            // This is a repeated claim whose first reply was lost.
             match state {
                 RunState::Waiting => {
                     let until = instant(&row, "wait_until")?;
@@ -134,7 +134,7 @@ impl Transaction<'_> {
         Ok(Claimed::AlreadyClaimed { run, host: column(&row, "host")?, state })
     }
 
-    /// The grant that this owner has under this token already, however long ago.
+    /// Returns the existing grant with this owner and token, even if it has expired.
     pub(super) async fn own_grant(
         &mut self,
         resource: &Resource,
@@ -174,7 +174,7 @@ impl Transaction<'_> {
         let now = instant(&row, "now")?;
         let state = word(&row, "state", RunState::from_column)?;
         if matches!(state, RunState::Claimed | RunState::Running) {
-            // The same attempt again: its first answer was lost.
+            // This may be a repeated call whose first reply was lost.
             let ours = column::<Option<&str>>(&row, "owner")? == Some(by.owner.public().as_str());
             let drawn = column::<Option<i64>>(&row, "token")?.map(FencingToken::new);
             let grant = if ours { self.own_grant(&by.resource, &by.owner, drawn).await? } else { None };
@@ -218,8 +218,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// Sees to it that what a run waits to replace is asked to stop, whoever holds its lock now; closes it
-    /// if that is none that it replaces.
+    /// Handles a waiting run whose lock is still held. A replacing run (`replaces` is then the current time) requests
+    /// cancellation of the current holder, or is skipped if it cannot replace that holder.
     async fn still_held(
         &mut self,
         run: RunId,
@@ -243,7 +243,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Moves the late runs after one that starts now, if that is one.
+    /// If `run` is a catch-up run, delays the following ones to preserve their spacing.
     async fn shift_late_runs(&mut self, run: RunId, now: DateTime<Utc>) -> Result<(), StoreError> {
         let shift = sqlx::query(sql::SHIFT_LATE_RUNS).bind(run.to_string()).bind(text(now));
         if !self.all(shift).await?.is_empty() {
@@ -253,7 +253,7 @@ impl Transaction<'_> {
     }
 }
 
-/// The row of a claim's trigger and attempt.
+/// Builds the query for an existing run with the claim's trigger and attempt.
 fn claimed_query(claim: &Claim) -> Statement<'_> {
     sqlx::query(sql::CLAIMED)
         .bind(claim.trigger.job.as_str())
@@ -263,7 +263,7 @@ fn claimed_query(claim: &Claim) -> Statement<'_> {
         .bind(i64::from(claim.attempt))
 }
 
-/// The token of an owner that let the lock expire.
+/// Returns the token of the previous owner, if its lease expired.
 fn taken_from(grant: &Grant) -> Option<i64> {
     grant.taken_from.as_ref().map(|previous| previous.token.get())
 }

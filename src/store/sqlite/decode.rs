@@ -27,8 +27,7 @@ pub(super) fn malformed(what: impl Into<String>) -> StoreError {
     StoreError::Malformed { operation: "decode a row", what: what.into() }
 }
 
-/// An instant in the one shape that sorts by time; parts below a millisecond are cut off, and what no year of four digits
-/// holds is the first or the last that one does.
+/// Formats a time so that text order equals time order. Truncates to milliseconds and clamps to the years 0 to 9999.
 pub(super) fn text(at: DateTime<Utc>) -> String {
     match at.year() {
         ..0 => "0000-01-01T00:00:00.000Z".to_owned(),
@@ -37,7 +36,6 @@ pub(super) fn text(at: DateTime<Utc>) -> String {
     }
 }
 
-/// `at` plus a duration, as far as the calendar goes.
 pub(super) fn later(at: DateTime<Utc>, by: Duration) -> DateTime<Utc> {
     TimeDelta::from_std(by).ok().and_then(|by| at.checked_add_signed(by)).unwrap_or(DateTime::<Utc>::MAX_UTC)
 }
@@ -138,7 +136,6 @@ pub(super) fn lock_row(row: &SqliteRow) -> Result<LockRow, StoreError> {
     })
 }
 
-/// A token as the tables have it.
 pub(super) fn raw(token: Option<FencingToken>) -> Option<i64> {
     token.map(FencingToken::get)
 }

@@ -4,8 +4,8 @@ use rustix::fs::statfs;
 
 use crate::store::StoreError;
 
-/// File systems whose locks and shared memory can't be relied on between hosts, by the magic
-/// numbers of `statfs(2)` and `linux/magic.h`.
+/// File systems whose locks and shared memory are unreliable between hosts. The magic numbers are from `statfs(2)` and
+/// `linux/magic.h`.
 const NETWORK: &[(u32, &str)] = &[
     (0x6969, "NFS"),
     (0x517b, "SMB"),
@@ -21,11 +21,11 @@ const NETWORK: &[(u32, &str)] = &[
     (0x6573_5546, "FUSE"),
 ];
 
-/// Refuses a file on a network file system: WAL needs shared memory, and locks need a kernel, that
-/// all its users share (sqlite.org, "Write-Ahead Logging", section 1).
+/// Rejects a file on a network file system. WAL and file locking require all users of the database to share memory and
+/// a kernel (sqlite.org, "Write-Ahead Logging", section 1).
 pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    // A folder that is not there (yet) is the first call's matter.
+    // A missing directory is reported by the first call.
     let Ok(found) = statfs(folder) else { return Ok(()) };
     match network(u32::try_from(found.f_type & 0xffff_ffff).unwrap_or_default()) {
         None => Ok(()),
@@ -37,7 +37,6 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     }
 }
 
-/// What a network file system is called; `None` for any other.
 fn network(magic: u32) -> Option<&'static str> {
     NETWORK.iter().find(|(known, _)| *known == magic).map(|(_, name)| *name)
 }

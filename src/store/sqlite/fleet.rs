@@ -74,7 +74,7 @@ impl TimeZones for SqliteStore {
     }
 
     async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError> {
-        // A write transaction, which waits for one that is adding rules.
+        // A write transaction, so that this waits for any transaction that is adding rules.
         let mut transaction = self.begin("check the time zone rules").await?;
         let row = transaction.one(sqlx::query(sql::RULES_STAMP)).await?;
         transaction.commit().await?;

@@ -40,7 +40,7 @@ impl Transaction<'_> {
         Ok(Forced::Forced(Evicted { owner, run, acquired_at: instant(&held, "acquired_at")?, free_at, now }))
     }
 
-    /// Puts a tombstone into the lock's row, asks for its run to be stopped, and records both.
+    /// Replaces the lock's owner with a tombstone, requests cancellation of its run and records the forced release.
     async fn take_away(&mut self, release: &ForcedRelease, held: &SqliteRow) -> Result<(), StoreError> {
         let now = text(instant(held, "now")?);
         let token = self.draw_token().await?;
@@ -71,13 +71,12 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Frees the lock that was taken away from this ownership, which has ended; false if it has not been, or is
-    /// free already.
+    /// Removes the tombstone of a force-released grant whose holder has stopped. Returns false if there is none.
     pub(super) async fn free_forced(&mut self, resource: &Resource, token: FencingToken) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::FREE_FORCED).bind(resource.as_str()).bind(token.get());
         Ok(self.optional(query).await?.is_some())
     }
-    /// What was found of a lock that is not its run's any more.
+    /// Determines why a finished run no longer owns its lock, and removes its tombstone if there is one.
     pub(super) async fn forced_at_end(
         &mut self,
         resource: &Resource,

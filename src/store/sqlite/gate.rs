@@ -15,32 +15,26 @@ use crate::store::{BetweenWrites, StoreError};
 /// Appended to the path of the database.
 pub(super) const SUFFIX: &str = "-gate";
 
-/// A file beside the database that all writers pass one at a time.
-///
-/// SQLite's own wait is unfair: of 16 processes one was seen to get 9,190 turns and another a single one. Here writers
-/// come in the order in which they asked, within this process exactly, between processes about so, by the kernel's list of
-/// those who wait. The gate guards nothing: a writer that passes by only meets SQLite's lock.
 #[derive(Debug)]
 pub(super) struct Gate {
     path: PathBuf,
-    /// The writers of this process.
+    /// Queues the writers of this process.
     line: Mutex<()>,
-    /// Waits for other processes; started by the first writer that has to.
+    /// The thread that blocks in `flock`. Started by the first writer that must wait for another process.
     waiter: OnceLock<mpsc::Sender<Wait>>,
 }
 
-/// What the waiter is to wait for: the gate as a writer has opened it, and who is to have it once it is locked.
+/// A request to the waiter thread: the file to lock and the channel for the result.
 type Wait = (File, oneshot::Sender<io::Result<Passed>>);
 
-/// A writer's turn; the next one's begins when it is dropped.
+/// Permission to write. Dropping it admits the next writer.
 #[derive(Debug)]
 pub(super) struct Turn<'a> {
-    /// First, for whoever is next in this process would only meet it.
+    /// Declared first so that it is released first. Otherwise the next writer in this process would block on it.
     _passed: Passed,
     _line: MutexGuard<'a, ()>,
 }
 
-/// The gate, locked.
 #[derive(Debug)]
 struct Passed(File);
 
@@ -49,7 +43,7 @@ impl Gate {
         Self { path: access::companion(database, SUFFIX), line: Mutex::new(()), waiter: OnceLock::new() }
     }
 
-    /// Waits for a turn, at most until `deadline`.
+    /// Waits for permission to write, until `deadline` at the latest.
     pub(super) async fn turn(&self, operation: &'static str, deadline: Instant) -> Result<Turn<'_>, StoreError> {
         let busy = |by: String| StoreError::Busy {
             operation,
@@ -77,7 +71,8 @@ impl Gate {
         directory.unwrap_or_else(|| access::explain(&self.path, error))
     }
 
-    /// Waits in a thread of its own, which nothing but the gate's opening ends. If the answer is dropped, nobody has passed.
+    /// Locks the file in a dedicated thread, because a blocking `flock` cannot be cancelled. If this future is dropped,
+    /// the lock is released as soon as it is obtained.
     async fn wait(&self, gate: File) -> io::Result<Passed> {
         let (answer, passed) = oneshot::channel();
         let waiter = match self.waiter.get() {
@@ -93,12 +88,13 @@ impl Gate {
         passed.await.map_err(io::Error::other)?
     }
 
-    /// Waits for the end of this process' turn, and lets no other begin while the answer lives. Other processes have theirs.
+    /// Waits for this process's current write and blocks new ones until the guard is dropped. Other processes can still
+    /// write.
     pub(super) async fn between_turns(&self) -> BetweenWrites<'_> {
         BetweenWrites::while_held(self.line.lock().await)
     }
 
-    /// By whom, for people: a process that was stopped in its turn has to be found.
+    /// Names the process that holds the gate, so that an operator can find one that is suspended.
     fn held_by(&self) -> String {
         let holder = fs::metadata(&self.path).ok().and_then(|gate| {
             let locks = fs::read_to_string("/proc/locks").ok()?;
@@ -114,12 +110,11 @@ impl Gate {
     }
 }
 
-/// Opened anew for each turn: each has a lock of its own then. Closed in every job.
+/// Opens the gate file with close-on-exec. Each writer opens it again, because `flock` locks belong to the open file.
 pub(super) fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path)
 }
 
-/// Waits until the gate opens.
 fn pass(gate: File) -> io::Result<Passed> {
     rustix::io::retry_on_intr(|| flock(&gate, FlockOperation::LockExclusive))?;
     Ok(Passed(gate))
@@ -127,14 +122,14 @@ fn pass(gate: File) -> io::Result<Passed> {
 
 impl Drop for Passed {
     fn drop(&mut self) {
-        // A process that is just being started may have the file until it executes its program. If this fails,
-        // closing unlocks.
+        // Unlock explicitly, because a forked child shares the open file until it calls exec. If this fails, closing
+        // the file releases the lock.
         flock(&self.0, FlockOperation::Unlock).ok();
     }
 }
 
-/// Whose `flock(2)` a file has, by what `/proc/locks` says (`proc_locks(5)`), `1: FLOCK  ADVISORY  WRITE 4711 fe:00:1234 0 EOF`
-/// for one. Who only waits stands behind an arrow.
+/// Finds the process that holds a file's `flock(2)` in the text of `/proc/locks` (see `proc_locks(5)`). A line looks
+/// like `1: FLOCK ADVISORY WRITE 4711 fe:00:1234 0 EOF`. Waiters have an extra `->` field and do not match.
 fn holder(locks: &str, device: u64, inode: u64) -> Option<u32> {
     let place = format!("{:02x}:{:02x}:{inode}", rustix::fs::major(device), rustix::fs::minor(device));
     locks.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {

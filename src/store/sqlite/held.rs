@@ -1,5 +1,5 @@
-//! What becomes of a trigger whose lock is held: what `cronlatch_claim_v4` decides on PostgreSQL, with
-//! `cronlatch_replace_v1` and `cronlatch_supersede_v1`.
+//! Decides whether a blocked trigger is skipped, waits or replaces the holder. Mirrors `cronlatch_claim_v4`,
+//! `cronlatch_replace_v1` and `cronlatch_supersede_v1` on PostgreSQL.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::store::{Became, Claim, Holder, StoreError, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 
 impl Transaction<'_> {
-    /// Says in the run's row what becomes of a trigger whose lock was not granted.
+    /// Records the outcome of a claim that was not granted its lock. `held` is `None` after a clock step.
     pub(super) async fn hold_off(
         &mut self,
         claim: &Claim,
@@ -56,8 +56,8 @@ impl Transaction<'_> {
         Ok(Became::Replacing { until })
     }
 
-    /// Has the holder asked to stop, once, if that is a run of the same job and of no later trigger; else
-    /// says why not.
+    /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. Otherwise returns
+    /// the reason to skip `run`.
     pub(super) async fn replace(
         &mut self,
         run: RunId,
@@ -94,7 +94,7 @@ impl Transaction<'_> {
         self.optional(look).await?.map(|row| column(&row, "id")).transpose()
     }
 
-    /// Closes what waits of a job and is older than a trigger that replaces.
+    /// Skips the job's waiting runs that are older than the replacing trigger.
     pub(super) async fn supersede(&mut self, run: RunId, trigger: &Trigger) -> Result<(), StoreError> {
         let query = sqlx::query(sql::SUPERSEDE)
             .bind(run.to_string())
@@ -138,7 +138,7 @@ impl Transaction<'_> {
     }
 }
 
-/// The last columns of a trigger that was held off: by whom, what, since when, and how long was left.
+/// Binds the last parameters of a blocked run: the holder, its lock, its acquisition time and its remaining TTL.
 fn bind_holder<'q>(query: Statement<'q>, held: Option<&Holder>) -> Statement<'q> {
     query
         .bind(held.map(|holder| holder.owner.as_str().to_owned()))

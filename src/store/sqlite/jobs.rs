@@ -56,7 +56,7 @@ impl Jobs for SqliteStore {
         let answer = if pausing.until.is_some_and(|until| until <= now) {
             Paused::Over
         } else if column(&row, "known")? {
-            // One that is under way is changed.
+            // Changing an active pause keeps its start time.
             let goes_on: bool = column(&row, "paused")?;
             let from = optional_instant(&row, "paused_at")?.filter(|_| goes_on).unwrap_or(now);
             let query = sqlx::query(sql::PAUSE)
@@ -159,13 +159,13 @@ impl Jobs for SqliteStore {
 }
 
 impl Transaction<'_> {
-    /// Closes what waits of a job that is paused; how many runs these were.
+    /// Closes the waiting runs of a paused job and returns their number.
     async fn close_waiting(&mut self, job: &JobName, now: DateTime<Utc>) -> Result<u64, StoreError> {
         let rows = self.all(sqlx::query(sql::CLOSE_WAITING).bind(job.as_str()).bind(text(now))).await?;
         Ok(u64::try_from(rows.len()).unwrap_or(u64::MAX))
     }
 
-    /// Whether the rows still are what a plan was made from, and nothing forbids what it runs late.
+    /// Checks that the runs on which the plan is based are unchanged and that its catch-up runs are still allowed.
     async fn still_holds(&mut self, plan: &CatchUpPlan) -> Result<bool, StoreError> {
         let (job, target) = (plan.job.as_str(), plan.target.as_str());
         let seen =
@@ -227,7 +227,7 @@ fn paused_job(row: &SqliteRow) -> Result<PausedJob, StoreError> {
         from: optional_instant(row, "paused_at")?.unwrap_or_default(),
         until: optional_instant(row, "paused_until")?,
         by: column(row, "paused_by")?,
-        // What earlier versions wrote without a reason.
+        // Earlier versions stored a missing reason as an empty string.
         reason: column::<Option<String>>(row, "paused_reason")?.filter(|reason| !reason.is_empty()),
     })
 }

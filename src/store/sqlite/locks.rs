@@ -16,7 +16,7 @@ impl Locks for SqliteStore {
         if let Some(grant) = self.acquire_free(acquire).await? {
             return Ok(Acquired::Granted(grant));
         }
-        // A look needs no turn. If it may be the caller's own, the tables have to say more.
+        // Reading does not need the write gate. Only a lock that may be the caller's own needs a transaction.
         if let Some(row) = self.lock(&acquire.resource).await?
             && row.holder.owner != acquire.owner.public()
         {
@@ -55,7 +55,7 @@ impl Locks for SqliteStore {
         if !freed.is_empty() {
             return Ok(Released::Released);
         }
-        // What stood in the way is for the caller's information alone, so a second look will do.
+        // The holder is reported for information only, so it can be read in a separate transaction.
         Ok(match self.lock(resource).await? {
             Some(row) => Released::Forbidden(row.holder),
             None => Released::NotFound,
@@ -79,7 +79,7 @@ impl Locks for SqliteStore {
 }
 
 impl SqliteStore {
-    /// Takes a lock that is free and was given back, or is new.
+    /// Fast path: acquires a lock that is new or was released.
     async fn acquire_free(&self, acquire: &Acquire) -> Result<Option<Grant>, StoreError> {
         const OPERATION: &str = "acquire a lock";
         let Acquire { resource, owner, ttl, .. } = acquire;

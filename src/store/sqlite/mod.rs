@@ -1,11 +1,13 @@
-//! The adapter for SQLite: any number of daemons on one machine.
+//! The store backend for SQLite, shared by any number of daemons on one machine.
 //!
-//! Every write is one transaction that begins with `BEGIN IMMEDIATE` (a read that turns into a
-//! write fails at once, in spite of the busy timeout) and reads the clock after it has the file, so
-//! that no wait makes a reading stale. Writers pass a gate file one at a time, for SQLite's own wait
-//! starves some of them; a process that is stopped inside stalls all daemons on the file until
-//! their deadlines come and their jobs are stopped. The clock is the host's wall clock. WAL, `synchronous =
-//! FULL`: with NORMAL a power failure may lose the last commits, and with them a token.
+//! Each store trait is implemented in the file named after it, and `sql/` has the statements. Every write is one
+//! transaction that starts with `BEGIN IMMEDIATE`, because upgrading a read transaction fails at once regardless of the
+//! busy timeout. A transaction reads the host's wall clock only after it has the write lock, so waiting cannot make the
+//! time stale. The database uses WAL with `synchronous = FULL`: with `NORMAL`, a power failure could lose the last
+//! commits and a fencing token with them.
+//!
+//! Writers queue at a gate file for fairness. A process that is suspended during a write stalls every daemon on the
+//! database, until their leases run out and their jobs are stopped.
 
 pub(super) mod access;
 mod adopting;
@@ -51,19 +53,18 @@ use super::connections::{Call, Connections};
 use super::{OpenOptions, StoreError};
 use crate::fleet::ClusterName;
 
-/// What the write-ahead log keeps of its room, in bytes: one large transaction, a migration say, would leave it as large as
-/// the file for ever.
+/// The size in bytes to which the write-ahead log is truncated. Otherwise one large transaction, such as a migration,
+/// would leave it as large as the database forever.
 const LARGEST_LOG: u32 = 16 << 20;
 
-/// The shared tables in one file.
 #[derive(Debug)]
 pub(super) struct SqliteStore {
     work: Connections<SqliteConnection>,
     heartbeat: Connections<SqliteConnection>,
     gate: Arc<gate::Gate>,
-    /// The file, if it is to be made where it is missing.
+    /// The database file, if it should be created when missing.
     to_make: Option<PathBuf>,
-    /// Whose tables they have to be.
+    /// The cluster that the database must belong to.
     cluster: Option<ClusterName>,
 }
 
@@ -73,7 +74,7 @@ impl SqliteStore {
         Ok(Self::with_gate(path, options, Arc::new(gate::Gate::of(path))))
     }
 
-    /// Another of this process, in whose turn it writes, too.
+    /// Creates a second store that shares this one's write queue.
     pub(super) fn beside(&self, path: &Path, options: &OpenOptions) -> Self {
         Self::with_gate(path, options, self.gate.clone())
     }
@@ -82,14 +83,14 @@ impl SqliteStore {
         let connect = |timeout: std::time::Duration| {
             SqliteConnectOptions::new()
                 .filename(path)
-                // By `make_file`, with another mode.
+                // `create_file` does this, with a stricter mode.
                 .create_if_missing(false)
                 .disable_statement_logging()
                 .journal_mode(SqliteJournalMode::Wal)
                 .synchronous(SqliteSynchronous::Full)
                 .pragma("journal_size_limit", LARGEST_LOG.to_string())
-                // The driver's thread waits in here: it has to be back before the call times out,
-                // or the connection is lost with it.
+                // The driver's thread blocks for this long. It must return before the call times out, or the connection
+                // is lost.
                 .busy_timeout(timeout * 3 / 4)
         };
         let most = options.max_connections.saturating_sub(1);
@@ -102,12 +103,12 @@ impl SqliteStore {
         }
     }
 
-    /// Makes a missing file, for its user alone: it holds the ends of outputs. What SQLite puts beside it gets
-    /// the same mode. One that is there is not even opened: to close it would free this process' locks on it.
+    /// Creates a missing database file with mode 0600, because it stores job output. SQLite gives its companion files
+    /// the same mode. An existing file is never opened: closing it would release this process's locks on it.
     fn make_file(&self) {
         let Some(path) = self.to_make.as_deref().filter(|path| matches!(path.try_exists(), Ok(false))) else { return };
         if let Err(error) = FileOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path) {
-            // The call that follows fails by it, and says so.
+            // The next call fails for the same reason and reports it.
             tracing::debug!(path = %path.display(), "Cannot create the database file: {error}");
         }
     }
@@ -115,7 +116,7 @@ impl SqliteStore {
 
 type Statement<'q> = Query<'q, Sqlite, SqliteArguments>;
 
-/// Runs one reading statement on a connection that serves again if it went well.
+/// Runs the last read-only statement of a call and returns the connection to the pool.
 async fn all(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
     match call.run(|connection| query.fetch_all(connection)).await {
         Ok(rows) => {
@@ -126,7 +127,7 @@ async fn all(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) -> Resu
     }
 }
 
-/// Runs statements without an answer of interest.
+/// Runs statements and discards their results.
 async fn execute(call: &mut Call<'_, SqliteConnection>, sql: &'static str) -> Result<(), StoreError> {
     call.run(|connection| connection.execute(sql)).await?;
     Ok(())

@@ -1,6 +1,7 @@
-//! One bounded step of pruning. Each deletion is a transaction of its own: a step that is broken off
-//! has done a part of its work, which is no less right. What to delete is looked up before the file is
-//! taken for writing, so that no heartbeat waits for a search.
+//! Runs one bounded step of history pruning.
+//!
+//! Each deletion is its own transaction, so an interrupted step leaves consistent data. Runs are selected before the
+//! write lock is taken, so that lease renewals never wait for the search.
 
 use sqlx::Row;
 use uuid::Uuid;
@@ -11,7 +12,7 @@ use super::{SqliteStore, Statement, all, sql};
 use crate::job::JobName;
 use crate::store::{Pruned, Retention, StoreError};
 
-/// How many jobs are counted in one step.
+/// The number of jobs checked in one step. Must match the limit in `PRUNE_JOBS`.
 const JOBS: usize = 50;
 
 impl SqliteStore {
@@ -36,7 +37,7 @@ impl SqliteStore {
         Ok(Pruned { runs, next: next.filter(|_| jobs.len() == JOBS) })
     }
 
-    /// The least run id of an instant `keep` milliseconds ago.
+    /// Returns the smallest UUIDv7 for the time `keep` milliseconds ago.
     async fn oldest_kept(&self, keep: i64) -> Result<String, StoreError> {
         let call = self.work.call("prune the history").await?;
         let rows = all(call, sqlx::query(sql::NOW)).await?;
@@ -45,8 +46,7 @@ impl SqliteStore {
         Ok(Uuid::from_u128(u128::try_from(at).unwrap_or_default() << 80).to_string())
     }
 
-    /// Deletes the runs that a look finds, and lets their jobs remember up to where their history is
-    /// gone.
+    /// Deletes the runs that `candidates` selects and advances `pruned_through` of their jobs.
     async fn prune_runs(&self, look: Statement<'_>) -> Result<u64, StoreError> {
         let call = self.work.call("prune the history").await?;
         let found: Vec<String> = all(call, look).await?.iter().map(|row| row.get("id")).collect();
@@ -64,7 +64,7 @@ impl SqliteStore {
         Ok(u64::try_from(gone.len()).unwrap_or(u64::MAX))
     }
 
-    /// Locks and ranges that are as old, daemons that are gone, and watermarks of hosts that are.
+    /// Prunes everything other than runs, in one transaction.
     async fn prune_the_rest(&self, keep: i64) -> Result<(), StoreError> {
         let mut transaction = self.begin("prune the history").await?;
         transaction.all(sqlx::query(sql::FREE_EXPIRED_FORCED)).await?;

@@ -1,4 +1,4 @@
-//! What happens to runs that nobody ends.
+//! Marks runs without a live lock as lost, and closes waiting runs whose deadline has passed.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use sqlx::sqlite::SqliteRow;
@@ -39,7 +39,7 @@ impl SqliteStore {
         Ok(recovered)
     }
 
-    /// What the database's clock shows, and whether there are runs that nobody will end.
+    /// Reads the database time and whether any runs need recovery.
     pub(super) async fn stuck(&self, operation: &'static str) -> Result<(DateTime<Utc>, Stuck), StoreError> {
         let rows = all(self.work.call(operation).await?, sqlx::query(sql::RECOVERABLE)).await?;
         let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
@@ -48,7 +48,7 @@ impl SqliteStore {
     }
 }
 
-/// Whether there are open runs without a live lock, and waiting ones whose time is over.
+/// Whether there are active runs without a live lock, and waiting runs past their deadline.
 pub(super) struct Stuck {
     lost: bool,
     overdue: bool,

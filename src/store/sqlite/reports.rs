@@ -133,7 +133,7 @@ impl Reports for SqliteStore {
     }
 }
 
-/// Runs that came as one document.
+/// Decodes the JSON array that `packed_lock_uses!` produces.
 pub(super) fn lock_uses(rows: &[SqliteRow]) -> Result<Vec<LockUse>, StoreError> {
     let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
     let uses: Vec<PackedUse> =
@@ -141,7 +141,7 @@ pub(super) fn lock_uses(rows: &[SqliteRow]) -> Result<Vec<LockUse>, StoreError> 
     uses.into_iter().map(PackedUse::lock_use).collect()
 }
 
-/// A run in it: its columns in their order.
+/// One element of that array. The fields must be in column order.
 #[derive(Deserialize)]
 struct PackedUse {
     id: String,
@@ -237,7 +237,7 @@ fn attempt(row: &SqliteRow) -> Result<Attempt, StoreError> {
     })
 }
 
-/// The command that ran under a lock, if one did.
+/// Decodes the command that held a lock, if any.
 fn holding(row: &SqliteRow) -> Result<Option<Holding>, StoreError> {
     let Some(host) = starts::host(column(row, "hold_host")?)? else { return Ok(None) };
     Ok(Some(Holding {

@@ -34,7 +34,6 @@ impl Restores for SqliteStore {
     }
 }
 
-/// A row of `COUNTER`.
 fn counter(row: &SqliteRow) -> Result<Counter, StoreError> {
     Ok(Counter {
         identity: column(row, "identity")?,
@@ -47,7 +46,8 @@ fn counter(row: &SqliteRow) -> Result<Counter, StoreError> {
 }
 
 impl SqliteStore {
-    /// Begins to grant a lock to anybody, or says who holds all: whoever held one that a backup doesn't know may hold it still.
+    /// Begins a transaction for acquiring a lock. Also returns a pseudo-holder while grants are suspended after a
+    /// restore, because a holder that the backup does not know may still be running.
     pub(super) async fn begin_acquiring(
         &self,
         acquire: &Acquire,
@@ -64,7 +64,7 @@ impl Transaction<'_> {
         counter(&self.one(sqlx::query(sql::COUNTER)).await?)
     }
 
-    /// Whether nothing is granted, for the tables came from a backup a moment ago.
+    /// Checks whether grants are suspended because the database was recently restored.
     pub(super) async fn is_held_back(&mut self) -> Result<bool, StoreError> {
         Ok(self.optional(sqlx::query(sql::HELD_UNTIL)).await?.is_some())
     }
@@ -100,7 +100,7 @@ impl Transaction<'_> {
         Ok(restored)
     }
 
-    /// Every job is accounted for up to now.
+    /// Records the triggers with an unknown outcome and moves every catch-up watermark to the current time.
     async fn restore_accounts(&mut self, restore: &Restore<'_>, restored: &mut Restored) -> Result<(), StoreError> {
         let at = text(restored.at);
         for row in self.all(sqlx::query(sql::RESTORE_PROGRESS).bind(at.clone())).await? {
@@ -130,7 +130,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// What was open is over.
+    /// Closes the runs, locks, requests and hosts that the backup left open.
     async fn restore_open(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
         let at = text(restored.at);
         for row in self.all(sqlx::query(sql::RESTORE_LOSE).bind(at.clone())).await? {
@@ -147,7 +147,7 @@ impl Transaction<'_> {
     }
 }
 
-/// A row of `HELD_UNTIL`, as who holds every lock.
+/// Decodes a row of `HELD_UNTIL` as a pseudo-holder of the requested lock.
 fn held_back(acquire: &Acquire, row: &SqliteRow) -> Result<Holder, StoreError> {
     let (acquired_at, now) = (instant(row, "restored_at")?, instant(row, "now")?);
     let expires_at = optional_instant(row, "held_until")?.unwrap_or_else(|| later(now, acquire.ttl.get()));

@@ -14,7 +14,6 @@ fn of_millis(millis: i64) -> Duration {
     Duration::from_millis(u64::try_from(millis).unwrap_or_default())
 }
 
-/// A range of triggers.
 pub(super) fn missed_row(row: &SqliteRow) -> Result<MissedRow, StoreError> {
     Ok(MissedRow {
         job: column(row, "job")?,
@@ -41,7 +40,7 @@ pub(super) fn waiting_run(row: &SqliteRow) -> Result<WaitingRun, StoreError> {
     })
 }
 
-/// What a request says; the columns are empty where there is none.
+/// Decodes the details of a manual trigger. The columns are null for other triggers.
 pub(super) fn particulars(row: &SqliteRow) -> Result<Particulars, StoreError> {
     let parameters = column::<Option<&str>>(row, "parameters")?;
     starts::particulars(parameters, optional_run_id(row, "rerun_of")?, optional_instant(row, "rerun_at")?)

@@ -195,23 +195,23 @@ impl Runs for SqliteStore {
     }
 }
 
-/// Whether a row took an ending.
+/// The outcome of writing a run's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Written {
-    /// No run has this id, owner and token.
+    /// No run has this ID, owner and token.
     NotOurs,
-    /// Another ending was recorded before.
+    /// A different result was already recorded.
     No,
-    /// By this call.
+    /// This call recorded the result.
     Now,
-    /// By this call, after another had counted it as lost.
+    /// This call recorded the result after recovery had marked the run as lost.
     AfterLoss,
-    /// By an earlier one.
+    /// An earlier call recorded the same result.
     Before,
 }
 
 impl Transaction<'_> {
-    /// Writes an ending if the row takes it.
+    /// Records a run's result if the run is active or lost.
     async fn record_ending(&mut self, key: &RunKey, ending: &Ending) -> Result<Written, StoreError> {
         let look = sqlx::query(sql::FINISH_LOOK)
             .bind(key.run.to_string())
@@ -239,13 +239,13 @@ impl Transaction<'_> {
         if state != RunState::Lost {
             return Ok(Written::Now);
         }
-        // That a loss is one's own, sent again, is told by its time.
+        // The finish time distinguishes a repeated report of our own loss from a loss that recovery recorded.
         let own = ending.state == RunState::Lost
             && column::<Option<&str>>(&row, "finished_at")? == Some(text(ending.finished_at).as_str());
         Ok(if own { Written::Before } else { Written::AfterLoss })
     }
 
-    /// Writes how a run ended into its row, and what its job knows of it.
+    /// Writes the result to the run's row and updates the job's last run and last success.
     async fn write_ending(&mut self, run: RunId, ending: &Ending, row: &SqliteRow) -> Result<(), StoreError> {
         let query = sqlx::query(sql::FINISH)
             .bind(run.to_string())
@@ -274,7 +274,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Ends one attempt and claims the next under the same lease, which is looked at, not touched.
+    /// Finishes one attempt and claims the next under the same lease, which is checked but not modified.
     async fn retry(
         &mut self,
         key: &RunKey,
@@ -293,7 +293,7 @@ impl Transaction<'_> {
         let claimed = Retried::Claimed { attempt: attempt(&row)? };
         let state = word(&row, "state", RunState::from_column)?;
         if !matches!(state, RunState::Claimed | RunState::Running) {
-            // The same again: its first answer was lost.
+            // This may be a repeated call whose first reply was lost.
             return Ok(if column(&row, "made")? { claimed } else { Retried::Gone });
         }
         if !column::<bool>(&row, "live")? {
@@ -313,7 +313,7 @@ impl Transaction<'_> {
         Ok(claimed)
     }
 
-    /// Makes a follower wait, if it is due.
+    /// Queues a downstream job if it is due.
     async fn follow(&mut self, upstream: RunId, follower: &Follower) -> Result<(), StoreError> {
         let upstreams: Vec<_> = follower.upstreams.iter().map(JobName::as_str).collect();
         let query = sqlx::query(sql::FOLLOW)
@@ -328,14 +328,14 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// A follower with the run that waits since this success.
+    /// Returns the run of a downstream job that this success queued.
     async fn followed(&mut self, upstream: RunId, job: &JobName) -> Result<Option<(JobName, RunId)>, StoreError> {
         let query = sqlx::query(sql::FOLLOWED).bind(upstream.to_string()).bind(job.as_str());
         let row = self.optional(query).await?;
         row.map(|row| Ok((job.clone(), run_id(&row, "id")?))).transpose()
     }
 
-    /// Makes the next attempt of a lost run wait, if it may have one.
+    /// Queues the next attempt of a lost run, if one is allowed.
     pub(super) async fn rerun(&mut self, lost: RunId) -> Result<Option<RunId>, StoreError> {
         let rerun = RunId::generate();
         let query = sqlx::query(sql::RERUN).bind(lost.to_string()).bind(rerun.to_string());
@@ -348,7 +348,7 @@ impl Transaction<'_> {
     }
 }
 
-/// The reasons of a missed trigger that are failures, as SQL reads them.
+/// Returns the reasons for a missed trigger that count as failures, as a JSON array.
 pub(super) fn failures() -> String {
     serde_json::to_string(&MissedReason::failures()).expect("strings serialize to JSON")
 }

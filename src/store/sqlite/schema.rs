@@ -31,8 +31,8 @@ impl Schema for SqliteStore {
         let deadline = Instant::now() + self.work.timeout();
         loop {
             match self.migrate_once(deadline).await {
-                // Several processes that make the file at once meet in its change to WAL, where
-                // SQLite doesn't wait.
+                // Processes that create the file concurrently conflict when they switch it to WAL, where SQLite ignores
+                // the busy timeout.
                 Err(StoreError::Busy { .. }) if Instant::now() < deadline => {
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
@@ -58,7 +58,7 @@ impl Schema for SqliteStore {
             transaction.all(sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
             transaction.commit().await?;
         }
-        // Somebody else may have been first.
+        // Another host may have set a different name first.
         self.check_schema().await
     }
 
@@ -68,7 +68,7 @@ impl Schema for SqliteStore {
 }
 
 impl SqliteStore {
-    /// What the schema's row says, if any tables are there.
+    /// Reads the schema version row. Returns `None` before the first migration.
     async fn found(&self) -> Result<Option<SchemaRow>, StoreError> {
         let mut call = self.work.call("check the schema").await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_FOUND)).await?;
@@ -81,7 +81,7 @@ impl SqliteStore {
         Ok(found.filter(|row| row.version > 0))
     }
 
-    /// All pending migrations in one transaction that has the file to itself.
+    /// Applies all pending migrations in one write transaction.
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
         let _turn = self.gate.turn("migrate the schema", deadline).await?;
         self.make_file();

@@ -48,7 +48,7 @@ impl Timelines for SqliteStore {
     }
 }
 
-/// A statement with the parameters that all have.
+/// Builds a statement and binds the three parameters that the timeline queries share.
 fn of(sql: &'static str, reach: Reach) -> Statement<'static> {
     sqlx::query(sql).bind(text(reach.earliest)).bind(text(reach.from)).bind(text(reach.until))
 }

@@ -11,13 +11,13 @@ use crate::lock::{FencingToken, Owner, Resource, Ttl};
 use crate::store::connections::Call;
 use crate::store::{Acquire, Acquired, Grant, PreviousOwner, Released, StoreError};
 
-/// A transaction that has the file for writing from its first moment. Dropped before
-/// [`Transaction::commit`], its connection is closed and nothing was written.
+/// A transaction that holds the write lock from its start. Dropping it before [`Transaction::commit`] closes the
+/// connection and rolls back.
 pub(super) struct Transaction<'a> {
     call: Call<'a, SqliteConnection>,
-    /// From before any reading of the clock in here, but for those of the statement that begins it.
+    /// Precedes every reading of the database clock in this transaction, except those in its first statement.
     pub(super) sent: BootInstant,
-    /// From before that one.
+    /// Precedes the first statement.
     pub(super) begun: BootInstant,
     _turn: Turn<'a>,
 }
@@ -43,8 +43,9 @@ impl SqliteStore {
         Ok(self.begin_with(operation, call, sqlx::query(sql::BEGIN)).await?.0)
     }
 
-    /// Begins by a statement that starts with `BEGIN IMMEDIATE`, or is all there is to do, and gives what it finds. Whatever is
-    /// asked alone waits for two threads, and every other writer with it.
+    /// Begins a transaction with `first` and returns its rows. `first` must start with `BEGIN IMMEDIATE` or be a
+    /// complete transaction. Combining statements saves a round trip to the driver's thread, during which all other
+    /// writers wait.
     pub(super) async fn begin_with<'a>(
         &'a self,
         operation: &'static str,
@@ -57,9 +58,10 @@ impl SqliteStore {
         };
         let begun = BootInstant::now();
         match call.run(|connection| first.fetch_all(connection)).await {
-            // Read once the file is there: the clock in SQL that counts is read later still.
+            // `sent` is read after the write lock is obtained, and before any later statement reads the clock.
             Ok(rows) => Ok((Transaction { call, sent: BootInstant::now(), begun, _turn: turn }, rows)),
-            // It may have begun before it failed: the connection is closed, and with it whatever is open.
+            // The transaction may have begun before the failure. Dropping the call closes the connection and rolls it
+            // back.
             Err(error @ StoreError::Busy { .. }) => Err(error),
             Err(error) => Err(call.failed(error)),
         }
@@ -79,7 +81,7 @@ impl Transaction<'_> {
         self.call.run(|connection| query.fetch_one(connection)).await
     }
 
-    /// Ends one that its first statement has committed.
+    /// Ends a transaction that its first statement has already committed.
     pub(super) fn committed(self) {
         self.call.done();
     }
@@ -90,14 +92,14 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Runs a statement that ends with `COMMIT`, and gives what it finds.
+    /// Runs a statement that ends with `COMMIT` and returns its rows.
     pub(super) async fn commit_with(mut self, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
         let rows = self.all(query).await?;
         self.call.done();
         Ok(rows)
     }
 
-    /// Grants a lock, or says who holds it.
+    /// Grants a lock, or returns the reason why it cannot be granted.
     pub(super) async fn grant(
         &mut self,
         resource: &Resource,
@@ -114,7 +116,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// The same, and commits.
+    /// Like `grant`, and commits.
     pub(super) async fn grant_and_commit(mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
         let Acquire { resource, owner, ttl, expected_now } = acquire;
         match self.look_at(resource, owner, *expected_now).await? {
@@ -130,7 +132,6 @@ impl Transaction<'_> {
         }
     }
 
-    /// Whether a lock can be granted.
     async fn look_at(
         &mut self,
         resource: &Resource,
@@ -168,7 +169,7 @@ impl Transaction<'_> {
         Ok(Found::Free(Free { now, kept, taken_from }))
     }
 
-    /// Frees a lock, if this owner holds it, and gives under which token it did.
+    /// Releases a lock if this owner holds it, and returns the token of the released grant.
     pub(super) async fn free(
         &mut self,
         resource: &Resource,
@@ -197,22 +198,21 @@ impl Transaction<'_> {
     }
 }
 
-/// What stands of a lock that somebody wants.
+/// Whether a requested lock can be granted.
 enum Found {
     Free(Free),
     Taken(Acquired),
 }
 
-/// A lock that can be granted.
 struct Free {
     now: DateTime<Utc>,
-    /// If its owner has it already.
+    /// The current token, if the requesting owner already holds the lock.
     kept: Option<FencingToken>,
     taken_from: Option<PreviousOwner>,
 }
 
 impl Free {
-    /// One of the statements that take it.
+    /// Binds the parameters of `ACQUIRE` or `ACQUIRE_AND_COMMIT`.
     fn taking<'q>(&self, sql: &'static str, resource: &'q Resource, owner: &'q Owner, ttl: Ttl) -> Statement<'q> {
         sqlx::query(sql)
             .bind(resource.as_str())

@@ -1,4 +1,4 @@
-//! The port `Checkup`.
+//! Statements that inspect the database for `cronlatch doctor`.
 
 pub(in crate::store::postgres) const EXAMINE: &str = "
 SELECT current_setting('server_version') AS version, current_setting('server_version_num')::integer AS version_number,
@@ -20,5 +20,5 @@ UNION ALL
 SELECT 'EXECUTE on ' || proname FROM pg_proc
 WHERE proname LIKE 'cronlatch\\_%' AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')";
 
-/// A session's own number, sent as simple as can be: what stands between may know no other form.
+/// Sent with the simple query protocol, which may be the only one that a pooler supports.
 pub(in crate::store::postgres) const SESSION: &str = "SELECT pg_backend_pid() AS session";

@@ -1,15 +1,14 @@
-//! The port `Hosts`.
+//! Statements for host heartbeats and time zone rules.
 
-/// The columns of a host.
 macro_rules! host_columns {
     () => {
         "instance, name, version, labels, schedule_digest, clock_offset_ms, draining, started_at, seen_at, stale_after_ms"
     };
 }
 
-/// The beat, who else lives, where the tokens stand, and the clock, with how long all of that took since the message came
-/// (`transaction_timestamp()`). Its commit waits for no disk and no standby: a beat that is lost is followed by the next one,
-/// and the clock would be read too long before its answer.
+/// Records a heartbeat. Returns the live hosts, the token counter, the database time and the processing time since the
+/// request arrived (`transaction_timestamp()`). The commit is asynchronous: the next heartbeat replaces a lost one, and
+/// waiting for a flush or a standby would make the clock reading stale.
 pub(in crate::store::postgres) const BEAT: &str = concat!(
     "
 WITH swift AS MATERIALIZED (

@@ -1,8 +1,9 @@
-//! The questions about the history, of the port `Runs`: one for each index by which it is listed. Each is planned for what is
-//! asked, so what is not asked for is not there for the planner. Two bounds of one column, one of them unknown to it, would
-//! let it expect next to nothing, and read all runs of a job to sort them.
+//! Queries that list the run history, one for each index.
+//!
+//! Each is planned for its actual parameters, so the planner drops unused filters. Avoid two bounds on one column where
+//! one is unknown at planning time: the planner would expect almost no rows, and read all runs of a job in order to
+//! sort them.
 
-/// What all questions about the history ask of a run.
 macro_rules! history_columns {
     () => {
         "
@@ -14,10 +15,9 @@ FROM runs
     };
 }
 
-/// Of these ids.
 pub(in crate::store::postgres) const ROWS_OF: &str = concat!(history_columns!(), "WHERE id = ANY($1::uuid[])");
 
-/// The newest of each of these jobs, by the index of its triggers; without their outputs, for they are many.
+/// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
 pub(in crate::store::postgres) const NEWEST_OF_EACH: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
@@ -26,7 +26,7 @@ FROM unnest($1::text[]) AS wanted (name) CROSS JOIN LATERAL (
     SELECT n.* FROM runs n WHERE n.job = wanted.name ORDER BY n.scheduled_at DESC LIMIT $2) r
 ORDER BY r.job, r.scheduled_at DESC, r.id DESC";
 
-/// The newest by their ids: of what is asked for, enough is among the first.
+/// The newest runs by ID, for filters that match often enough among recent rows.
 pub(in crate::store::postgres) const HISTORY: &str = concat!(
     history_columns!(),
     "WHERE ($1::text IS NULL OR job = $1) AND ($2::text IS NULL OR state = $2)
@@ -34,7 +34,7 @@ pub(in crate::store::postgres) const HISTORY: &str = concat!(
 ORDER BY id DESC LIMIT $5"
 );
 
-/// From an instant on, by when the rows were made: a trigger is claimed a second early at most.
+/// Runs since a given time, by creation time. A trigger is claimed at most one second early.
 pub(in crate::store::postgres) const HISTORY_SINCE: &str = concat!(
     history_columns!(),
     "WHERE created_at >= $3::timestamptz - interval '1 second'
@@ -43,7 +43,7 @@ pub(in crate::store::postgres) const HISTORY_SINCE: &str = concat!(
 ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
-/// Of one job, by the index of its triggers.
+/// The runs of one job, using the trigger index.
 pub(in crate::store::postgres) const HISTORY_OF_JOB: &str = concat!(
     history_columns!(),
     "WHERE job = $1 AND ($2::text IS NULL OR state = $2) AND ($3::timestamptz IS NULL OR scheduled_at >= $3)
@@ -51,7 +51,7 @@ pub(in crate::store::postgres) const HISTORY_OF_JOB: &str = concat!(
 ORDER BY scheduled_at DESC, id DESC LIMIT $5"
 );
 
-/// In a state that is rare among those that are over, by their own index.
+/// Runs that ended other than in success. These are rare and have their own index.
 pub(in crate::store::postgres) const HISTORY_ENDED_OTHERWISE: &str = concat!(
     history_columns!(),
     "WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2
@@ -61,8 +61,8 @@ pub(in crate::store::postgres) const HISTORY_ENDED_OTHERWISE: &str = concat!(
 ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
-/// Open ones: they are few. Found before they are sorted: else the planner may prefer a walk over all ids, which are in
-/// order.
+/// Open runs, which are few. They are materialized before sorting, or the planner may scan the whole primary key for
+/// its order.
 pub(in crate::store::postgres) const HISTORY_OPEN: &str = concat!(
     "WITH found AS MATERIALIZED (
     SELECT r.id AS found_id FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = $2
@@ -74,17 +74,17 @@ WHERE ($1::text IS NULL OR job = $1) AND ($3::timestamptz IS NULL OR scheduled_a
 ORDER BY id DESC LIMIT $5"
 );
 
-/// An id as its index has it: the first digits, which stay the same for hours, and then its end, the last digit first.
+/// The key of `runs_by_id_end`: the ID's first digits, which stay the same for hours, then its last digits reversed.
 macro_rules! id_end {
     () => {
         "(left(r.id::text, 6) || reverse(right(r.id::text, 12))) COLLATE \"C\""
     };
 }
 
-/// Whose ids end so, by the index of their ends: looked for in each stretch of time from the first run to the last. Where a
-/// clock that was wrong has put more than ten years between them, only in those that have runs, which are to be found first.
-/// After an upgrade the index may not be there yet. What is found is an array, of which the planner expects little: it would
-/// rather walk over all ids, which are in order.
+/// Runs whose ID has a given suffix. Probes `runs_by_id_end` for every time prefix between the first and the last run.
+/// If a wrong clock has put those more than ten years apart, it first finds the prefixes that have runs. Falls back to
+/// a scan while the index is missing after an upgrade. The matches are passed as an array, for which the planner
+/// expects few rows. Otherwise it would scan the whole primary key for its order.
 pub(in crate::store::postgres) const HISTORY_ENDING: &str = concat!(
     "WITH RECURSIVE indexed AS MATERIALIZED (
     SELECT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('runs_by_id_end') AND indisvalid) AS is_there

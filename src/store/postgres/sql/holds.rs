@@ -1,4 +1,4 @@
-//! The port `Holds`.
+//! Statements for holds: locks held by commands and API clients instead of runs.
 
 pub(in crate::store::postgres) const HOLD: &str =
     concat!("SELECT ", grant_columns!("g"), " FROM cronlatch_hold_v1($1, $2, $3, $4, $5, $6, $7, $8, $9) AS g");
@@ -11,7 +11,7 @@ pub(in crate::store::postgres) const LET_GO: &str = "SELECT cronlatch_let_go_v1(
 pub(in crate::store::postgres) const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";
 
-/// Ends those whose lock is not theirs any more, or has run out.
+/// Closes holds whose lock has expired or has another owner.
 pub(in crate::store::postgres) const CLOSE_HOLDS: &str = "
 UPDATE holds h SET ended_at = e.ended_at, ending = e.ending
 FROM cronlatch_hold_ends_v1 e WHERE e.token = h.token AND e.ended_at <= cronlatch_now_v1()";

@@ -1,10 +1,8 @@
-//! The port `Jobs`: definitions, pauses, catch-up.
+//! Statements for job definitions, pauses and catch-up.
 
-/// Makes jobs known.
 pub(in crate::store::postgres) const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
 
-/// Every live daemon's version of the jobs that are not the same on all. One look at the daemons is all
-/// if their schedules are one.
+/// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
 pub(in crate::store::postgres) const DISAGREEMENTS: &str = "
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest
@@ -25,7 +23,6 @@ pub(in crate::store::postgres) const PAUSE: &str =
 
 pub(in crate::store::postgres) const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v1($1)";
 
-/// The columns of a job with its pause.
 macro_rules! pause_columns {
     () => {
         "SELECT j.name AS job, cronlatch_now_v1() AS now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
@@ -36,12 +33,11 @@ macro_rules! pause_columns {
 
 pub(in crate::store::postgres) const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
 
-/// How many of its runs have a host.
 pub(in crate::store::postgres) const JOB_UNDER_WAY: &str = "
 SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
-/// The live daemons that have a job.
+/// The live daemons that define a job.
 pub(in crate::store::postgres) const JOB_HOSTS: &str = "
 SELECT h.name, h.draining,
        EXISTS (SELECT FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '') AS own_triggers
@@ -49,7 +45,7 @@ FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
 ORDER BY h.name COLLATE \"C\"";
 
-/// A live daemon with another definition of a job.
+/// Finds a live daemon with a different definition of a job.
 pub(in crate::store::postgres) const OTHER_DEFINITION: &str = "
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
@@ -60,7 +56,7 @@ pub(in crate::store::postgres) const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
 WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name COLLATE \"C\"";
 
-/// A dead daemon whose host has started again has nothing any more.
+/// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
 pub(in crate::store::postgres) const FORMER_JOBS: &str = "
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
@@ -85,7 +81,7 @@ FROM unnest($1::text[], $2::text[]) AS i (job, target)
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN jobs j ON j.name = i.job";
 
-/// The pauses that a job is in, or that ended later than its watermark.
+/// Pauses that are active or ended after the job's watermark.
 pub(in crate::store::postgres) const PROGRESS_PAUSES: &str = "
 SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM unnest($1::text[], $2::text[]) AS i (job, target)

@@ -1,4 +1,4 @@
-//! The port `Locks`.
+//! Statements that acquire, renew, release and list locks.
 
 pub(in crate::store::postgres) const ACQUIRE: &str =
     concat!("SELECT ", grant_columns!("g"), " FROM cronlatch_acquire_v2($1, $2, $3, $4, $5) AS g");
@@ -8,7 +8,7 @@ pub(in crate::store::postgres) const RENEW: &str =
 
 pub(in crate::store::postgres) const RELEASE: &str = "SELECT cronlatch_release_v1($1, $2, $3) AS released";
 
-/// The columns of a lock's row, with the run that it guards, or did when it was taken away.
+/// Selects a lock with the run that holds it, or that held it when it was force-released.
 macro_rules! lock_columns {
     () => {
         "SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, \

@@ -1,6 +1,6 @@
-//! The statements, in the order of the port. `../sqlite/sql/` has the same names.
+//! The SQL statements for PostgreSQL. `../../sqlite/sql/` has the same files, names and order.
 
-/// Columns of a grant's answer, from `g`.
+/// Expands the composite result `$g` of an acquisition into columns.
 macro_rules! grant_columns {
     ($g:literal) => {
         concat!(
@@ -39,7 +39,7 @@ macro_rules! grant_columns {
     };
 }
 
-/// What no host has answered, for a look of its own and the one at all that is asked for.
+/// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
 macro_rules! open_starts {
     () => {
         "
@@ -49,7 +49,7 @@ ORDER BY coalesce(start_at, made_at), id LIMIT 1000"
     };
 }
 
-/// The hosts that are drained, for the same two looks.
+/// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
 macro_rules! drains {
     () => {
         "
@@ -75,8 +75,8 @@ CROSS JOIN database_identity AS i"
     };
 }
 
-/// What is asked of a run for what it says of locks. The limit keeps the planner from reading all runs for the few that
-/// held others off.
+/// Selects the lock-related columns of runs. The `LIMIT` keeps the planner from reading all runs to find the few
+/// blockers.
 macro_rules! lock_use_columns {
     () => {
         "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
@@ -87,7 +87,7 @@ FROM runs r LEFT JOIN LATERAL (
     };
 }
 
-/// What is asked of a hold, with the end that nobody may have written down yet. Those that were taken away say by whom.
+/// Selects holds, including an end that is not recorded yet and, after a forced release, who requested it.
 macro_rules! hold_columns {
     () => {
         "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
@@ -137,13 +137,12 @@ pub(super) use silences::*;
 pub(super) use starts::*;
 pub(super) use timeline::*;
 
-/// How long a statement waits for a lock, unless it says so itself: long enough for a migration to give up the
-/// tables (2 s), and short enough that no session waits on after its host has given up. The functions say 500 ms,
-/// but need the tables before they can.
+/// The default `lock_timeout`. It outlasts a migration's attempt to lock the tables (2 s), but ends a wait before the
+/// host gives up on the call. The stored functions set 500 ms, which applies only once they have their table locks.
 pub(super) const LOCK_TIMEOUT: &str = "3s";
 
-/// Begins a transaction that a pooler keeps on one session, and that the server ends by itself if this
-/// host falls silent in it. The same time for locks as [`LOCK_TIMEOUT`].
+/// Begins a transaction, which a pooler keeps on one session. The server ends it if this host stops responding. The
+/// lock timeout equals [`LOCK_TIMEOUT`].
 pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; \
                                 SET LOCAL idle_in_transaction_session_timeout = '5s'; SET LOCAL lock_timeout = '3s'";
 

@@ -1,9 +1,11 @@
-//! The port `Notices`.
+//! Statements that decide which host sends a failure or recovery notification.
 
-/// The newest attempt that is an outcome, or may become one, decides a trigger; the others of the window are looked
-/// at in there, so that no plan reads all of the table. The window bounds the look at a job that is skipped again and
-/// again; a success of which no recovery is due has no use for it. A right to tell that a clock which was wrong has
-/// left counts for nothing.
+/// Reads a job's notification state as of one trigger or missed range.
+///
+/// A trigger's outcome is that of its newest attempt that is, or may become, an outcome. Other attempts are compared
+/// within the `recent` window, so that no plan reads the whole table. The window bounds the work for a job that is
+/// skipped repeatedly, and is not read for a success with no recovery notification due. A notification lease that was
+/// written while the clock was wrong is ignored.
 pub(in crate::store::postgres) const STANDING: &str = "
 WITH told AS (
     SELECT told_through AS through, recovery_due FROM notices
@@ -60,7 +62,8 @@ SELECT own.state AS own_state, own.ended AS own_ended, success.ended AS last_suc
        r.blocked_by, r.output_tail, r.cpu_ms, r.memory_peak_kib
 FROM own LEFT JOIN told ON true LEFT JOIN success ON true LEFT JOIN runs r ON r.id = own.id";
 
-/// A right that ends later than one that is taken now by more than its length was taken by a clock that was wrong.
+/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// while the clock was wrong, and is overridden.
 pub(in crate::store::postgres) const START_TELLING: &str = "
 INSERT INTO notices (job, target, teller, telling_until)
 VALUES ($1, $2, $3, cronlatch_now_v1() + $4 * interval '1 millisecond')
@@ -78,7 +81,7 @@ SET teller = NULL, telling_until = NULL,
 WHERE job = $1 AND target = $2 AND teller = $3
 RETURNING job";
 
-/// What was told of a job goes with its watermark.
+/// Deletes the notification state of jobs that no longer have a watermark.
 pub(in crate::store::postgres) const FORGET_NOTICES: &str = "
 DELETE FROM notices WHERE NOT EXISTS (
     SELECT FROM job_progress p WHERE p.job = notices.job AND p.target = notices.target)";

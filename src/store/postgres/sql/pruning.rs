@@ -1,8 +1,8 @@
-//! What is forgotten in steps.
+//! Statements that prune the history in bounded steps.
 
 pub(in crate::store::postgres) const PRUNE_BY_AGE: &str = "SELECT cronlatch_prune_age_v3($1, $2) AS gone";
 
-/// The next jobs to count.
+/// The next page of jobs to prune by count.
 pub(in crate::store::postgres) const PRUNE_JOBS: &str =
     "SELECT name FROM jobs WHERE $1::text IS NULL OR name > $1 ORDER BY name LIMIT 50";
 

@@ -1,6 +1,6 @@
-//! The port `Reports`.
+//! Statements for reports and outage records.
 
-/// By when their rows were made, those that took long included, and the few that are open.
+/// Runs created or finished since `$2`, and older ones that are still open. `$1` bounds the creation time of long runs.
 pub(in crate::store::postgres) const LOCK_USES: &str = concat!(
     lock_use_columns!(),
     "
@@ -13,7 +13,7 @@ WHERE r.created_at < $2 AND r.state IN ('waiting', 'claimed', 'running')
   AND ($3::text IS NULL OR $3 IN (r.resource, r.held_lock, b.resource))"
 );
 
-/// What is open may have begun at any time.
+/// Open holds are included however old they are.
 pub(in crate::store::postgres) const LOCK_HOLDS: &str = concat!(
     hold_columns!(),
     "
@@ -47,7 +47,7 @@ SELECT j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AS paused
 FROM (SELECT cronlatch_now_v1() AS now) c JOIN jobs j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target";
 
-/// By the index of the triggers, newest first.
+/// The latest outcome of each job and target, using the trigger index.
 pub(in crate::store::postgres) const LAST_OUTCOMES: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
@@ -63,8 +63,8 @@ FROM job_progress p JOIN runs r ON r.id = (
     ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1)
 WHERE p.digest <> '' ORDER BY r.job, r.target";
 
-/// The newest success of all targets bounds the look: behind it are only failures. A job that runs where it ran on every
-/// host before has two targets.
+/// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
+/// every host to running on one has two targets.
 pub(in crate::store::postgres) const LAST_SUCCESSES: &str = "
 SELECT job, max(succeeded_at) AS succeeded_at FROM (
     SELECT p.job, coalesce((
@@ -84,8 +84,8 @@ pub(in crate::store::postgres) const OUTAGES_AT: &str = "
 SELECT host AS name, instance, outage_from, outage_to FROM outages
 WHERE outage_to >= $1 AND outage_from <= $1 ORDER BY host, outage_from LIMIT 1000";
 
-/// The time that a run has for its start runs on only while a host could take it: what waits has what the outage took of
-/// it again. Said twice, or by two hosts, it is the same.
+/// Records an outage. A start deadline counts only time in which a host could claim the run, so waiting runs get back
+/// the time that the outage took. Repeating this, even from another host, changes nothing.
 pub(in crate::store::postgres) const NOTE_OUTAGE: &str = "
 WITH old AS (DELETE FROM outages WHERE outage_to < cronlatch_now_v1() - interval '90 days'),
 waited AS MATERIALIZED (
@@ -102,7 +102,7 @@ waited AS MATERIALIZED (
 INSERT INTO outages (host, instance, outage_from, outage_to) VALUES ($1, $2, $3, $4)
 ON CONFLICT DO NOTHING";
 
-/// The one that is asked about is among them, if it is known.
+/// Up to 1,000 lock names, plus `$1` if that lock exists.
 pub(in crate::store::postgres) const LOCK_NAMES: &str = "
 SELECT resource FROM distributed_locks WHERE resource = $1
 UNION SELECT resource FROM (SELECT resource FROM distributed_locks ORDER BY resource LIMIT 1000) AS others";

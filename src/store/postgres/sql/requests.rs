@@ -1,4 +1,4 @@
-//! The port `Requests`.
+//! Statements that create, poll and answer operator requests.
 
 macro_rules! open_cancels {
     () => {
@@ -10,7 +10,7 @@ ORDER BY q.made_at, q.id LIMIT 100"
     };
 }
 
-/// Where daemons hear that there is something to look for.
+/// The `LISTEN` channel.
 macro_rules! channel {
     () => {
         "cronlatch"
@@ -19,18 +19,19 @@ macro_rules! channel {
 
 pub(in crate::store::postgres) const CHANNEL: &str = channel!();
 
-/// The schema of the tables: a database may have several clusters, each in its own, but it has one channel.
+/// The schema that contains the tables. Several clusters can share a database, and thus the channel, in separate
+/// schemas.
 macro_rules! schema {
     () => {
         "(SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = 'requests'::regclass)"
     };
 }
 
-/// With what there is to look for, or a host's proof that it hears, and in which schema.
+/// The payload is the kind of wake-up or a probe ID, followed by the schema.
 pub(in crate::store::postgres) const NOTIFY: &str =
     concat!("SELECT pg_notify('", channel!(), "', $1 || ' ' || ", schema!(), ")");
 
-/// For how long a connection's session has been there, and in which schema it finds the tables.
+/// The age of this session, and the schema in which it finds the tables.
 pub(in crate::store::postgres) const LISTENING: &str = concat!(
     "SELECT (extract(epoch FROM clock_timestamp() - backend_start) * 1000000)::bigint AS age_us, ",
     schema!(),
@@ -40,8 +41,8 @@ pub(in crate::store::postgres) const LISTENING: &str = concat!(
 pub(in crate::store::postgres) const REQUEST_CANCEL: &str =
     "SELECT outcome, state FROM cronlatch_request_cancel_v1($1, $2, $3, $4, $5)";
 
-/// The looks below each other, whether a run waits for a host, and, if asked, whether one needs somebody to end it: what one
-/// has no column for is null.
+/// The poll: open cancellations, manual triggers and drains, whether any run is waiting and, if `$2`, whether any run
+/// needs recovery. `what` is the kind of row. Columns that do not apply are null.
 pub(in crate::store::postgres) const ASKED_FOR: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL::text AS job, NULL::text AS host,
@@ -70,7 +71,7 @@ SELECT 'stuck', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL
 WHERE $2 AND cronlatch_are_stuck_v1()"
 );
 
-/// What is asked of the runs of one daemon.
+/// The open cancellation requests for one daemon's runs.
 pub(in crate::store::postgres) const OPEN_CANCELS: &str = open_cancels!();
 
 pub(in crate::store::postgres) const ANSWER_REQUEST: &str = "

@@ -1,4 +1,4 @@
-//! The port `Restores`.
+//! Statements that detect and recover from a database restore.
 
 pub(in crate::store::postgres) const COUNTER: &str = counter!();
 
@@ -6,15 +6,15 @@ pub(in crate::store::postgres) const AUDIT: &str = "
 SELECT has_lost, newest_token, newest_owner_hash, coalesce(pg_sequence_last_value('fencing_tokens'::regclass), 0) AS drawn
 FROM cronlatch_audit_grants_v1($1, $2)";
 
-/// Once for all daemons.
+/// Records a detected restore once, however many daemons report it.
 pub(in crate::store::postgres) const NOTE_BEHIND: &str = "
 INSERT INTO restores (noticed_at, seen_token)
 SELECT cronlatch_now_v1(), $1 WHERE (SELECT max(restored_at) FROM restores) IS NOT DISTINCT FROM $2
 ON CONFLICT DO NOTHING";
 
-/// Nothing is claimed, ended or swept meanwhile. Whoever has looked whether something is held back, and may grant, is waited
-/// for first: that is what the first lock is for. Whoever waits for a table lets everybody wait who comes later: so not for
-/// long.
+/// Blocks claims, results and recovery during the transaction. The first lock waits for sessions that have already
+/// checked `restores` and may be about to grant a lock. The lock timeout is short because a waiting `LOCK TABLE` blocks
+/// all later queries.
 pub(in crate::store::postgres) const RESTORE_BEGIN: &str = "
 BEGIN ISOLATION LEVEL READ COMMITTED;
 SET LOCAL lock_timeout = '2s';
@@ -26,7 +26,7 @@ SELECT cronlatch_now_v1() AS now, (SELECT max(created_at) FROM runs) AS newest_r
        (SELECT (extract(epoch FROM max(expires_at - renewed_at)) * 1000)::bigint
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms";
 
-/// How far each job is accounted for.
+/// The time through which each job's triggers are accounted for.
 pub(in crate::store::postgres) const RESTORE_PROGRESS: &str = "
 SELECT p.job, p.target, greatest(p.caught_up_through, j.pruned_through) AS settled_through
 FROM job_progress p JOIN jobs j ON j.name = p.job
@@ -44,7 +44,8 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, cronlatch_now_v1())";
 
 pub(in crate::store::postgres) const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
 
-/// What was open may have ended since. A lock that is live is renewed in these very tables, and so is its run's.
+/// Runs that were open in the backup may have finished since. A run with a live lock is kept, because that lock is
+/// being renewed in this database.
 pub(in crate::store::postgres) const RESTORE_LOSE: &str = "
 UPDATE runs r SET state = 'lost', reason = 'restored', finished_at = $1
 WHERE r.state IN ('waiting', 'claimed', 'running') AND NOT EXISTS (
@@ -57,7 +58,7 @@ UPDATE distributed_locks SET expires_at = 'epoch', released_at = $1
 WHERE released_at IS NULL AND expires_at <= $1
 RETURNING id";
 
-/// What was asked for, and was due, may have been done since.
+/// Closes requests that were due, because they may have been carried out since the backup.
 pub(in crate::store::postgres) const RESTORE_REQUESTS: &str = "
 UPDATE requests q SET done_at = $1, outcome = 'restored'
 WHERE q.done_at IS NULL AND (
@@ -74,10 +75,10 @@ RETURNING instance";
 pub(in crate::store::postgres) const RESTORE_DEFINITIONS: &str =
     "DELETE FROM schedules_read r WHERE NOT EXISTS (SELECT FROM hosts h WHERE h.instance = r.instance)";
 
-/// Whoever says for how long nothing is granted means what was said before, too.
+/// An explicit hold time also shortens earlier holds.
 pub(in crate::store::postgres) const RESTORE_HOLD: &str = "UPDATE restores SET held_until = $1 WHERE held_until > $1";
 
-/// Not undone with its transaction; it only rises.
+/// A rollback does not undo `setval`, but the value only increases.
 pub(in crate::store::postgres) const RESTORE_TOKENS: &str = "SELECT setval('fencing_tokens', $1) AS last";
 
 pub(in crate::store::postgres) const RESTORE_RECORD: &str = "

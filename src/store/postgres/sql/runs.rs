@@ -1,6 +1,5 @@
-//! The port `Runs`: claims, endings, recovery, history.
+//! Statements that claim, start, finish and retry runs.
 
-/// Columns of a claim's answer.
 macro_rules! claim_columns {
     () => {
         "c.outcome, c.run, c.host, c.state, c.reason, c.wait_until, c.early_ms, c.read_at, "
@@ -14,8 +13,7 @@ pub(in crate::store::postgres) const CLAIM: &str = concat!(
     " FROM cronlatch_claim_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19) AS c"
 );
 
-/// Many claims. Locks are taken in the order of their names, so that two hosts never wait for one another; of claims to the
-/// same lock, the first that was made is the first.
+/// Takes locks in name order, so that two hosts cannot deadlock. Claims for the same lock keep their arrival order.
 pub(in crate::store::postgres) const CLAIM_TOGETHER: &str = concat!(
     "SELECT i.place, ",
     claim_columns!(),
@@ -56,9 +54,9 @@ pub(in crate::store::postgres) const RETRY: &str = "
 SELECT outcome, attempt
 FROM cronlatch_retry_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
-/// What a take would not refuse: of late runs, the oldest of each job and target. What waits is found before it is sorted:
-/// of a table that was never analysed the planner expects so many that it would rather walk over all ids, which are in
-/// order.
+/// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target. They are
+/// materialized before sorting. On a table that was never analyzed, the planner would otherwise expect so many that it
+/// scans the whole primary key for its order.
 pub(in crate::store::postgres) const WAITING: &str = "
 WITH clock AS MATERIALIZED (
     SELECT cronlatch_now_v1() AS now
@@ -85,7 +83,7 @@ pub(in crate::store::postgres) const TAKE: &str = concat!(
     " FROM cronlatch_take_v4($1, $2, $3, $4, $5, $6, $7, $8, $9) AS c"
 );
 
-/// Open runs that seem to have no live lock. Reads only: nearly always there are none.
+/// Active runs that appear to have no live lock. Read-only, because there are almost never any.
 pub(in crate::store::postgres) const RECOVERABLE: &str =
     "SELECT cronlatch_now_v1() AS now, cronlatch_without_lock_v1(100) AS lost";
 
@@ -101,8 +99,8 @@ WHERE id IN (
     ORDER BY wait_until, id LIMIT 100 FOR UPDATE SKIP LOCKED)
 RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason";
 
-/// A state other than missed is no range's kind. Those of the pages before end later than the run with
-/// which the last one ended.
+/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
+/// previous page, which showed the ranges that end later.
 pub(in crate::store::postgres) const MISSED: &str = "
 SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
 WHERE ($1::text IS NULL OR job = $1) AND ($2::timestamptz IS NULL OR range_to >= $2)

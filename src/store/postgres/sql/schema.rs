@@ -1,8 +1,7 @@
-//! The schema's own row.
+//! Statements that read and update the schema version.
 
-/// Makes the schema's own row, if there is none. Two hosts that make the first table at once would
-/// meet in the catalogue's unique index, IF NOT EXISTS or not: hence the one advisory lock, which
-/// ends with its transaction.
+/// Creates the schema version table and row if they are missing. Two hosts doing so at once would conflict in the
+/// catalog's unique index despite `IF NOT EXISTS`, hence the transaction-scoped advisory lock.
 pub(in crate::store::postgres) const SCHEMA_TABLE: &str = "
 BEGIN;
 SET LOCAL lock_timeout = '2s';
@@ -17,8 +16,8 @@ CREATE TABLE IF NOT EXISTS cronlatch_schema (
 INSERT INTO cronlatch_schema VALUES (1, 0, 0, NULL, clock_timestamp()) ON CONFLICT DO NOTHING;
 COMMIT";
 
-/// Whoever waits for a table lets everybody wait who comes later, claims and ends too: so not for long, whatever
-/// becomes of this host meanwhile.
+/// A session that waits for a table lock blocks all later queries, including claims and results. The server therefore
+/// limits the wait, whatever happens to this host.
 pub(in crate::store::postgres) const BEGIN_MIGRATION: &str =
     "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'";
 
@@ -33,15 +32,15 @@ pub(in crate::store::postgres) const SCHEMA_READ: &str =
 pub(in crate::store::postgres) const SCHEMA_WRITE: &str =
     "UPDATE cronlatch_schema SET version = $1, min_reader = $2, migrated_at = clock_timestamp() WHERE id = 1";
 
-/// An index by which the history is listed. It is no part of a migration: of a large history it takes minutes, in which nobody
-/// could claim.
+/// An index for listing the history. It is built outside the migrations, because on a large history that would block
+/// claims for minutes.
 pub(in crate::store::postgres) struct HistoryIndex {
     pub name: &'static str,
-    /// Of tables that nobody has seen yet.
+    /// Builds the index in the first migration, before other sessions can see the table.
     pub build: &'static str,
-    /// While everybody works.
+    /// Builds the index without blocking writes.
     pub build_beside: &'static str,
-    /// What is left of one that was broken off.
+    /// Drops the invalid index that an interrupted build leaves.
     pub remove: &'static str,
 }
 
@@ -57,22 +56,22 @@ macro_rules! history_index {
 }
 
 pub(in crate::store::postgres) const HISTORY_INDEXES: &[HistoryIndex] = &[
-    // Runs that ended in a rare state, newest first: `runs --state failed` looks at no others. What ended well is found
-    // among the newest, what is open by the indexes of the first version.
+    // For `runs --state failed` and other rare final states. Successes are found among the newest runs, and open runs
+    // through the indexes of schema version 1.
     history_index!(
         "runs_ended_otherwise",
         "(state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"
     ),
-    // The same of one job, which may have none where others have many. Few runs end so, and no other pays for it. The job is
-    // in no other index with the state, or the planner would take that one, and read what all jobs have.
+    // The same per job, since one job may have no such runs while others have many. Only those rare runs pay for the
+    // index. No other index may combine job and state, or the planner would choose it and read the runs of all jobs.
     history_index!(
         "runs_ended_otherwise_by_job",
         "(job, state, created_at, id) WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed')"
     ),
-    // What came, or ended, since an instant. Not by their ids, though these sort by time: their time is the hosts'.
+    // Runs created or finished since a given time. IDs also sort by time, but by the hosts' clocks.
     history_index!("runs_by_creation", "(created_at, finished_at)"),
-    // The ends of ids, the last digit first: what people read off a listing and type. The first digits of an id are its
-    // time, and stay the same for hours: with them in front, new rows come to few pages, however many there are.
+    // ID suffixes, reversed, because users copy the suffix from a listing. The timestamp prefix stays the same for
+    // hours, so new entries touch few pages however large the index is.
     history_index!("runs_by_id_end", "((left(id::text, 6) || reverse(right(id::text, 12))) COLLATE \"C\")"),
 ];
 
@@ -88,6 +87,6 @@ SELECT EXISTS (
 
 pub(in crate::store::postgres) const WAIT_FOR_EVER: &str = "SET lock_timeout = 0";
 
-/// A name is written once. `cronlatch migrate` and the first daemon write it.
+/// Sets the cluster name once. Run by `cronlatch migrate` and by the first daemon.
 pub(in crate::store::postgres) const SCHEMA_NAME: &str =
     "UPDATE cronlatch_schema SET cluster = $1 WHERE id = 1 AND cluster IS NULL";

@@ -1,9 +1,9 @@
-//! The port `Silences`.
+//! Statements for overdue-job alerts.
 
-/// Whether any job of any host is watched.
+/// Checks whether any job has an overdue-job alert.
 pub(in crate::store::postgres) const ANY_SILENCE: &str = "SELECT job FROM silences LIMIT 1";
 
-/// Not while a registration retires watermarks, which takes their silences along.
+/// The advisory lock excludes a registration that retires watermarks, which also deletes their `silences` rows.
 pub(in crate::store::postgres) const WATCH: &str = "
 WITH turn AS MATERIALIZED (
     SELECT pg_advisory_xact_lock_shared(1668246384, 0)
@@ -25,8 +25,9 @@ SELECT job, target, alert_after_ms, since, last_success, greatest(quiet_ms, 0) A
        is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
 FROM cronlatch_silences_v1 ORDER BY job, target";
 
-/// What was told is looked at behind the lock of the row, so one of many that ask at once has the right. A right that
-/// ends later than one that is taken now by more than its length was taken by a clock that was wrong.
+/// Takes the notification lease. `told_for` is checked under the row lock, so only one concurrent caller succeeds. An
+/// existing lease that would outlast a new one by more than its duration was written while the clock was wrong, and is
+/// overridden.
 pub(in crate::store::postgres) const START_ALERT: &str = "
 UPDATE silences s
 SET teller = $3, telling_until = cronlatch_now_v1() + $4 * interval '1 millisecond'

@@ -1,6 +1,6 @@
-//! The port `Starts`.
+//! Statements for manual triggers.
 
-/// Sent again, it is found as it was.
+/// Idempotent: a repeated request returns the existing row.
 pub(in crate::store::postgres) const REQUEST_START: &str = "
 INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
                       start_at)
@@ -11,7 +11,7 @@ RETURNING coalesce(start_at, made_at) AS at";
 
 pub(in crate::store::postgres) const OPEN_STARTS: &str = open_starts!();
 
-/// Of a claim at the same time one of the two rows is there first.
+/// If this races with a claim, the first row inserted into `runs` wins.
 pub(in crate::store::postgres) const MISS_START: &str = "
 WITH closed AS (
     UPDATE requests SET taken_by = $2, taken_at = cronlatch_now_v1(), done_at = cronlatch_now_v1(), outcome = 'missed'

@@ -1,14 +1,16 @@
-//! The port `Timelines`. But for the first, statements begin with the same parameters: when the earliest row was made,
-//! from when on something counts, and until when.
+//! Statements for the lock timeline.
+//!
+//! Except in `TIMELINE_REACH`, `$1` is the creation time of the oldest row to read, and `$2` and `$3` are the start and
+//! end of the time window.
 
-/// When the oldest of as many rows was made as are read, if there are more.
+/// If the window has more than `$3` runs or holds, the creation time at which reading must stop. Otherwise null.
 pub(in crate::store::postgres) const TIMELINE_REACH: &str = "
 SELECT greatest(
     (SELECT created_at FROM runs WHERE created_at >= $1 AND created_at < $2 ORDER BY created_at DESC LIMIT 1 OFFSET $3),
     (SELECT acquired_at FROM holds WHERE acquired_at >= $1 AND acquired_at < $2
      ORDER BY acquired_at DESC LIMIT 1 OFFSET $3)) AS reach";
 
-/// Runs that came or ended in the time, and what is open since before it.
+/// Runs created or finished in the window, and older ones that are still open.
 macro_rules! runs_of_the_time {
     ($columns:expr, $condition:expr) => {
         concat!(
@@ -25,7 +27,7 @@ WHERE r.created_at < $2 AND r.state IN ('waiting', 'claimed', 'running') AND ",
     };
 }
 
-/// The same of other holds.
+/// The equivalent for holds by commands and API clients.
 macro_rules! holds_of_the_time {
     () => {
         concat!(
@@ -40,7 +42,8 @@ WHERE h.ended_at IS NULL AND h.acquired_at < $3 AND (e.ended_at IS NULL OR e.end
     };
 }
 
-/// How much each lock saw. A trigger counts for what held it off, which is not always what its job locks.
+/// Counts grants and blocked triggers per lock. A trigger counts toward the lock that blocked it, which is not always
+/// its job's lock.
 pub(in crate::store::postgres) const TIMELINE_LOCKS: &str = concat!(
     "SELECT lock, count(*) FILTER (WHERE was_held_off) AS held_off, count(*) FILTER (WHERE had_it) AS held,
        count(*) OVER () AS known
@@ -58,7 +61,7 @@ WHERE (had_it OR was_held_off) AND ($4::text IS NULL OR lock = $4)
 GROUP BY lock ORDER BY held_off DESC, held DESC, lock LIMIT $5"
 );
 
-/// Whether a run that had its lock was short, and nothing else is to be told of it.
+/// Whether a run was short and uneventful, so that it appears only in an aggregate.
 macro_rules! is_brief {
     () => {
         "(r.state = 'succeeded' AND r.retries = 0 AND r.taken_from IS NULL AND r.held_since IS NULL
@@ -66,14 +69,15 @@ macro_rules! is_brief {
     };
 }
 
-/// The same of other holds.
+/// The equivalent for holds by commands and API clients.
 macro_rules! is_brief_hold {
     () => {
         "(coalesce(h.ending, '') = 'released' AND h.ended_at - h.acquired_at < $5::bigint * interval '1 millisecond')"
     };
 }
 
-/// Then the locks, how long a hold is not short any more, and how long a part of the time is.
+/// Aggregates brief runs and holds. `$4` is the locks, `$5` the threshold for brief and `$6` the bucket width, both in
+/// ms.
 pub(in crate::store::postgres) const TIMELINE_BRIEF: &str = concat!(
     "SELECT lock, count(*) AS count, min(begun) AS begun, max(ended) AS ended,
        CASE WHEN count(host) = count(*) AND min(host) = max(host) THEN min(host) END AS host,
@@ -98,7 +102,7 @@ FROM (
 GROUP BY lock, floor(extract(epoch FROM begun - $2::timestamptz) * 1000 / $6::bigint)"
 );
 
-/// Then the locks, how long a hold is not short any more, and how many runs are told, the newest first.
+/// The newest runs that are not brief. `$4` is the locks, `$5` the threshold for brief in ms and `$6` the row limit.
 pub(in crate::store::postgres) const TIMELINE_USES: &str = concat!(
     "SELECT * FROM (",
     runs_of_the_time!(
@@ -112,7 +116,7 @@ pub(in crate::store::postgres) const TIMELINE_USES: &str = concat!(
     ") runs ORDER BY created_at DESC LIMIT $6"
 );
 
-/// The same of other holds.
+/// The equivalent for holds by commands and API clients.
 pub(in crate::store::postgres) const TIMELINE_HOLDS: &str = concat!(
     "SELECT * FROM (",
     holds_of_the_time!(),

@@ -1,6 +1,6 @@
-//! The port `Drains`.
+//! Statements that drain hosts and list drains.
 
-/// One that is drained keeps its beginning.
+/// Updates an existing drain and keeps its start time.
 pub(in crate::store::sqlite) const DRAIN_AGAIN: &str = "
 UPDATE host_drains SET made_by = $2, reason = coalesce($3, reason) WHERE host = $1 AND drained_to IS NULL
 RETURNING drained_from";
@@ -13,7 +13,6 @@ pub(in crate::store::sqlite) const FORGET_DRAINS: &str = "
 DELETE FROM host_drains
 WHERE drained_to < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-90 days')";
 
-/// What a claim looks at.
 pub(in crate::store::sqlite) const IS_DRAINED: &str =
     "SELECT EXISTS (SELECT 1 FROM host_drains WHERE host = $1 AND drained_to IS NULL) AS is_drained";
 
@@ -28,7 +27,7 @@ pub(in crate::store::sqlite) const DRAINS_AT: &str = "
 SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains
 WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY host, drained_from";
 
-/// By the index of the open runs.
+/// Counts active runs per host, using the index of open runs.
 pub(in crate::store::sqlite) const UNDER_WAY: &str = "
 SELECT host AS name, count(*) AS running FROM runs
 WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND host IS NOT NULL GROUP BY host";

@@ -1,6 +1,5 @@
-//! The port `Hosts`.
+//! Statements for host heartbeats and time zone rules.
 
-/// The beat, and who else lives.
 pub(in crate::store::sqlite) const BEAT: &str = "
 INSERT INTO hosts (instance, name, version, labels, schedule_digest, clock_offset_ms, draining, stale_after_ms,
                    highest_token, tzdata_version, started_at, seen_at, tzdata_seen_at)

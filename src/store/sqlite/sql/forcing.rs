@@ -1,6 +1,6 @@
-//! The port `Forcing`.
+//! Statements that force-release locks.
 
-/// A lock that is held, by its holder or by a tombstone, with the run that it guards.
+/// A lock that is held by an owner or a tombstone, with its run.
 pub(in crate::store::sqlite) const FORCE_LOOK: &str = "
 SELECT c.now, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS run, r.job,
        EXISTS (SELECT 1 FROM forced_releases f WHERE f.token = l.token) AS is_forced
@@ -13,22 +13,22 @@ pub(in crate::store::sqlite) const RECORD_FORCED: &str = "
 INSERT INTO forced_releases (token, resource, from_token, owner, run, made_by, made_at, reason)
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
 
-/// Nobody's from now on; whoever had it keeps the time to stop.
+/// Replaces the owner with a tombstone. The expiry is kept, so that the previous owner has time to stop.
 pub(in crate::store::sqlite) const FORCE: &str =
     "UPDATE distributed_locks SET owner = $2, token = $3 WHERE resource = $1";
 
-/// One cancel a run: one that was asked for before stands.
+/// A run has at most one cancellation request, and an earlier one takes precedence.
 pub(in crate::store::sqlite) const FORCE_CANCEL: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, reason, forced)
 VALUES ($1, 'cancel', $2, $3, $4, $5, $6, true)
 ON CONFLICT DO NOTHING";
 
-/// The epoch, so that a clock that steps back revives nothing.
+/// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
 pub(in crate::store::sqlite) const FORCE_FREE: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1) WHERE resource = $1";
 
-/// The tombstone of an ownership that has ended.
+/// Releases the tombstone of a grant whose holder has stopped.
 pub(in crate::store::sqlite) const FREE_FORCED: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
@@ -37,11 +37,11 @@ WHERE f.resource = $1 AND f.from_token = $2 AND distributed_locks.resource = f.r
   AND distributed_locks.token = f.token AND distributed_locks.released_at IS NULL
 RETURNING distributed_locks.id";
 
-/// By whom a lock was taken away from an ownership, and why.
+/// Who force-released a grant, and why.
 pub(in crate::store::sqlite) const FORCED_IN_WORDS: &str = "
 SELECT words AS forced FROM cronlatch_forced_in_words_v1 WHERE resource = $1 AND token = $2";
 
-/// Tombstones of what nobody ends: free, so that whoever comes next takes nothing over.
+/// Releases expired tombstones, so that the next grant is not reported as a takeover.
 pub(in crate::store::sqlite) const FREE_EXPIRED_FORCED: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)

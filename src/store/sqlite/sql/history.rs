@@ -1,6 +1,5 @@
-//! The questions about the history, of the port `Runs`: one for each index by which it is listed.
+//! Queries that list the run history, one for each index.
 
-/// What all questions about the history ask of a run.
 macro_rules! history_columns {
     () => {
         "
@@ -12,11 +11,10 @@ FROM runs
     };
 }
 
-/// Of these ids.
 pub(in crate::store::sqlite) const ROWS_OF: &str =
     concat!(history_columns!(), "WHERE id IN (SELECT value FROM json_each($1))");
 
-/// The newest of each of these jobs, by the index of its triggers; without their outputs, for they are many.
+/// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
 pub(in crate::store::sqlite) const NEWEST_OF_EACH: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
@@ -25,7 +23,7 @@ FROM json_each($1) AS wanted JOIN runs r ON r.id IN (
     SELECT n.id FROM runs n WHERE n.job = wanted.value ORDER BY n.scheduled_at DESC LIMIT $2)
 ORDER BY r.job, r.scheduled_at DESC, r.id DESC";
 
-/// The newest by their ids: of what is asked for, enough is among the first.
+/// The newest runs by ID, for filters that match often enough among recent rows.
 pub(in crate::store::sqlite) const HISTORY: &str = concat!(
     history_columns!(),
     "WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2)
@@ -33,7 +31,7 @@ pub(in crate::store::sqlite) const HISTORY: &str = concat!(
 ORDER BY id DESC LIMIT $5"
 );
 
-/// From an instant on, by when the rows were made: a trigger is claimed a second early at most.
+/// Runs since a given time, by creation time. A trigger is claimed at most one second early.
 pub(in crate::store::sqlite) const HISTORY_SINCE: &str = concat!(
     history_columns!(),
     "WHERE created_at >= strftime('%Y-%m-%dT%H:%M:%fZ', $3, '-1 second')
@@ -43,7 +41,7 @@ pub(in crate::store::sqlite) const HISTORY_SINCE: &str = concat!(
 ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
-/// Of one job, by the index of its triggers.
+/// The runs of one job, using the trigger index.
 pub(in crate::store::sqlite) const HISTORY_OF_JOB: &str = concat!(
     history_columns!(),
     "WHERE job = $1 AND ($2 IS NULL OR state = $2) AND scheduled_at >= coalesce($3, '')
@@ -52,7 +50,7 @@ pub(in crate::store::sqlite) const HISTORY_OF_JOB: &str = concat!(
 ORDER BY scheduled_at DESC, id DESC LIMIT $5"
 );
 
-/// In a state that is rare among those that are over, by their own index.
+/// Runs that ended other than in success. These are rare and have their own index.
 pub(in crate::store::sqlite) const HISTORY_ENDED_OTHERWISE: &str = concat!(
     history_columns!(),
     "WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2
@@ -63,7 +61,7 @@ pub(in crate::store::sqlite) const HISTORY_ENDED_OTHERWISE: &str = concat!(
 ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
-/// Open ones: they are few. The pluses keep the planner from a walk over all ids.
+/// Open runs, which are few. The unary `+` keeps the planner from scanning the whole primary key.
 pub(in crate::store::sqlite) const HISTORY_OPEN: &str = concat!(
     history_columns!(),
     "WHERE state IN ('waiting', 'claimed', 'running') AND state = $2
@@ -71,8 +69,8 @@ pub(in crate::store::sqlite) const HISTORY_OPEN: &str = concat!(
 ORDER BY +id DESC LIMIT $5"
 );
 
-/// An id as its index has it, to the letter: the first digits, which stay the same for hours, and then its end, the last
-/// digit first. SQLite can't reverse a text.
+/// The key of `runs_by_id_end`, which must match the index verbatim: the ID's first digits, which stay the same for
+/// hours, then its last digits reversed. SQLite has no `reverse()`.
 macro_rules! id_end {
     () => {
         "(substr(id, 1, 6) || substr(id, 36, 1) || substr(id, 35, 1) || substr(id, 34, 1) || substr(id, 33, 1) || substr(id, 32, 1) || substr(id, 31, 1)
@@ -80,8 +78,8 @@ macro_rules! id_end {
     };
 }
 
-/// Whose ids end so, by the index of their ends: looked for in each stretch of time that has runs. Named, for the planner
-/// may prefer a walk over all ids, which are in order.
+/// Runs whose ID has a given suffix. Probes `runs_by_id_end` for every time prefix that has runs. The index is named,
+/// or the planner may scan the whole primary key for its order.
 pub(in crate::store::sqlite) const HISTORY_ENDING: &str = concat!(
     "WITH RECURSIVE stretches (past) AS (
     SELECT ''

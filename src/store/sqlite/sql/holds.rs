@@ -1,13 +1,14 @@
-//! The port `Holds`.
+//! Statements for holds: locks held by commands and API clients instead of runs.
 
-/// Asked for again, it is held since then, as the lock has it: by that whoever is held off finds it. The last statement.
+/// Records a hold and commits. A repeated acquisition updates `acquired_at` to match the lock, because blocked runs
+/// find the hold by that time.
 pub(in crate::store::sqlite) const HOLD: &str = "
 INSERT INTO holds (resource, owner, token, acquired_at, host, made_by, command)
 VALUES ($1, $2, $3, $4, $5, $6, $7)
 ON CONFLICT (token) DO UPDATE SET acquired_at = excluded.acquired_at;
 COMMIT";
 
-/// What a holder that is gone has left open.
+/// Closes the hold of an owner whose lease expired.
 pub(in crate::store::sqlite) const HOLD_EXPIRED: &str =
     "UPDATE holds SET ended_at = $2, ending = 'expired' WHERE token = $1 AND ended_at IS NULL";
 
@@ -34,13 +35,12 @@ FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND holds.token = $1"
 
 pub(in crate::store::sqlite) const CLOSE_HOLD: &str = close_hold!();
 
-/// The last statement.
 pub(in crate::store::sqlite) const LET_GO: &str = concat!(close_hold!(), "; COMMIT");
 
 pub(in crate::store::sqlite) const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";
 
-/// Ends those whose lock is not theirs any more, or has run out.
+/// Closes holds whose lock has expired or has another owner.
 pub(in crate::store::sqlite) const CLOSE_HOLDS: &str = "
 UPDATE holds SET ended_at = e.ended_at, ending = e.ending
 FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND e.ended_at <= (SELECT now FROM cronlatch_now_v1)";

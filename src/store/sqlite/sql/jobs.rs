@@ -1,6 +1,7 @@
-//! The port `Jobs`: definitions, pauses, catch-up.
+//! Statements for job definitions, pauses and catch-up.
 
-/// Makes jobs known: a list of names, digests, targets, delays, whether they have watermarks, and schedules. Only rows that differ are written.
+/// Registers jobs and writes only rows that changed. `$1` is a JSON array of `[name, digest, target, start delay, has
+/// watermark, schedule]`.
 pub(in crate::store::sqlite) const REGISTER: &str = "
 INSERT INTO jobs (name, digest)
 SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE true
@@ -14,8 +15,9 @@ macro_rules! same_schedule {
     };
 }
 
-/// An edited job doesn't catch up on what lay before: where its former schedule is known it is accounted for by that, and
-/// else left, but for what may still be on its way through a claim.
+/// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
+/// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
+/// whose claims may still be in flight.
 pub(in crate::store::sqlite) const REGISTER_PROGRESS: &str = concat!(
     "
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
@@ -49,9 +51,8 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
                              ELSE max(p.caught_up_through, excluded.caught_up_through) END"
 );
 
-/// One that ran on every host and now runs on one, or the other way round, was edited, and one that this
-/// host doesn't serve any more will have been: the watermarks that they leave are no good if it is
-/// changed back.
+/// Retires watermarks that must not be reused if an edit is reverted: those of a job that changed between running on
+/// every host and on one, and those of a job that this host no longer serves.
 pub(in crate::store::sqlite) const REGISTER_KIND: &str = "
 UPDATE job_progress SET digest = ''
 FROM json_each($1) i
@@ -69,8 +70,8 @@ DELETE FROM job_definitions
 WHERE instance = $2 AND job NOT IN (SELECT i.value ->> 0 FROM json_each($1) i)
 RETURNING job";
 
-/// One that was taken out, and is nobody else's, is new when it comes back. A daemon that begins makes its jobs known first,
-/// and then itself.
+/// Retires the watermark of a removed job that no other daemon defines, so that it counts as new if it returns. Recent
+/// definitions without a host count, because a starting daemon registers its jobs before its first heartbeat.
 pub(in crate::store::sqlite) const FORGET_PROGRESS: &str = "
 UPDATE job_progress SET digest = ''
 WHERE job = $1 AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
@@ -81,8 +82,7 @@ WHERE job = $1 AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE i
            OR job_progress.target = '' AND (
                h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))";
 
-/// Every live daemon's version of the jobs that are not the same on all. One look at the daemons is all
-/// if their schedules are one.
+/// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
 pub(in crate::store::sqlite) const DISAGREEMENTS: &str = "
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest FROM hosts
@@ -107,18 +107,17 @@ FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1";
 pub(in crate::store::sqlite) const PAUSE: &str = "
 UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1";
 
-/// Not paused any more either if the clock steps back.
+/// Also clears `paused`, so that a backward clock step cannot revive the pause.
 pub(in crate::store::sqlite) const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
-/// Closes what waits of a job that is paused, or was, but for what was to run even so.
+/// Closes the waiting runs of a job that is or was paused, except manual triggers that override the pause.
 pub(in crate::store::sqlite) const CLOSE_WAITING: &str = "
 UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND NOT EXISTS (
     SELECT 1 FROM requests q WHERE q.id = runs.origin AND q.kind = 'start' AND q.even_if_paused)
 RETURNING id";
 
-/// The columns of a job with its pause.
 macro_rules! pause_columns {
     () => {
         "SELECT j.name AS job, c.now, j.paused_at, j.paused_until, j.paused_by, j.paused_reason, \
@@ -129,12 +128,11 @@ macro_rules! pause_columns {
 
 pub(in crate::store::sqlite) const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
 
-/// How many of its runs have a host.
 pub(in crate::store::sqlite) const JOB_UNDER_WAY: &str = "
 SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
-/// The live daemons that have a job.
+/// The live daemons that define a job.
 pub(in crate::store::sqlite) const JOB_HOSTS: &str = "
 SELECT h.name, h.draining,
        EXISTS (SELECT 1 FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '')
@@ -144,7 +142,7 @@ WHERE d.job = $1 AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM
                                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')
 ORDER BY h.name";
 
-/// A live daemon with another definition of a job.
+/// Finds a live daemon with a different definition of a job.
 pub(in crate::store::sqlite) const OTHER_DEFINITION: &str = "
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
@@ -156,7 +154,7 @@ pub(in crate::store::sqlite) const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
 WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name";
 
-/// A dead daemon whose host has started again has nothing any more.
+/// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
 pub(in crate::store::sqlite) const FORMER_JOBS: &str = "
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
@@ -179,7 +177,7 @@ FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
 JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
 JOIN jobs j ON j.name = p.job";
 
-/// The pauses that a job is in, or that ended later than its watermark.
+/// Pauses that are active or ended after the job's watermark.
 pub(in crate::store::sqlite) const PROGRESS_PAUSES: &str = "
 SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
@@ -201,12 +199,12 @@ pub(in crate::store::sqlite) const ROWS_SEEN: &str = "
 SELECT count(*) AS rows FROM runs
 WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND target = $2 AND attempt = 1";
 
-/// What a plan looks at: nothing runs late while the job is paused.
+/// Checks whether a job is paused, which forbids catch-up runs.
 pub(in crate::store::sqlite) const CATCH_UP_PAUSED: &str = "
 SELECT j.name FROM jobs j CROSS JOIN cronlatch_now_v1 c
 WHERE j.name = $1 AND j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now)";
 
-/// A newer trigger than what is to run late. Rows for a time to come were left by a clock that was wrong.
+/// Finds a trigger newer than the planned catch-up run. Rows in the future were written while the clock was wrong.
 pub(in crate::store::sqlite) const NEWER_ROW: &str = "
 SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
 WHERE r.job = $1 AND r.target = $2 AND r.origin = 'schedule' AND r.attempt = 1 AND r.scheduled_at > $3

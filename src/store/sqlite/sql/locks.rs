@@ -1,4 +1,4 @@
-//! The port `Locks`.
+//! Statements that acquire, renew, release and list locks.
 
 pub(in crate::store::sqlite) const ACQUIRE_LOOK: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, r.id AS lock_run,
@@ -11,7 +11,7 @@ WHERE l.resource = $1";
 pub(in crate::store::sqlite) const DRAW_TOKEN: &str =
     "UPDATE fencing_tokens SET last = last + 1 WHERE id = 1 RETURNING last";
 
-/// Takes a lock that was found free, with a new token unless its owner keeps one.
+/// Acquires a lock that was found to be free. Draws a new token unless the owner keeps its current one (`$3`).
 macro_rules! acquire {
     () => {
         "
@@ -30,8 +30,8 @@ pub(in crate::store::sqlite) const ACQUIRE: &str = acquire!();
 
 pub(in crate::store::sqlite) const ACQUIRE_AND_COMMIT: &str = concat!(acquire!(), "; COMMIT");
 
-/// Takes a lock that nobody has had or whose last owner gave it back, which nearly all are, and gives nothing of any other. All
-/// at once: each further word of a transaction lets every writer wait for two threads more.
+/// Acquires a lock that is new or was released, which is the common case. Returns no row for any other lock. The whole
+/// transaction is sent at once, because each further round trip to the driver's thread delays all writers.
 pub(in crate::store::sqlite) const ACQUIRE_FREE: &str = "
 BEGIN IMMEDIATE;
 UPDATE fencing_tokens SET last = last + 1
@@ -54,7 +54,7 @@ RETURNING expires_at";
 pub(in crate::store::sqlite) const RENEW_LOOK: &str =
     "SELECT owner, token, expires_at, released_at FROM distributed_locks WHERE resource = $1";
 
-/// Alone it is a transaction of its own, which has the file for writing before it reads the clock.
+/// Outside a transaction, this statement also takes the write lock before it reads the clock.
 pub(in crate::store::sqlite) const RELEASE: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
@@ -62,7 +62,7 @@ WHERE resource = $1 AND owner = $2 AND ($3 IS NULL OR token = $3) AND released_a
   AND expires_at > (SELECT now FROM cronlatch_now_v1)
 RETURNING token";
 
-/// The columns of a lock's row, with the run that it guards, or did when it was taken away.
+/// Selects a lock with the run that holds it, or that held it when it was force-released.
 macro_rules! lock_columns {
     () => {
         "SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, \

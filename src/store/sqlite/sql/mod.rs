@@ -1,10 +1,11 @@
-//! The statements, in the order of the port. `../postgres/sql/` has the same names; what is one
+//! The SQL statements for SQLite. `../../postgres/sql/` has the same files, names and order, except that one stored
 //! function there is several statements of one transaction here.
 //!
-//! Open runs are few among many that are over, and have indexes of their own. SQLite takes one only where its condition
-//! stands in the statement to the letter: `state IN ('waiting', 'claimed', 'running')`, whatever else is said of the state.
+//! Open runs are a small fraction of the history and have partial indexes. SQLite uses those only if the statement
+//! contains their condition verbatim, so `state IN ('waiting', 'claimed', 'running')` appears even next to a narrower
+//! condition.
 
-/// What no host has answered, for a look of its own and the one at all that is asked for.
+/// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
 macro_rules! open_starts {
     () => {
         "
@@ -14,7 +15,7 @@ ORDER BY coalesce(start_at, made_at), id LIMIT 1000"
     };
 }
 
-/// The hosts that are drained, for the same two looks.
+/// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
 macro_rules! drains {
     () => {
         "
@@ -22,7 +23,7 @@ SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains 
     };
 }
 
-/// What is asked of a run for what it says of locks.
+/// Selects the lock-related columns of runs.
 macro_rules! lock_use_columns {
     () => {
         "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
@@ -32,8 +33,8 @@ FROM runs r LEFT JOIN runs b ON b.id = r.blocked_by"
     };
 }
 
-/// Runs as one document: the driver hands each value of each row from one thread to another, which takes three times as
-/// long as finding them.
+/// Packs the rows into one JSON array. Passing each value from the driver's thread takes three times as long as the
+/// query.
 macro_rules! packed_lock_uses {
     ($($uses:expr),+ $(,)?) => {
         concat!(
@@ -48,7 +49,7 @@ FROM (",
     };
 }
 
-/// What is asked of a hold, with the end that nobody may have written down yet. Those that were taken away say by whom.
+/// Selects holds, including an end that is not recorded yet and, after a forced release, who requested it.
 macro_rules! hold_columns {
     () => {
         "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
@@ -101,7 +102,7 @@ pub(super) use silences::*;
 pub(super) use starts::*;
 pub(super) use timeline::*;
 
-/// Takes the file for writing before anything is read.
+/// Takes the write lock before reading anything.
 pub(super) const BEGIN: &str = "BEGIN IMMEDIATE";
 
 pub(super) const COMMIT: &str = "COMMIT";
@@ -113,7 +114,7 @@ mod tests {
     use super::super::schema::MIGRATIONS;
     use super::*;
 
-    /// What is sent again and again, or while nobody else can write.
+    /// Statements that run frequently or under the write lock.
     const ABOUT_OPEN_RUNS: [&str; 26] = [
         ACQUIRE_LOOK,
         ANY_WAITING,
@@ -143,10 +144,10 @@ mod tests {
         WAITING,
     ];
 
-    /// What runs are called in them.
+    /// The names and aliases of `runs` in those statements.
     const RUNS: [&str; 4] = ["runs", "r", "o", "w"];
 
-    /// Whether a step of a plan reads all runs, or all of a job.
+    /// Whether a step of a query plan reads all runs, or all runs of a job.
     fn reads_the_history(step: &str) -> bool {
         let mut words = step.split(' ');
         let (how, what) = (words.next(), words.next());

@@ -1,28 +1,27 @@
-//! What is forgotten in steps.
+//! Statements that prune the history in bounded steps.
 
-/// Runs that are over for longer than they are kept, oldest first: run ids sort by time (RFC 9562,
-/// version 7). Looked up before the file is taken for writing.
+/// Finished runs older than the retention period, oldest first. Run IDs sort by time (RFC 9562, version 7).
 pub(in crate::store::sqlite) const PRUNE_LOOK: &str = "
 SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
 WHERE r.id < $1 AND r.finished_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
   AND r.scheduled_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($3 / 1000.0) || ' seconds')
 ORDER BY r.id LIMIT 1000";
 
-/// Nothing else changes runs that are over, so what was looked up still holds.
+/// Nothing else modifies finished runs, so the IDs selected before the transaction are still valid.
 pub(in crate::store::sqlite) const PRUNE_RUNS: &str = "
 DELETE FROM runs WHERE id IN (SELECT value FROM json_each($1)) RETURNING job, scheduled_at";
 
-/// The job remembers up to where its history is gone.
+/// Records the time through which a job's history is deleted.
 pub(in crate::store::sqlite) const PRUNE_REMEMBER: &str = "
 UPDATE jobs SET pruned_through = max(coalesce(pruned_through, $2), $2) WHERE name = $1";
 
-/// The next jobs to count.
+/// The next page of jobs to prune by count.
 pub(in crate::store::sqlite) const PRUNE_JOBS: &str =
     "SELECT name FROM jobs WHERE $1 IS NULL OR name > $1 ORDER BY name LIMIT 50";
 
-/// The runs of one job beyond those that are kept; failures, losses and the last success stay. An
-/// attempt that failed goes with a later one that says what came of its trigger, and before it: one that was
-/// cancelled or skipped, or missed for none of the reasons that are failures, leaves it in force.
+/// The runs of one job beyond the retention count. Failed and lost runs and the last success are kept. A failed attempt
+/// is deleted only with, and before, a later attempt that decides its trigger. An attempt that was cancelled, skipped
+/// or missed for a reason that is not a failure does not decide it.
 pub(in crate::store::sqlite) const PRUNE_COUNT_LOOK: &str = "
 SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = r.job
 WHERE r.job = $1
@@ -37,7 +36,7 @@ WHERE r.job = $1
   AND NOT (r.state = 'succeeded' AND r.scheduled_at IS j.last_success_at)
 ORDER BY r.scheduled_at, r.attempt LIMIT 1000";
 
-/// What was asked of a run that ended, or whose host did, before anybody saw it.
+/// Closes cancellation requests whose run ended before a daemon saw them.
 pub(in crate::store::sqlite) const CLOSE_REQUESTS: &str = "
 UPDATE requests SET done_at = (SELECT now FROM cronlatch_now_v1), outcome = 'over'
 WHERE done_at IS NULL AND kind = 'cancel' AND NOT EXISTS (
@@ -49,7 +48,7 @@ DELETE FROM requests WHERE id IN (
     WHERE done_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
     LIMIT 1000)";
 
-/// Tokens come from one sequence, so a lock's next row has a higher one all the same.
+/// All tokens come from one counter, so a lock that is created again still gets a higher token.
 pub(in crate::store::sqlite) const PRUNE_LOCKS: &str = "
 DELETE FROM distributed_locks WHERE id IN (
     SELECT id FROM distributed_locks
@@ -62,7 +61,7 @@ DELETE FROM trigger_ranges WHERE id IN (
     WHERE recorded_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')
     LIMIT 1000)";
 
-/// A host that is away for long may still have to account for them.
+/// Pauses are kept for at least seven days, because a host that was down may still need them for catch-up.
 pub(in crate::store::sqlite) const PRUNE_PAUSES: &str = "
 DELETE FROM pauses WHERE rowid IN (
     SELECT rowid FROM pauses
@@ -70,8 +69,8 @@ DELETE FROM pauses WHERE rowid IN (
                                   '-' || (max($1, 604800000) / 1000.0) || ' seconds')
     LIMIT 1000)";
 
-/// Hosts come and go, and each leaves a watermark for every job that ran there. What was in the file of
-/// a daemon that is known was seen today.
+/// Every host leaves a watermark for each job that ran there. This refreshes, once a day, those whose job a known
+/// daemon still defines.
 pub(in crate::store::sqlite) const TARGETS_SEEN: &str = "
 UPDATE job_progress SET seen_at = (SELECT now FROM cronlatch_now_v1)
 WHERE rowid IN (
@@ -82,7 +81,7 @@ WHERE rowid IN (
         WHERE d.job = p.job AND h.name = p.target)
     ORDER BY p.seen_at LIMIT 1000)";
 
-/// What was not seen for long goes, but not after a holiday.
+/// Deletes per-host watermarks that were not refreshed. The minimum of seven days lets a host be off over a holiday.
 pub(in crate::store::sqlite) const FORGET_TARGETS: &str = "
 DELETE FROM job_progress WHERE rowid IN (
     SELECT rowid FROM job_progress
@@ -90,7 +89,8 @@ DELETE FROM job_progress WHERE rowid IN (
       AND seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || (max($1, 604800000) / 1000.0) || ' seconds')
     ORDER BY seen_at LIMIT 1000)";
 
-/// Definitions of daemons that are gone. A daemon makes its jobs known just before itself.
+/// Deletes the definitions of daemons that are gone. The delay is needed because a daemon registers its jobs before its
+/// first heartbeat.
 pub(in crate::store::sqlite) const FORGET_ORPHANS: &str = "
 DELETE FROM job_definitions
 WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 hour')

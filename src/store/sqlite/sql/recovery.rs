@@ -1,7 +1,7 @@
 //! Statements for runs that were lost, were stopped by a shutdown or waited too long, and for their reruns.
 
-/// Open runs without a live lock, be it one that was taken away and leaves them the time to stop, and waiting ones whose time is over. Reads only: nearly always
-/// there are none.
+/// Counts active runs without a live lock, and waiting runs past their deadline. A tombstone counts as live, which
+/// gives a force-released run time to stop. Read-only, because there are almost never any.
 pub(in crate::store::sqlite) const RECOVERABLE: &str = "
 SELECT c.now,
        (SELECT count(*) FROM runs r
@@ -36,8 +36,8 @@ RETURNING id, job, scheduled_at, target, origin, attempt, host, resource, token,
           EXISTS (SELECT 1 FROM forced_releases f
                   WHERE f.resource = runs.resource AND f.from_token = runs.token) AS forced";
 
-/// Makes the next attempt of a lost run wait, if it may have one, and nobody wanted the run stopped. Of one
-/// that was lost in the pause before its start the rest of the pause is kept.
+/// Queues the next attempt of a lost run if it has reruns left and no cancellation request. A run that was lost during
+/// its retry delay keeps the rest of that delay.
 pub(in crate::store::sqlite) const RERUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
@@ -96,8 +96,8 @@ WHERE id IN (
     ORDER BY r.wait_until, r.id LIMIT 100)
 RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason";
 
-/// A state other than missed is no range's kind. Those of the pages before end later than the run with
-/// which the last one ended.
+/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
+/// previous page, which showed the ranges that end later.
 pub(in crate::store::sqlite) const MISSED: &str = "
 SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
 WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2)

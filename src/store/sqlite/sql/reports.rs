@@ -1,7 +1,7 @@
-//! The port `Reports`.
+//! Statements for reports and outage records.
 
-/// By when their rows were made, those that took long included, and the few that are open: a plus keeps
-/// the planner from the other index.
+/// Runs created or finished since `$2`, and older ones that are still open. `$1` bounds the creation time of long runs.
+/// The unary `+` keeps the planner from using the creation time index for open runs.
 pub(in crate::store::sqlite) const LOCK_USES: &str = packed_lock_uses!(
     lock_use_columns!(),
     "
@@ -14,7 +14,7 @@ WHERE +r.created_at < $2 AND r.state IN ('waiting', 'claimed', 'running')
   AND ($3 IS NULL OR $3 IN (r.resource, r.held_lock, b.resource))"
 );
 
-/// What is open may have begun at any time.
+/// Open holds are included however old they are.
 pub(in crate::store::sqlite) const LOCK_HOLDS: &str = concat!(
     hold_columns!(),
     "
@@ -48,7 +48,7 @@ SELECT coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now),
 FROM cronlatch_now_v1 c JOIN jobs j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target";
 
-/// By the index of the triggers, newest first.
+/// The latest outcome of each job and target, using the trigger index.
 pub(in crate::store::sqlite) const LAST_OUTCOMES: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
@@ -64,8 +64,8 @@ FROM job_progress p JOIN runs r ON r.id = (
     ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1)
 WHERE p.digest <> '' ORDER BY r.job, r.target";
 
-/// The newest success of all targets bounds the look: behind it are only failures. A job that runs where it ran on every
-/// host before has two targets.
+/// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
+/// every host to running on one has two targets.
 pub(in crate::store::sqlite) const LAST_SUCCESSES: &str = "
 SELECT job, max(succeeded_at) AS succeeded_at FROM (
     SELECT p.job, coalesce((
@@ -92,8 +92,8 @@ pub(in crate::store::sqlite) const NOTE_OUTAGE: &str = "
 INSERT INTO outages (host, instance, outage_from, outage_to) VALUES ($1, $2, $3, $4)
 ON CONFLICT DO NOTHING";
 
-/// The time that a run has for its start runs on only while a host could take it: what waits has what the outage took of
-/// it again. Said twice, or by two hosts, it is the same.
+/// A start deadline counts only time in which a host could claim the run, so waiting runs get back the time that an
+/// outage took. Repeating this, even from another host, changes nothing.
 pub(in crate::store::sqlite) const GIVE_TIME_AGAIN: &str = "
 UPDATE runs SET wait_until = max(wait_until, w.until), start_by = max(start_by, w.until)
 FROM (
@@ -106,7 +106,7 @@ FROM (
 ) w
 WHERE runs.id = w.id";
 
-/// The one that is asked about is among them, if it is known.
+/// Up to 1,000 lock names, plus `$1` if that lock exists.
 pub(in crate::store::sqlite) const LOCK_NAMES: &str = "
 SELECT resource FROM distributed_locks WHERE resource = $1
 UNION SELECT resource FROM (SELECT resource FROM distributed_locks ORDER BY resource LIMIT 1000) AS others";

@@ -1,4 +1,4 @@
-//! The port `Requests`.
+//! Statements that create, poll and answer operator requests.
 
 macro_rules! open_cancels {
     () => {
@@ -20,7 +20,8 @@ pub(in crate::store::sqlite) const REQUEST_CANCEL: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, reason) VALUES ($1, 'cancel', $2, $3, $4, $5, $6)
 ON CONFLICT DO NOTHING";
 
-/// The looks below each other, and whether a run waits for a host: what one has no column for is null.
+/// The poll: open cancellations, manual triggers and drains, and whether any run is waiting. `what` is the kind of row.
+/// Columns that do not apply are null.
 pub(in crate::store::sqlite) const ASKED_FOR: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL AS job, NULL AS host,
@@ -46,7 +47,7 @@ SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NU
 WHERE EXISTS (SELECT 1 FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting')"
 );
 
-/// What is asked of the runs of one daemon.
+/// The open cancellation requests for one daemon's runs.
 pub(in crate::store::sqlite) const OPEN_CANCELS: &str = open_cancels!();
 
 pub(in crate::store::sqlite) const ANSWER_REQUEST: &str = "

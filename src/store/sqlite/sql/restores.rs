@@ -1,6 +1,5 @@
-//! The port `Restores`.
+//! Statements that detect and recover from a database restore.
 
-/// Where the tokens stand.
 pub(in crate::store::sqlite) const COUNTER: &str = "
 SELECT f.last, h.told, r.noticed, i.identity,
        r.restored_at, CASE WHEN r.held_until > c.now THEN r.held_until END AS held_until
@@ -10,7 +9,7 @@ CROSS JOIN (SELECT max(restored_at) AS restored_at, max(held_until) AS held_unti
                    max(seen_token) FILTER (WHERE restored_at IS NULL) AS noticed FROM restores) AS r
 CROSS JOIN database_identity AS i";
 
-/// Until when nothing is granted, if there is such a time.
+/// Returns a row while grants are suspended after a restore.
 macro_rules! held_until {
     () => {
         "
@@ -24,7 +23,7 @@ pub(in crate::store::sqlite) const HELD_UNTIL: &str = held_until!();
 
 pub(in crate::store::sqlite) const BEGIN_ACQUIRING: &str = concat!("BEGIN IMMEDIATE;", held_until!());
 
-/// Once for all daemons.
+/// Records a detected restore once, however many daemons report it.
 pub(in crate::store::sqlite) const NOTE_BEHIND: &str = "
 INSERT INTO restores (noticed_at, seen_token)
 SELECT now, $1 FROM cronlatch_now_v1 WHERE (SELECT max(restored_at) FROM restores) IS $2
@@ -36,7 +35,7 @@ SELECT c.now, (SELECT max(created_at) FROM runs) AS newest_run,
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms
 FROM cronlatch_now_v1 c";
 
-/// How far each job is accounted for.
+/// The time through which each job's triggers are accounted for.
 pub(in crate::store::sqlite) const RESTORE_PROGRESS: &str = "
 SELECT p.job, p.target, max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through
 FROM job_progress p JOIN jobs j ON j.name = p.job
@@ -54,7 +53,8 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
 
 pub(in crate::store::sqlite) const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
 
-/// What was open may have ended since. A lock that is live is renewed in these very tables, and so is its run's.
+/// Runs that were open in the backup may have finished since. A run with a live lock is kept, because that lock is
+/// being renewed in this database.
 pub(in crate::store::sqlite) const RESTORE_LOSE: &str = "
 UPDATE runs SET state = 'lost', reason = 'restored', finished_at = $1
 WHERE state IN ('waiting', 'claimed', 'running') AND NOT EXISTS (
@@ -67,7 +67,7 @@ UPDATE distributed_locks SET expires_at = '1970-01-01T00:00:00.000Z', released_a
 WHERE released_at IS NULL AND expires_at <= $1
 RETURNING id";
 
-/// What was asked for, and was due, may have been done since.
+/// Closes requests that were due, because they may have been carried out since the backup.
 pub(in crate::store::sqlite) const RESTORE_REQUESTS: &str = "
 UPDATE requests SET done_at = $1, outcome = 'restored'
 WHERE done_at IS NULL AND (
@@ -85,7 +85,7 @@ RETURNING instance";
 pub(in crate::store::sqlite) const RESTORE_DEFINITIONS: &str =
     "DELETE FROM job_definitions WHERE NOT EXISTS (SELECT 1 FROM hosts h WHERE h.instance = job_definitions.instance)";
 
-/// Whoever says for how long nothing is granted means what was said before, too.
+/// An explicit hold time also shortens earlier holds.
 pub(in crate::store::sqlite) const RESTORE_HOLD: &str = "UPDATE restores SET held_until = $1 WHERE held_until > $1";
 
 pub(in crate::store::sqlite) const RESTORE_TOKENS: &str =

@@ -1,6 +1,6 @@
 //! Statements that claim, start, finish and retry runs.
 
-/// What a claim looks at before it inserts.
+/// The job state that a claim checks before it inserts the run.
 pub(in crate::store::sqlite) const CLAIM_JOB: &str = "
 SELECT c.now, j.pruned_through, p.caught_up_through,
        j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AND NOT EXISTS (
@@ -17,11 +17,11 @@ pub(in crate::store::sqlite) const CLAIMED: &str = "
 SELECT id, host, owner, state, reason, wait_until, token FROM runs
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt = $5";
 
-/// A run whose end its host has written.
+/// Finds an offline run whose result is already recorded.
 pub(in crate::store::sqlite) const ADOPT_LOOK: &str =
     "SELECT id FROM runs WHERE id = $1 AND state IN ('succeeded', 'failed', 'cancelled')";
 
-/// A run that its host has begun by itself. Its row may be there: of a claim that brought no answer.
+/// Inserts an offline run. Its row may already exist, from a claim whose reply was lost.
 pub(in crate::store::sqlite) const ADOPT: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, started_at, start_deadline_ms, start_by, reruns_left, taken_from)
@@ -37,19 +37,19 @@ SET state = 'running', host = excluded.host, instance = excluded.instance, owner
 pub(in crate::store::sqlite) const ADOPT_LOCK: &str =
     "UPDATE distributed_locks SET acquired_at = min(acquired_at, $3) WHERE resource = $1 AND token = $2";
 
-/// What waits to run the same trigger again is not needed.
+/// Cancels waiting attempts of the same trigger, which the offline run makes unnecessary.
 pub(in crate::store::sqlite) const ADOPT_ALONE: &str = "
 UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE job = $2 AND scheduled_at = $3 AND target = $4 AND origin = $5 AND id <> $1 AND state = 'waiting'";
 
-/// The lock of a claim that is sent again.
+/// Finds the grant of a repeated claim.
 pub(in crate::store::sqlite) const OWN_LOCK: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now
 FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 
-/// A live run of this job under another lock: its `lock` was changed, or hosts disagree about it. Also one whose lock
-/// was taken away, and which stops.
+/// Finds an active run of this job under a different lock, because its `lock` setting changed or differs between hosts.
+/// Includes a force-released run that is still stopping.
 pub(in crate::store::sqlite) const OTHER_RUN: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
@@ -59,11 +59,10 @@ WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'runnin
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
 LIMIT 1";
 
-/// Whether anybody has a lock.
 pub(in crate::store::sqlite) const IS_HELD: &str = "
 SELECT 1 FROM cronlatch_now_v1 c CROSS JOIN distributed_locks l WHERE l.resource = $1 AND l.expires_at > c.now";
 
-/// The run of a job whose lock was taken away, and which stops.
+/// Finds a force-released run of a job that is still stopping.
 pub(in crate::store::sqlite) const STOPPING_RUN: &str = "
 SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN runs r
 JOIN forced_releases f ON f.resource = r.resource AND f.from_token = r.token
@@ -91,21 +90,21 @@ UPDATE runs SET state = 'waiting', reason = $2, blocked_by = $3, host = NULL, in
                 wait_until = $4, held_by = $5, held_lock = $6, held_since = $7, held_left_ms = $8
 WHERE id = $1";
 
-/// The run that holds a lock, if it is one of this job.
+/// Returns a row if the holder is a run of this job, with whether a later trigger supersedes the replacing one.
 pub(in crate::store::sqlite) const REPLACE_LOOK: &str = "
 SELECT r.scheduled_at > $4
        OR EXISTS (SELECT 1 FROM runs o WHERE o.job = $2 AND o.target = $3
                   AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting' AND o.reason = 'replacing' AND o.scheduled_at > $4) AS superseded
 FROM runs r WHERE r.id = $1 AND r.job = $2 AND r.target = $3";
 
-/// Asks for the holder to be stopped, once.
+/// Requests cancellation of the holder, unless a request exists.
 pub(in crate::store::sqlite) const REPLACE: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
 SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";
 
-/// Closes what waits of a job and is older than a trigger that replaces: triggers of the schedule, and further
-/// attempts at them. What somebody asked for, what follows another run and what is run late is left alone.
+/// Skips a job's waiting scheduled runs, and their later attempts, that are older than a replacing trigger. Manual,
+/// downstream and catch-up runs are kept, unless they are themselves waiting to replace a run.
 pub(in crate::store::sqlite) const SUPERSEDE: &str = "
 UPDATE runs
 SET state = 'skipped', reason = 'superseded', blocked_by = $1, finished_at = (SELECT now FROM cronlatch_now_v1)
@@ -125,8 +124,8 @@ pub(in crate::store::sqlite) const FINISH_LOOK: &str = "
 SELECT c.now, r.state, r.job, r.target, r.scheduled_at, r.finished_at
 FROM cronlatch_now_v1 c LEFT JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
-/// A loss that was recorded before stands. A host may have met the loss of a lock before the one who took it away said
-/// why.
+/// Keeps the reason and time of a loss that is already recorded. Prefers the reason of a forced release, because the
+/// host may have noticed the lost lock before it learned that reason.
 pub(in crate::store::sqlite) const FINISH: &str = "
 UPDATE runs
 SET state = $2, exit_code = $3, signal = $4,
@@ -139,16 +138,15 @@ SET state = $2, exit_code = $3, signal = $4,
     started_at = coalesce(started_at, $7), output_tail = $8, cpu_ms = $9, memory_peak_kib = $10
 WHERE id = $1";
 
-/// A late success: what waits to be run again in its place is not needed.
+/// Cancels the waiting rerun of a lost run that turned out to have succeeded.
 pub(in crate::store::sqlite) const LATE_SUCCESS: &str = "
 UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND reason = 'rerun' AND EXISTS (
     SELECT 1 FROM runs r WHERE r.id = $1 AND r.job = runs.job AND r.scheduled_at = runs.scheduled_at
     AND r.target = runs.target AND r.origin = runs.origin AND r.attempt < runs.attempt)";
 
-/// Makes a job wait that follows another one, if all that it follows have succeeded for the same
-/// instant and target, and none of their successes has made it wait yet. While a run of it waits for that
-/// target because of an earlier instant, it is skipped.
+/// Queues a downstream job once, when all its upstream jobs have succeeded for the same scheduled time and target. The
+/// run is skipped if one for an earlier time is still waiting for that target.
 pub(in crate::store::sqlite) const FOLLOW: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, finished_at,
                   resource, start_deadline_ms, start_by, reruns_left)
@@ -176,7 +174,7 @@ WHERE coalesce(f.pruned_through, '') < f.scheduled_at
     AND r.trigger = 'after')
 ON CONFLICT DO NOTHING";
 
-/// The run that waits, or has waited, since this success.
+/// Finds the downstream run that this success queued.
 pub(in crate::store::sqlite) const FOLLOWED: &str = "
 SELECT a.id FROM runs r JOIN runs a
     ON a.job = $2 AND a.scheduled_at = r.scheduled_at AND a.target = r.target AND a.origin = r.id
@@ -193,13 +191,13 @@ pub(in crate::store::sqlite) const FINISH_LOCK_LOOK: &str = "
 SELECT l.expires_at <= c.now AS expired FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3 AND l.released_at IS NULL";
 
-/// The epoch, so that a clock that steps back revives nothing.
+/// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
 pub(in crate::store::sqlite) const FREE_LOCK: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
 WHERE resource = $1 AND token = $2 AND released_at IS NULL";
 
-/// What somebody wants stopped is over instead.
+/// Cancels a run that has a cancellation request, instead of requeuing it.
 pub(in crate::store::sqlite) const GIVE_BACK_CANCELLED: &str = "
 UPDATE runs
 SET state = 'cancelled', finished_at = (SELECT now FROM cronlatch_now_v1),
@@ -216,7 +214,7 @@ SET state = 'waiting', reason = $4, owner = NULL, host = NULL, instance = NULL, 
 WHERE id = $1 AND owner = $2 AND token = $3 AND state = 'claimed'
 RETURNING id";
 
-/// What a retry looks at: its run, its lock, whether somebody wants it stopped, and whether it was made before.
+/// Reads the run and whether it has a cancellation request, its lock is live and the next attempt already exists.
 pub(in crate::store::sqlite) const RETRY_LOOK: &str = "
 SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
        EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel') AS cancelled,
@@ -229,8 +227,8 @@ SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
                  AND n.state IN ('waiting', 'claimed', 'running') AND n.state <> 'waiting') AS made
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
-/// The next attempt, under the same lease. The pause is kept by whoever starts it, so the time that it has
-/// for its start begins after it.
+/// Inserts the next attempt under the same lease. Its host observes the retry delay, so the start deadline counts from
+/// the end of that delay.
 pub(in crate::store::sqlite) const RETRY: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries)
@@ -239,7 +237,7 @@ SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $
        strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left, retries + 1
 FROM runs WHERE id = $1";
 
-/// What a take would not refuse: of late runs, the oldest of each job and target.
+/// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target.
 pub(in crate::store::sqlite) const WAITING: &str = "
 WITH first AS MATERIALIZED (
     SELECT job, target, min(scheduled_at) AS scheduled_at FROM runs CROSS JOIN cronlatch_now_v1 c
@@ -269,7 +267,7 @@ SELECT c.now, r.state, r.reason, r.owner, r.token, r.job, r.target, r.scheduled_
              AND o.scheduled_at < r.scheduled_at AND o.wait_until > c.now) AS not_now
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1";
 
-/// How long it may wait for its lock is not what it has for its start.
+/// Time spent waiting for the lock does not count toward the start deadline.
 pub(in crate::store::sqlite) const TAKE: &str = "
 UPDATE runs
 SET state = 'claimed', host = $2, instance = $3, owner = $4, resource = $5, token = $6, claimed_at = $7,
@@ -279,11 +277,11 @@ SET state = 'claimed', host = $2, instance = $3, owner = $4, resource = $5, toke
                     ELSE start_by END
 WHERE id = $1 AND state = 'waiting'";
 
-/// Who skipped a run that waited.
+/// Records the host that skipped a waiting run.
 pub(in crate::store::sqlite) const TAKE_SKIPPED: &str = "UPDATE runs SET host = $2, instance = $3 WHERE id = $1";
 
-/// Late runs of one plan, made at one instant, keep their distance from the start of the one before: what
-/// it was late by, those after it are.
+/// Delays the remaining catch-up runs of a plan by as much as this one started late, which preserves their spacing. The
+/// runs of one plan have the same `created_at`.
 pub(in crate::store::sqlite) const SHIFT_LATE_RUNS: &str = "
 UPDATE runs
 SET not_before = strftime('%Y-%m-%dT%H:%M:%fZ', runs.not_before, '+' || (l.ms / 1000.0) || ' seconds'),
@@ -300,6 +298,6 @@ WHERE runs.job = l.job AND runs.target = l.target AND runs.state IN ('waiting', 
   AND runs.wait_until > $2
 RETURNING id";
 
-/// Given back and taken again, it is later by the time since then alone.
+/// If the run is requeued and claimed again, only the additional delay shifts the following runs.
 pub(in crate::store::sqlite) const LATE_RUN_STARTS: &str =
     "UPDATE runs SET not_before = max(coalesce(not_before, $2), $2) WHERE id = $1";

@@ -1,6 +1,6 @@
-//! The schema's own row.
+//! Statements that read and update the schema version.
 
-/// Makes the schema's own row, if there is none.
+/// Creates the schema version table and row if they are missing.
 pub(in crate::store::sqlite) const SCHEMA_TABLE: &str = "
 CREATE TABLE IF NOT EXISTS cronlatch_schema (
     id          INTEGER PRIMARY KEY CHECK (id = 1),
@@ -22,6 +22,6 @@ UPDATE cronlatch_schema
 SET version = $1, min_reader = $2, migrated_at = strftime('%Y-%m-%dT%H:%M:%fZ', 'now')
 WHERE id = 1";
 
-/// A name is written once. `cronlatch migrate` and the first daemon write it.
+/// Sets the cluster name once. Run by `cronlatch migrate` and by the first daemon.
 pub(in crate::store::sqlite) const SCHEMA_NAME: &str =
     "UPDATE cronlatch_schema SET cluster = $1 WHERE id = 1 AND cluster IS NULL";

@@ -1,6 +1,6 @@
-//! The port `Silences`.
+//! Statements for overdue-job alerts.
 
-/// Of a list of names, targets and milliseconds.
+/// `$1` is a JSON array of `[job, target, alert delay in ms]`.
 pub(in crate::store::sqlite) const WATCH: &str = "
 INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
 SELECT i.value ->> 0, i.value ->> 1, i.value ->> 2, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
@@ -17,7 +17,8 @@ SELECT job, target, alert_after_ms, since, last_success, max(quiet_ms, 0) AS qui
        is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
 FROM cronlatch_silences_v1 ORDER BY job, target";
 
-/// A right that ends later than one that is taken now by more than its length was taken by a clock that was wrong.
+/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// while the clock was wrong, and is overridden.
 pub(in crate::store::sqlite) const START_ALERT: &str = "
 UPDATE silences AS s
 SET teller = $3, telling_until = strftime('%Y-%m-%dT%H:%M:%fZ', c.now, ($4 / 1000.0) || ' seconds')
@@ -33,7 +34,7 @@ UPDATE silences SET teller = NULL, telling_until = NULL, told_for = $4
 WHERE job = $1 AND target = $2 AND teller = $3
 RETURNING job";
 
-/// A success ends a silence.
+/// Records a success, which ends the job's overdue period.
 pub(in crate::store::sqlite) const FINISH_SILENCE: &str = "
 UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min($3, (SELECT now FROM cronlatch_now_v1)))
 WHERE job = $1 AND target = $2";

@@ -1,6 +1,6 @@
-//! The port `Starts`.
+//! Statements for manual triggers.
 
-/// Sent again, it is found as it was.
+/// Idempotent: a repeated request returns the existing row.
 pub(in crate::store::sqlite) const REQUEST_START: &str = "
 INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
                       start_at)
