@@ -58,6 +58,7 @@ mod receipts;
 mod reports;
 mod requests;
 mod restores;
+mod rows;
 mod runs;
 mod sandbox;
 mod schema;

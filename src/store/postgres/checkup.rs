@@ -1,13 +1,15 @@
+//! Implements [`Checkup`]: inspects the database for `cronlatch doctor`.
+
 use async_trait::async_trait;
 use sqlx::{Executor, PgConnection};
 
-use super::decode::column;
 use super::{PostgresStore, sql};
 use crate::store::connections::Call;
+use crate::store::rows::column;
 use crate::store::{Checkup, Examined, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-const RIGHTS: [(&str, &str); 24] = [
+const PRIVILEGES: [(&str, &str); 24] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -39,13 +41,12 @@ impl Checkup for PostgresStore {
     async fn examine(&self) -> Result<Examined, StoreError> {
         const OPERATION: &str = "inspect the database server";
         let keeps_sessions = self.pooler || self.keeps_sessions().await?;
-        let call = self.work.call(OPERATION).await?;
         // Unnamed statements: behind an undeclared pooler, the next statement may run in another session.
-        let row = self.one(call, self.query(sql::EXAMINE).persistent(false)).await?;
-        let call = self.work.call(OPERATION).await?;
-        let rights = self.query(sql::MISSING_RIGHTS).persistent(false).bind(RIGHTS.map(|(table, _)| table).to_vec());
-        let rights = rights.bind(RIGHTS.map(|(_, verbs)| verbs).to_vec());
-        let rights = self.all(call, rights).await?;
+        let row = self.fetch_one(OPERATION, self.query(sql::EXAMINE).persistent(false)).await?;
+        let privileges =
+            self.query(sql::MISSING_PRIVILEGES).persistent(false).bind(PRIVILEGES.map(|(table, _)| table).to_vec());
+        let privileges = privileges.bind(PRIVILEGES.map(|(_, verbs)| verbs).to_vec());
+        let privileges = self.fetch_all(OPERATION, privileges).await?;
         Ok(Examined::Postgres(PostgresFacts {
             version: column(&row, "version")?,
             version_number: column(&row, "version_number")?,
@@ -55,7 +56,7 @@ impl Checkup for PostgresStore {
             statement_timeout_ms: column(&row, "statement_timeout_ms")?,
             synchronous_commit: column(&row, "synchronous_commit")?,
             max_connections: column(&row, "max_connections")?,
-            missing_rights: rights.iter().map(|row| column(row, "missing")).collect::<Result<_, _>>()?,
+            missing_rights: privileges.iter().map(|row| column(row, "missing")).collect::<Result<_, _>>()?,
             keeps_sessions,
         }))
     }

@@ -5,177 +5,172 @@
 //! while a single claim is never delayed.
 
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use sqlx::postgres::{PgConnection, PgRow};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::decode::{column, malformed};
-use super::rows::claimed;
-use super::runs::millis;
-use super::{PostgresStore, Statement, Timeliness, sql};
+use super::decode::claimed;
+use super::{PostgresStore, Statement, Timing, sql};
 use crate::store::connections::Call;
+use crate::store::rows::{self, column, millis};
 use crate::store::{Claim, Claimed, StoreError, WhenHeld};
 
 const OPERATION: &str = "claim a trigger";
 
 /// Each claim is a subtransaction, and the server caches only 64 of those per session.
-const MOST: usize = 50;
+const MAX_BATCH: usize = 50;
 
 /// Claims that are waiting for a connection, in arrival order.
 #[derive(Debug, Default)]
-pub(super) struct Desk {
-    waiting: Mutex<Vec<Waiting>>,
+pub(super) struct ClaimQueue {
+    waiting: Mutex<Vec<QueuedClaim>>,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct QueuedClaim {
     claim: Claim,
-    answer: oneshot::Sender<Answer>,
+    reply: oneshot::Sender<Reply>,
 }
 
 /// The leader's reply to a queued claim.
 #[derive(Debug)]
-enum Answer {
-    Is(Result<Claimed, StoreError>),
+enum Reply {
+    Done(Result<Claimed, StoreError>),
     /// The batch wrote nothing for this claim, so its caller must send it individually.
-    None,
+    Retry,
 }
 
-impl Desk {
-    fn waiting(&self) -> MutexGuard<'_, Vec<Waiting>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn join(&self, claim: &Claim) -> oneshot::Receiver<Answer> {
-        let (answer, answered) = oneshot::channel();
-        self.waiting().push(Waiting { claim: claim.clone(), answer });
-        answered
+impl ClaimQueue {
+    fn push(&self, claim: &Claim) -> oneshot::Receiver<Reply> {
+        let (reply, receiver) = oneshot::channel();
+        self.waiting.lock().push(QueuedClaim { claim: claim.clone(), reply });
+        receiver
     }
 
     /// Removes a claim. Returns false if a leader has already taken it into a batch.
-    fn leave(&self, claim: &Claim) -> bool {
-        let mut waiting = self.waiting();
-        let place = waiting.iter().position(|other| other.claim.run == claim.run);
-        place.map(|place| waiting.remove(place)).is_some()
+    fn remove(&self, claim: &Claim) -> bool {
+        let mut waiting = self.waiting.lock();
+        let index = waiting.iter().position(|other| other.claim.run == claim.run);
+        index.map(|index| waiting.remove(index)).is_some()
     }
 
     /// Takes the oldest claims whose callers are still waiting.
-    fn take(&self) -> Vec<Waiting> {
-        let mut waiting = self.waiting();
-        waiting.retain(|other| !other.answer.is_closed());
-        let most = waiting.len().min(MOST);
-        waiting.drain(..most).collect()
+    fn take_batch(&self) -> Vec<QueuedClaim> {
+        let mut waiting = self.waiting.lock();
+        waiting.retain(|other| !other.reply.is_closed());
+        let count = waiting.len().min(MAX_BATCH);
+        waiting.drain(..count).collect()
     }
 }
 
 impl PostgresStore {
     /// Waits up to one call timeout for a connection or a leader, and up to another for the result.
-    pub(super) async fn claim_in_company(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+    pub(super) async fn claim_batched(&self, claim: &Claim) -> Result<Claimed, StoreError> {
         let until = Instant::now() + self.work.timeout() * 2;
-        let mut answered = self.claims.join(claim);
+        let mut receiver = self.claims.push(claim);
         let call = tokio::select! {
             biased;
-            answer = &mut answered => return self.heed(claim, answer, until).await,
+            reply = &mut receiver => return self.handle_reply(claim, reply, until).await,
             call = self.work.call(OPERATION) => call,
         };
         match call {
             // A leader has taken the claim and is sending it on its own connection.
-            _ if !self.claims.leave(claim) => {
+            _ if !self.claims.remove(claim) => {
                 if let Ok(call) = call {
                     call.done();
                 }
-                self.heed(claim, answered.await, until).await
+                self.handle_reply(claim, receiver.await, until).await
             }
             Ok(call) => {
-                let others = self.claims.take();
+                let others = self.claims.take_batch();
                 if others.is_empty() {
-                    self.claim_alone(call, claim).await
+                    self.claim_individually(call, claim).await
                 } else {
-                    self.lead(call, claim, others, until).await
+                    self.send_batch(call, claim, others, until).await
                 }
             }
             Err(error) => Err(error),
         }
     }
 
-    async fn heed(
+    async fn handle_reply(
         &self,
         claim: &Claim,
-        answer: Result<Answer, oneshot::error::RecvError>,
+        reply: Result<Reply, oneshot::error::RecvError>,
         until: Instant,
     ) -> Result<Claimed, StoreError> {
-        match answer {
-            Ok(Answer::Is(answer)) => answer,
-            Ok(Answer::None) => {
+        match reply {
+            Ok(Reply::Done(reply)) => reply,
+            Ok(Reply::Retry) => {
                 let left = until.saturating_duration_since(Instant::now()).min(self.work.timeout());
-                self.claim_alone(self.work.call_within(OPERATION, left).await?, claim).await
+                self.claim_individually(self.work.call_within(OPERATION, left).await?, claim).await
             }
             // The leader's future was dropped, so the outcome is unknown.
             Err(_) => Err(StoreError::TimedOut { operation: OPERATION, after: self.work.timeout() }),
         }
     }
 
-    async fn claim_alone(&self, call: Call<'_, PgConnection>, claim: &Claim) -> Result<Claimed, StoreError> {
-        let timely = Timeliness::of(claim.claimant.expected_now, &call);
-        let (call, rows) = self.begun(call, self.claim_query(claim, timely)).await?;
-        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
-        match claimed(row, timely.sent)? {
+    async fn claim_individually(&self, call: Call<'_, PgConnection>, claim: &Claim) -> Result<Claimed, StoreError> {
+        let timing = Timing::new(claim.claimant.expected_now, &call);
+        let (call, rows) = self.run_first(call, self.claim_query(claim, timing)).await?;
+        let row = rows::first(&rows)?;
+        match claimed(row, timing.sent)? {
             // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
             Claimed::TooLate => {
-                let timely = timely.corrected(column(row, "read_at")?, &call);
-                let row = self.one(call, self.claim_query(claim, timely)).await?;
-                claimed(&row, timely.sent)
+                let timing = timing.corrected(column(row, "read_at")?, &call);
+                let rows = self.run_last(call, self.claim_query(claim, timing)).await?;
+                claimed(rows::first(&rows)?, timing.sent)
             }
-            answer => {
+            reply => {
                 call.done();
-                Ok(answer)
+                Ok(reply)
             }
         }
     }
 
     /// Sends `own` and `others` in one statement and replies to each caller.
-    async fn lead(
+    async fn send_batch(
         &self,
         mut call: Call<'_, PgConnection>,
         own: &Claim,
-        others: Vec<Waiting>,
+        others: Vec<QueuedClaim>,
         until: Instant,
     ) -> Result<Claimed, StoreError> {
         // The time that the leader waited for a connection must not count against the other claims.
         call.extend(self.work.timeout());
         let claims: Vec<&Claim> = std::iter::once(own).chain(others.iter().map(|other| &other.claim)).collect();
-        let timely: Vec<_> = claims.iter().map(|claim| Timeliness::of(claim.claimant.expected_now, &call)).collect();
-        let rows = self.all(call, self.claims_query(&claims, &timely)).await;
-        let mut answers: Vec<_> = claims.iter().map(|_| Answer::None).collect();
+        let timing: Vec<_> = claims.iter().map(|claim| Timing::new(claim.claimant.expected_now, &call)).collect();
+        let rows = self.run_last(call, self.batch_query(&claims, &timing)).await;
+        let mut replies: Vec<_> = claims.iter().map(|_| Reply::Retry).collect();
         match rows {
             Ok(rows) => {
                 for row in &rows {
-                    let place = usize::try_from(column::<i64>(row, "place")?).unwrap_or_default().wrapping_sub(1);
-                    if let (Some(answer), Some(timely)) = (answers.get_mut(place), timely.get(place)) {
-                        *answer = answer_in(row, *timely);
+                    let index = column::<usize>(row, "place")?.wrapping_sub(1);
+                    if let (Some(reply), Some(timing)) = (replies.get_mut(index), timing.get(index)) {
+                        *reply = reply_from_row(row, *timing);
                     }
                 }
             }
             Err(error) if error.is_unknown() => {
-                answers.iter_mut().skip(1).for_each(|answer| *answer = Answer::Is(Err(the_same(&error))));
-                answers[0] = Answer::Is(Err(error));
+                replies.iter_mut().skip(1).for_each(|reply| *reply = Reply::Done(Err(copy_error(&error))));
+                replies[0] = Reply::Done(Err(error));
             }
             // Nothing was written. Each caller retries individually and gets its own error.
             Err(_) => {}
         }
-        let mut answers = answers.into_iter();
-        let own_answer = answers.next().unwrap_or(Answer::None);
-        for (other, answer) in others.into_iter().zip(answers) {
+        let mut replies = replies.into_iter();
+        let own_reply = replies.next().unwrap_or(Reply::Retry);
+        for (other, reply) in others.into_iter().zip(replies) {
             // A caller that stopped waiting has already reported an unknown outcome.
-            other.answer.send(answer).ok();
+            other.reply.send(reply).ok();
         }
-        self.heed(own, Ok(own_answer), until).await
+        self.handle_reply(own, Ok(own_reply), until).await
     }
 
-    fn claim_query<'q>(&'q self, claim: &'q Claim, timely: Timeliness) -> Statement<'q> {
-        let by = &claim.claimant;
+    fn claim_query<'q>(&'q self, claim: &'q Claim, timing: Timing) -> Statement<'q> {
+        let claimant = &claim.claimant;
         let (when_held, wait) = when_held(claim);
         self.query(sql::CLAIM)
             .bind(claim.run.as_uuid())
@@ -183,34 +178,34 @@ impl PostgresStore {
             .bind(claim.trigger.scheduled_at)
             .bind(claim.trigger.target.as_str())
             .bind(claim.trigger.origin.as_str())
-            .bind(small(claim.attempt))
+            .bind(saturating_i32(claim.attempt))
             .bind(claim.kind.as_str())
-            .bind(by.host.as_str())
-            .bind(by.instance.as_uuid())
-            .bind(by.owner.reveal())
-            .bind(by.owner.public().as_str().to_owned())
-            .bind(by.resource.as_str())
-            .bind(by.ttl.as_millis())
-            .bind(timely.expected_now)
-            .bind(timely.give_up_at)
+            .bind(claimant.host.as_str())
+            .bind(claimant.instance.as_uuid())
+            .bind(claimant.owner.reveal())
+            .bind(claimant.owner.public().as_str().to_owned())
+            .bind(claimant.resource.as_str())
+            .bind(claimant.ttl.as_millis())
+            .bind(timing.expected_now)
+            .bind(timing.give_up_at)
             .bind(when_held)
             .bind(wait)
             .bind(millis(claim.start_deadline))
-            .bind(small(claim.reruns_left))
+            .bind(saturating_i32(claim.reruns_left))
     }
 
     /// Binds the parameters of `claim_query` as one array per column.
-    fn claims_query<'q>(&'q self, claims: &[&'q Claim], timely: &[Timeliness]) -> Statement<'q> {
+    fn batch_query<'q>(&'q self, claims: &[&'q Claim], timing: &[Timing]) -> Statement<'q> {
         fn each<'q, T>(claims: &[&'q Claim], of: impl Fn(&'q Claim) -> T) -> Vec<T> {
             claims.iter().map(|claim| of(claim)).collect()
         }
-        self.query(sql::CLAIM_TOGETHER)
+        self.query(sql::CLAIM_BATCH)
             .bind(each(claims, |claim| *claim.run.as_uuid()))
             .bind(each(claims, |claim| claim.trigger.job.as_str()))
             .bind(each(claims, |claim| claim.trigger.scheduled_at))
             .bind(each(claims, |claim| claim.trigger.target.as_str()))
             .bind(each(claims, |claim| claim.trigger.origin.as_str()))
-            .bind(each(claims, |claim| small(claim.attempt)))
+            .bind(each(claims, |claim| saturating_i32(claim.attempt)))
             .bind(each(claims, |claim| claim.kind.as_str()))
             .bind(each(claims, |claim| claim.claimant.host.as_str()))
             .bind(each(claims, |claim| *claim.claimant.instance.as_uuid()))
@@ -218,25 +213,25 @@ impl PostgresStore {
             .bind(each(claims, |claim| claim.claimant.owner.public().as_str().to_owned()))
             .bind(each(claims, |claim| claim.claimant.resource.as_str()))
             .bind(each(claims, |claim| claim.claimant.ttl.as_millis()))
-            .bind(timely.iter().map(|timely| timely.expected_now).collect::<Vec<_>>())
-            .bind(timely.iter().map(|timely| timely.give_up_at).collect::<Vec<_>>())
+            .bind(timing.iter().map(|timing| timing.expected_now).collect::<Vec<_>>())
+            .bind(timing.iter().map(|timing| timing.give_up_at).collect::<Vec<_>>())
             .bind(each(claims, |claim| when_held(claim).0))
             .bind(each(claims, |claim| when_held(claim).1))
             .bind(each(claims, |claim| millis(claim.start_deadline)))
-            .bind(each(claims, |claim| small(claim.reruns_left)))
+            .bind(each(claims, |claim| saturating_i32(claim.reruns_left)))
     }
 }
 
-fn answer_in(row: &PgRow, timely: Timeliness) -> Answer {
+fn reply_from_row(row: &PgRow, timing: Timing) -> Reply {
     match column::<String>(row, "outcome").as_deref() {
         // An individual claim can wait for the row lock, or correct its estimate of the database clock.
-        Ok("busy" | "too_late") => Answer::None,
-        _ => Answer::Is(claimed(row, timely.sent)),
+        Ok("busy" | "too_late") => Reply::Retry,
+        _ => Reply::Done(claimed(row, timing.sent)),
     }
 }
 
 /// Copies an error with an unknown outcome for another member of the batch.
-fn the_same(error: &StoreError) -> StoreError {
+fn copy_error(error: &StoreError) -> StoreError {
     match error {
         StoreError::TimedOut { operation, after } => StoreError::TimedOut { operation, after: *after },
         error => {
@@ -254,6 +249,6 @@ fn when_held(claim: &Claim) -> (&'static str, Option<i64>) {
     }
 }
 
-fn small(number: u32) -> i32 {
+fn saturating_i32(number: u32) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }

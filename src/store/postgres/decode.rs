@@ -1,104 +1,71 @@
-//! Reads PostgreSQL's column types and the results of the stored functions.
-
-use std::time::Duration;
+//! Reads PostgreSQL's column types, and the results that only this backend returns.
 
 use chrono::{DateTime, Utc};
-use sqlx::Row;
+use sqlx::ValueRef;
 use sqlx::postgres::PgRow;
 use uuid::Uuid;
 
 use crate::clock::BootInstant;
-use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
-use crate::lock::{FencingToken, PublicOwner, Resource};
-use crate::store::fleet::labels;
-use crate::store::{Acquired, Grant, Holder, PreviousOwner, StoreError};
-use crate::trigger::{Origin, RunId, Target, Trigger};
+use crate::store::rows::{self, Row, between, column, malformed, try_get};
+use crate::store::{
+    Acquired, Became, Claimed, Grant, Holder, LockAtEnd, LockUse, PreviousOwner, Retried, StoreError, Taken,
+};
+use crate::trigger::{RunId, RunState, SkipReason};
 
-/// Reads a column, naming what was asked if the row is not as expected.
-pub(super) fn column<'r, T>(row: &'r PgRow, name: &'static str) -> Result<T, StoreError>
-where
-    T: sqlx::Decode<'r, sqlx::Postgres> + sqlx::Type<sqlx::Postgres>,
-{
-    row.try_get(name).map_err(|error| malformed(format!("column {name}: {error}")))
-}
+impl Row for PgRow {
+    fn is_null(&self, name: &'static str) -> Result<bool, StoreError> {
+        sqlx::Row::try_get_raw(self, name).map(|value| value.is_null()).map_err(|error| rows::invalid(name, error))
+    }
 
-pub(super) fn malformed(what: impl Into<String>) -> StoreError {
-    StoreError::Malformed { operation: "decode a row", what: what.into() }
-}
+    fn text(&self, name: &'static str) -> Result<&str, StoreError> {
+        try_get(self, name)
+    }
 
-/// A word of a column that this version has to know.
-pub(super) fn word<T>(row: &PgRow, name: &'static str, read: fn(&str) -> Option<T>) -> Result<T, StoreError> {
-    let text: String = column(row, name)?;
-    read(&text).ok_or_else(|| malformed(format!("column {name} has the unexpected value {text:?}")))
-}
+    fn integer(&self, name: &'static str) -> Result<i64, StoreError> {
+        try_get::<_, i32>(self, name).map(i64::from)
+    }
 
-pub(super) fn job_name(row: &PgRow) -> Result<JobName, StoreError> {
-    JobName::new(column::<String>(row, "job")?).map_err(|error| malformed(error.to_string()))
-}
+    fn bigint(&self, name: &'static str) -> Result<i64, StoreError> {
+        try_get(self, name)
+    }
 
-pub(super) fn host_name(row: &PgRow) -> Result<HostName, StoreError> {
-    HostName::new(column::<String>(row, "name")?).map_err(|error| malformed(error.to_string()))
-}
+    fn boolean(&self, name: &'static str) -> Result<bool, StoreError> {
+        try_get(self, name)
+    }
 
-pub(super) fn resource(row: &PgRow, name: &'static str) -> Result<Resource, StoreError> {
-    Resource::new(column::<String>(row, name)?).map_err(|error| malformed(error.to_string()))
-}
+    fn time(&self, name: &'static str) -> Result<DateTime<Utc>, StoreError> {
+        try_get(self, name)
+    }
 
-pub(super) fn token(row: &PgRow, name: &'static str) -> Result<FencingToken, StoreError> {
-    Ok(FencingToken::new(column(row, name)?))
-}
-
-pub(super) fn run_id(row: &PgRow, name: &'static str) -> Result<RunId, StoreError> {
-    Ok(RunId::from_uuid(column(row, name)?))
-}
-
-pub(super) fn optional_run_id(row: &PgRow, name: &'static str) -> Result<Option<RunId>, StoreError> {
-    Ok(column::<Option<Uuid>>(row, name)?.map(RunId::from_uuid))
-}
-
-pub(super) fn attempt(row: &PgRow) -> Result<u32, StoreError> {
-    u32::try_from(column::<i32>(row, "attempt")?).map_err(|error| malformed(format!("column attempt: {error}")))
-}
-
-pub(super) fn trigger(row: &PgRow) -> Result<Trigger, StoreError> {
-    Ok(Trigger {
-        job: job_name(row)?,
-        scheduled_at: column(row, "scheduled_at")?,
-        target: Target::from_column(column::<String>(row, "target")?),
-        origin: Origin::from_column(column::<String>(row, "origin")?),
-    })
-}
-
-/// The time from one instant to a later one; zero if it isn't later.
-pub(super) fn between(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
-    (to - from).to_std().unwrap_or_default()
+    fn uuid(&self, name: &'static str) -> Result<Uuid, StoreError> {
+        try_get(self, name)
+    }
 }
 
 /// Decodes the result of an acquisition. `sent` was read before the request was sent.
 pub(super) fn acquired(row: &PgRow, sent: BootInstant) -> Result<Acquired, StoreError> {
-    let outcome: String = column(row, "lock_outcome")?;
-    Ok(match outcome.as_str() {
+    Ok(match column(row, "lock_outcome")? {
         "granted" => Acquired::Granted(grant(row, sent)?),
-        "held" => Acquired::Held(holder(row)?),
+        "held" => Acquired::Held(rows::holder(row)?),
         "clock_stepped" => Acquired::ClockStepped { off_ms: column(row, "off_ms")? },
-        other => return Err(malformed(format!("column lock_outcome has the unexpected value {other:?}"))),
+        other => return Err(rows::unexpected("lock_outcome", other)),
     })
 }
 
-pub(super) fn grant(row: &PgRow, sent: BootInstant) -> Result<Grant, StoreError> {
+fn grant(row: &PgRow, sent: BootInstant) -> Result<Grant, StoreError> {
     let expires_at: DateTime<Utc> = column(row, "expires_at")?;
-    let taken_from = match column::<Option<String>>(row, "prev_owner")? {
+    let taken_from = match column(row, "prev_owner")? {
         None => None,
         Some(owner) => Some(PreviousOwner {
-            owner: PublicOwner::of(&owner),
-            token: token(row, "prev_token")?,
+            owner,
+            token: column(row, "prev_token")?,
             acquired_at: column(row, "prev_acquired_at")?,
             expired_at: column(row, "prev_expires_at")?,
         }),
     };
     Ok(Grant {
-        token: token(row, "token")?,
+        token: column(row, "token")?,
         acquired_at: column(row, "acquired_at")?,
         expires_at,
         valid_until: sent + between(column(row, "now")?, expires_at),
@@ -106,33 +73,102 @@ pub(super) fn grant(row: &PgRow, sent: BootInstant) -> Result<Grant, StoreError>
     })
 }
 
-pub(super) fn holder(row: &PgRow) -> Result<Holder, StoreError> {
-    let now = column(row, "now")?;
-    let acquired_at = column(row, "acquired_at")?;
-    let expires_at = column(row, "expires_at")?;
-    Ok(Holder {
-        resource: resource(row, "resource")?,
-        owner: PublicOwner::of(&column::<String>(row, "owner")?),
-        token: token(row, "token")?,
-        acquired_at,
-        expires_at,
-        held: between(acquired_at, now),
-        remaining: between(now, expires_at),
-        run: optional_run_id(row, "lock_run")?,
+pub(super) fn claimed(row: &PgRow, sent: BootInstant) -> Result<Claimed, StoreError> {
+    Ok(match column(row, "outcome")? {
+        "granted" => Claimed::Granted(grant(row, sent)?),
+        "already_claimed" => Claimed::AlreadyClaimed {
+            run: column(row, "run")?,
+            host: column(row, "host")?,
+            state: column(row, "state")?,
+        },
+        "held" => {
+            let holder = if row.is_null("lock_outcome")? { None } else { current_holder(row, sent)? };
+            Claimed::Held { holder, became: became(row)? }
+        }
+        "too_early" => Claimed::TooEarly { by: column(row, "early_ms")? },
+        "paused" => Claimed::Paused,
+        "drained" => Claimed::Drained,
+        "restored" => Claimed::Restored,
+        "forgotten" => Claimed::Forgotten,
+        "settled" => Claimed::Settled,
+        "too_late" => Claimed::TooLate,
+        other => return Err(rows::unexpected("outcome", other)),
     })
 }
 
-pub(super) fn host(row: &PgRow) -> Result<HostRow, StoreError> {
-    Ok(HostRow {
-        instance: InstanceId::from_uuid(column(row, "instance")?),
-        name: host_name(row)?,
-        version: column(row, "version")?,
-        labels: labels(&column::<String>(row, "labels")?),
-        schedule_digest: column(row, "schedule_digest")?,
-        clock_offset_ms: column(row, "clock_offset_ms")?,
-        draining: column(row, "draining")?,
-        started_at: column(row, "started_at")?,
-        seen_at: column(row, "seen_at")?,
-        stale_after: Duration::from_millis(u64::try_from(column::<i64>(row, "stale_after_ms")?).unwrap_or_default()),
+pub(super) fn taken(row: &PgRow, sent: BootInstant) -> Result<Taken, StoreError> {
+    Ok(match column(row, "outcome")? {
+        "granted" => Taken::Granted(grant(row, sent)?),
+        "held" => current_holder(row, sent)?.map_or(Taken::NotNow, Taken::Held),
+        "skipped" => {
+            let reason = column::<SkipReason>(row, "reason")?;
+            current_holder(row, sent)?.map_or(Taken::Gone, |holder| Taken::Skipped(reason, holder))
+        }
+        "not_now" | "too_late" => Taken::NotNow,
+        _ => Taken::Gone,
+    })
+}
+
+fn current_holder(row: &PgRow, sent: BootInstant) -> Result<Option<Holder>, StoreError> {
+    Ok(if let Acquired::Held(holder) = acquired(row, sent)? { Some(holder) } else { None })
+}
+
+pub(super) fn retried(row: &PgRow) -> Result<Retried, StoreError> {
+    Ok(match column(row, "outcome")? {
+        "claimed" => Retried::Claimed { attempt: rows::attempt_number(row)? },
+        "cancelled" => Retried::Cancelled,
+        _ => Retried::Gone,
+    })
+}
+
+fn became(row: &PgRow) -> Result<Became, StoreError> {
+    let replacing = column::<Option<String>>(row, "reason")?.as_deref() == Some("replacing");
+    Ok(match column::<RunState>(row, "state")? {
+        RunState::Waiting if replacing => Became::Replacing { until: column(row, "wait_until")? },
+        RunState::Waiting => Became::Waiting { until: column(row, "wait_until")? },
+        _ => Became::Skipped(column(row, "reason")?),
+    })
+}
+
+/// Decodes the downstream runs that a success queued.
+pub(super) fn downstream_runs(row: &PgRow) -> Result<Vec<(JobName, RunId)>, StoreError> {
+    let jobs = try_get::<_, Option<Vec<String>>>(row, "followers")?.unwrap_or_default();
+    let runs = try_get::<_, Option<Vec<Uuid>>>(row, "followed")?.unwrap_or_default();
+    let pair = |(job, run)| {
+        let job = JobName::new(job).map_err(malformed)?;
+        Ok((job, RunId::from_uuid(run)))
+    };
+    jobs.into_iter().zip(runs).map(pair).collect()
+}
+
+/// Decodes the state in which `FINISH` found the run's lock.
+pub(super) fn lock_at_end(row: &PgRow) -> Result<LockAtEnd, StoreError> {
+    let forced = column::<Option<String>>(row, "forced")?.unwrap_or_default();
+    Ok(match column(row, "lock")? {
+        "released" => LockAtEnd::Released,
+        "expired" => LockAtEnd::Expired,
+        "gone" => LockAtEnd::Gone,
+        "forced" => LockAtEnd::Forced(forced),
+        "forced_before" => LockAtEnd::ForcedBefore(forced),
+        other => return Err(rows::unexpected("lock", other)),
+    })
+}
+
+pub(super) fn lock_use(row: &PgRow) -> Result<LockUse, StoreError> {
+    Ok(LockUse {
+        run: column(row, "id")?,
+        job: column(row, "job")?,
+        scheduled_at: column(row, "scheduled_at")?,
+        resource: column(row, "resource")?,
+        token: column(row, "token")?,
+        host: column(row, "host")?,
+        state: column(row, "state")?,
+        created_at: column(row, "created_at")?,
+        claimed_at: column(row, "claimed_at")?,
+        finished_at: column(row, "finished_at")?,
+        expired_at: column(row, "expired_at")?,
+        reason: column(row, "reason")?,
+        taken_from: column(row, "taken_from")?,
+        held: rows::blocker(row)?,
     })
 }

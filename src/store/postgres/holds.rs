@@ -1,24 +1,26 @@
+//! Implements [`Holds`]: locks held by commands and API clients instead of runs.
+
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use super::decode::{column, host_name, token};
 use super::{PostgresStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::rows::{self, column};
 use crate::store::{Acquire, Acquired, Holding, Holds, Locks, Released, StoreError};
 
 #[async_trait]
 impl Holds for PostgresStore {
     async fn hold(&self, acquire: &Acquire, holding: &Holding) -> Result<Acquired, StoreError> {
         let public = acquire.owner.public();
-        self.acquire_in_time(acquire.expected_now, |timely| {
+        self.acquire_in_time(acquire.expected_now, |timing| {
             self.query(sql::HOLD)
                 .bind(acquire.resource.as_str())
                 .bind(acquire.owner.reveal())
-                .bind(public.as_str().to_owned())
+                .bind(public.as_str())
                 .bind(acquire.ttl.as_millis())
-                .bind(timely.expected_now)
-                .bind(timely.give_up_at)
+                .bind(timing.expected_now)
+                .bind(timing.give_up_at)
                 .bind(holding.host.as_str())
                 .bind(&holding.user)
                 .bind(&holding.command)
@@ -27,9 +29,8 @@ impl Holds for PostgresStore {
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
-        let call = self.work.call("record a process ID").await?;
-        self.all(call, self.query(sql::NOTE_PROCESS).bind(token.get()).bind(pid)).await?;
-        Ok(())
+        let query = self.query(sql::SET_HOLD_PID).bind(token.get()).bind(pid);
+        self.fetch_all("record a process ID", query).await.map(drop)
     }
 
     async fn let_go(
@@ -38,30 +39,20 @@ impl Holds for PostgresStore {
         owner: &Owner,
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError> {
-        let call = self.work.call("release a lock").await?;
         let query = self
-            .query(sql::LET_GO)
+            .query(sql::RELEASE_HOLD)
             .bind(resource.as_str())
             .bind(owner.reveal())
-            .bind(owner.public().as_str().to_owned())
+            .bind(owner.public().as_str())
             .bind(token.map(FencingToken::get));
-        if column(&self.one(call, query).await?, "released")? {
+        if column(&self.fetch_one("release a lock", query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
-        Ok(match self.lock(resource).await? {
-            Some(row) => Released::Forbidden(row.holder),
-            None => Released::NotFound,
-        })
+        Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, Holding>, StoreError> {
-        let call = self.work.call("list lock holders").await?;
-        let rows = self.all(call, self.query(sql::HOLDINGS)).await?;
-        let holding = |row: &sqlx::postgres::PgRow| {
-            let (user, command, pid) = (column(row, "made_by")?, column(row, "command")?, column(row, "pid")?);
-            Ok((token(row, "token")?, Holding { host: host_name(row)?, user, command, pid }))
-        };
-        rows.iter().map(holding).collect()
+        self.fetch_all("list lock holders", self.query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
     }
 }

@@ -1,25 +1,31 @@
-use std::sync::{MutexGuard, PoisonError};
+//! Implements [`Locks`] and [`Forcing`]: acquiring, renewing, releasing and force-releasing locks.
+
 use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
 
-use super::decode::{acquired, between, column, holder, malformed};
-use super::{PostgresStore, Statement, Timeliness, sql};
+use super::decode::acquired;
+use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::{BootInstant, Expected};
-use crate::lock::{FencingToken, Owner, PublicOwner, Resource};
-use crate::store::{Acquire, Acquired, BetweenWrites, LockRow, Locks, Loss, Released, Renewal, Renewed, StoreError};
+use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::rows::{self, Row, between, column};
+use crate::store::{
+    Acquire, Acquired, BetweenWrites, Evicted, Forced, ForcedRelease, Forcing, Freed, LockRow, Locks, Loss, Released,
+    Renewal, Renewed, StoreError,
+};
+use crate::trigger::RunId;
 
 #[async_trait]
 impl Locks for PostgresStore {
     async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
-        self.acquire_in_time(acquire.expected_now, |timely| {
+        self.acquire_in_time(acquire.expected_now, |timing| {
             self.query(sql::ACQUIRE)
                 .bind(acquire.resource.as_str())
                 .bind(acquire.owner.reveal())
                 .bind(acquire.ttl.as_millis())
-                .bind(timely.expected_now)
-                .bind(timely.give_up_at)
+                .bind(timing.expected_now)
+                .bind(timing.give_up_at)
         })
         .await
     }
@@ -30,22 +36,22 @@ impl Locks for PostgresStore {
             return Ok(Vec::new());
         }
         let call = self.heartbeat.call_within(OPERATION, within).await?;
-        let timely = Timeliness::of(*self.heartbeat_clock(), &call);
-        let (call, rows) = self.begun(call, self.renew_query(batch, timely)).await?;
-        let first = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
+        let timing = Timing::new(*self.heartbeat_clock.lock(), &call);
+        let (call, rows) = self.run_first(call, self.renew_query(batch, timing)).await?;
+        let first = rows::first(&rows)?;
         let now = column(first, "now")?;
-        *self.heartbeat_clock() = Some(Expected::new(now));
+        *self.heartbeat_clock.lock() = Some(Expected::new(now));
         if !column::<bool>(first, "is_late")? {
             call.done();
-            return rows.iter().map(|row| renewed(row, timely.sent)).collect();
+            return rows.iter().map(|row| renewed(row, timing.sent)).collect();
         }
         // The reply arrived before the deadline, so this host's estimate of the database clock was wrong or missing.
-        let timely = timely.corrected(now, &call);
-        let rows = self.all(call, self.renew_query(batch, timely)).await?;
+        let timing = timing.corrected(now, &call);
+        let rows = self.run_last(call, self.renew_query(batch, timing)).await?;
         if rows.first().map(|row| column(row, "is_late")).transpose()?.unwrap_or(true) {
             return Err(StoreError::TimedOut { operation: OPERATION, after: within });
         }
-        rows.iter().map(|row| renewed(row, timely.sent)).collect()
+        rows.iter().map(|row| renewed(row, timing.sent)).collect()
     }
 
     async fn release(
@@ -54,28 +60,22 @@ impl Locks for PostgresStore {
         owner: &Owner,
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError> {
-        let call = self.work.call("release a lock").await?;
         let query =
             self.query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(token.map(FencingToken::get));
-        if column(&self.one(call, query).await?, "released")? {
+        if column(&self.fetch_one("release a lock", query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
-        Ok(match self.lock(resource).await? {
-            Some(row) => Released::Forbidden(row.holder),
-            None => Released::NotFound,
-        })
+        Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
     async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
-        let call = self.work.call("read a lock").await?;
-        let rows = self.all(call, self.query(sql::LOCK).bind(resource.as_str())).await?;
-        rows.first().map(lock_row).transpose()
+        let rows = self.fetch_all("read a lock", self.query(sql::LOCK).bind(resource.as_str())).await?;
+        rows.first().map(rows::lock_row).transpose()
     }
 
     async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
-        let call = self.work.call("list locks").await?;
-        self.all(call, self.query(sql::LOCKS)).await?.iter().map(lock_row).collect()
+        self.fetch_map("list locks", self.query(sql::LOCKS), rows::lock_row).await
     }
 
     async fn between_writes(&self) -> BetweenWrites<'_> {
@@ -83,19 +83,44 @@ impl Locks for PostgresStore {
     }
 }
 
+#[async_trait]
+impl Forcing for PostgresStore {
+    async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+        let query = self
+            .query(sql::FORCE_RELEASE)
+            .bind(release.resource.as_str())
+            .bind(release.request)
+            .bind(&release.by)
+            .bind(&release.reason)
+            .bind(release.tombstone.reveal())
+            .bind(release.when == Freed::Now);
+        let rows = self.fetch_and_notify("force-release a lock", query).await?;
+        let row = rows::first(&rows)?;
+        let outcome: String = column(row, "outcome")?;
+        if outcome == "free" {
+            return Ok(Forced::Free);
+        }
+        let owner = column(row, "owner")?;
+        let free_at = column(row, "free_at")?;
+        match outcome.as_str() {
+            "before" => Ok(Forced::Before { owner, free_at }),
+            "forced" => {
+                let run = column::<Option<RunId>>(row, "run")?.zip(column::<Option<String>>(row, "job")?);
+                let (acquired_at, now) = (column(row, "acquired_at")?, column(row, "read_at")?);
+                Ok(Forced::Forced(Evicted { owner, run, acquired_at, free_at, now }))
+            }
+            other => Err(rows::unexpected("outcome", other)),
+        }
+    }
+}
+
 impl PostgresStore {
-    fn renew_query<'q>(&'q self, batch: &'q [Renewal], timely: Timeliness) -> Statement<'q> {
+    fn renew_query<'q>(&'q self, batch: &'q [Renewal], timing: Timing) -> Statement<'q> {
         let resources: Vec<_> = batch.iter().map(|renewal| renewal.resource.as_str()).collect();
         let owners: Vec<_> = batch.iter().map(|renewal| renewal.owner.reveal()).collect();
         let tokens: Vec<_> = batch.iter().map(|renewal| renewal.token.map(FencingToken::get)).collect();
         let ttls: Vec<_> = batch.iter().map(|renewal| renewal.ttl.as_millis()).collect();
-        self.query(sql::RENEW).bind(resources).bind(owners).bind(tokens).bind(ttls).bind(timely.give_up_at)
-    }
-
-    /// The database's time as the last renewal was told it.
-    fn heartbeat_clock(&self) -> MutexGuard<'_, Option<Expected>> {
-        // It is written whole, so a panic elsewhere does not spoil it.
-        self.heartbeat_clock.lock().unwrap_or_else(PoisonError::into_inner)
+        self.query(sql::RENEW).bind(resources).bind(owners).bind(tokens).bind(ttls).bind(timing.give_up_at)
     }
 
     /// Sends an acquisition that the database refuses once the caller's deadline has passed. If the caller's estimate
@@ -103,30 +128,26 @@ impl PostgresStore {
     pub(super) async fn acquire_in_time<'q>(
         &'q self,
         expected_now: Option<Expected>,
-        query: impl Fn(Timeliness) -> Statement<'q> + Send,
+        query: impl Fn(Timing) -> Statement<'q> + Send,
     ) -> Result<Acquired, StoreError> {
         const OPERATION: &str = "acquire a lock";
         let call = self.work.call(OPERATION).await?;
-        let timely = Timeliness::of(expected_now, &call);
-        let (call, rows) = self.begun(call, query(timely)).await?;
-        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
-        if !is_too_late(row)? {
+        let timing = Timing::new(expected_now, &call);
+        let (call, rows) = self.run_first(call, query(timing)).await?;
+        let row = rows::first(&rows)?;
+        if row.text("lock_outcome")? != "too_late" {
             call.done();
-            return acquired(row, timely.sent);
+            return acquired(row, timing.sent);
         }
         // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
-        let after = self.work.timeout();
-        let timely = timely.corrected(column(row, "now")?, &call);
-        let row = self.one(call, query(timely)).await?;
-        if is_too_late(&row)? {
-            return Err(StoreError::TimedOut { operation: OPERATION, after });
+        let timing = timing.corrected(column(row, "now")?, &call);
+        let rows = self.run_last(call, query(timing)).await?;
+        let row = rows::first(&rows)?;
+        if row.text("lock_outcome")? == "too_late" {
+            return Err(StoreError::TimedOut { operation: OPERATION, after: self.work.timeout() });
         }
-        acquired(&row, timely.sent)
+        acquired(row, timing.sent)
     }
-}
-
-fn is_too_late(row: &PgRow) -> Result<bool, StoreError> {
-    Ok(column::<&str>(row, "lock_outcome")? == "too_late")
 }
 
 fn renewed(row: &PgRow, sent: BootInstant) -> Result<Renewed, StoreError> {
@@ -138,15 +159,7 @@ fn renewed(row: &PgRow, sent: BootInstant) -> Result<Renewed, StoreError> {
     Ok(match (ours, live) {
         (true, true) => Renewed::Unknown,
         (true, false) => Renewed::Lost(Loss::Expired),
-        (false, true) => Renewed::Lost(Loss::TakenOver(PublicOwner::of(&column::<String>(row, "owner")?))),
+        (false, true) => Renewed::Lost(Loss::TakenOver(column(row, "owner")?)),
         (false, false) => Renewed::Lost(Loss::Gone),
-    })
-}
-
-fn lock_row(row: &PgRow) -> Result<LockRow, StoreError> {
-    Ok(LockRow {
-        holder: holder(row)?,
-        renewed_at: column(row, "renewed_at")?,
-        released_at: column(row, "released_at")?,
     })
 }

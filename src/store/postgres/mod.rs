@@ -1,10 +1,10 @@
 //! The store backend for PostgreSQL 13 and later, connected directly or through a transaction-mode pooler.
 //!
-//! Each store trait is implemented in the file named after it, and `sql/` has the statements. Decisions that must take
-//! one round trip run in versioned stored functions (`..._v1`). These rely on `READ COMMITTED`, where each statement
-//! sees everything committed before it. The isolation level is a startup parameter. Poolers refuse those, so behind one
-//! each statement runs in an explicit transaction. A serialization failure is reported as a lock conflict, which
-//! callers retry.
+//! The store traits are implemented by subject, with the statements in `sql/` and the current source of the stored
+//! functions in `functions/`. Decisions that must take one round trip run in versioned stored functions (`..._v1`).
+//! These rely on `READ COMMITTED`, where each statement sees everything committed before it. The isolation level is a
+//! startup parameter. Poolers refuse those, so behind one each statement runs in an explicit transaction. A
+//! serialization failure is reported as a lock conflict, which callers retry.
 //!
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
 //! (per job, per host, per schedule, for registration and for the first migration) are transaction-scoped.
@@ -12,33 +12,26 @@
 mod checkup;
 mod claims;
 mod decode;
-mod drains;
 mod encoding;
 mod endpoint;
-mod fleet;
-mod forcing;
 mod holds;
+mod hosts;
 mod jobs;
-mod listening;
+mod listener;
 mod locks;
-mod notices;
+mod notifications;
 mod pruning;
 mod recovery;
 mod reports;
 mod requests;
 mod restores;
-mod rows;
 mod runs;
 mod schema;
-mod silences;
 mod sql;
-mod starts;
-mod timeline;
 mod tls;
 
-use std::sync::Mutex;
-
 use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
 use sqlx::postgres::{PgArguments, PgConnection, PgRow};
 use sqlx::query::Query;
 use sqlx::{Executor, PgPool, Postgres};
@@ -48,27 +41,28 @@ use tokio_stream::StreamExt;
 
 pub(super) use self::endpoint::Endpoint;
 use super::connections::{Call, Connections};
-use super::{Location, OpenOptions, StoreError};
+use super::{Location, OpenOptions, StoreError, rows};
 use crate::clock::{BootInstant, Expected};
 use crate::fleet::ClusterName;
 
 type Statement<'q> = Query<'q, Postgres, PgArguments>;
+type Decoder<T> = fn(&PgRow) -> Result<T, StoreError>;
 
 /// The smallest connection limit that leaves one for `LISTEN`, besides two for work and one for renewals.
-const LEAST_TO_LISTEN: u32 = 4;
+const MIN_CONNECTIONS_TO_LISTEN: u32 = 4;
 
 /// Wakes this process's request poller when dropped, however the call ends. Held during calls that may start a run or
 /// leave one waiting.
-struct Stirs<'a>(&'a Notify);
+struct WakeOnDrop<'a>(&'a Notify);
 
-impl Stirs<'_> {
+impl WakeOnDrop<'_> {
     /// Skips the wake-up, for a call that changed nothing.
-    fn never_mind(self) {
+    fn disarm(self) {
         std::mem::forget(self);
     }
 }
 
-impl Drop for Stirs<'_> {
+impl Drop for WakeOnDrop<'_> {
     fn drop(&mut self) {
         self.0.notify_one();
     }
@@ -80,13 +74,13 @@ pub(super) struct PostgresStore {
     heartbeat: Connections<PgConnection>,
     /// The database time at the last renewal, from which the next renewal computes its deadline.
     heartbeat_clock: Mutex<Option<Expected>>,
-    claims: claims::Desk,
+    claims: claims::ClaimQueue,
     /// Bypasses the pooler if `database.direct_url` is set.
     direct: Connections<PgConnection>,
     pooler: bool,
     listens: bool,
     /// The pool of the `LISTEN` connection, if any. Closing it waits for that connection to end.
-    of_listener: Mutex<Option<PgPool>>,
+    listener_pool: Mutex<Option<PgPool>>,
     /// Notified by [`WakeOnDrop`].
     stirred: Notify,
     /// The cluster that the database must belong to.
@@ -114,29 +108,29 @@ impl PostgresStore {
                 ("max_parallel_workers_per_gather", "0"),
             ])))
         };
-        let through = connect("database.url", url, *pooler)?;
-        let listens = options.listens && !pooler && options.max_connections >= LEAST_TO_LISTEN;
-        let kept = 1 + u32::from(listens);
+        let endpoint = connect("database.url", url, *pooler)?;
+        let listens = options.listens && !pooler && options.max_connections >= MIN_CONNECTIONS_TO_LISTEN;
+        let work_connections = options.max_connections.saturating_sub(1 + u32::from(listens));
         let direct = match direct_url {
             Some(url) => connect("database.direct_url", url, false)?,
-            None => through.clone(),
+            None => endpoint.clone(),
         };
         Ok(Self {
-            work: Connections::new(through.clone(), options.max_connections.saturating_sub(kept), options.call_timeout),
-            heartbeat: Connections::new(through, 1, options.heartbeat_timeout),
+            work: Connections::new(endpoint.clone(), work_connections, options.call_timeout),
+            heartbeat: Connections::new(endpoint, 1, options.heartbeat_timeout),
             heartbeat_clock: Mutex::default(),
-            claims: claims::Desk::default(),
+            claims: claims::ClaimQueue::default(),
             direct: Connections::new(direct, 1, schema::MIGRATION_TIMEOUT),
             pooler: *pooler,
             listens,
-            of_listener: Mutex::default(),
+            listener_pool: Mutex::default(),
             stirred: Notify::new(),
             cluster: options.cluster.clone(),
         })
     }
 
-    fn stirs(&self) -> Stirs<'_> {
-        Stirs(&self.stirred)
+    fn wake_on_drop(&self) -> WakeOnDrop<'_> {
+        WakeOnDrop(&self.stirred)
     }
 
     /// Builds a statement that is prepared by name, except behind a pooler.
@@ -146,27 +140,37 @@ impl PostgresStore {
 
     /// Builds a statement that is planned for its parameters on every execution. A cached statement soon gets a generic
     /// plan, which underestimates a job's history and reads all of it in order to sort it.
-    fn query_anew(&self, sql: &'static str) -> Statement<'_> {
+    fn unprepared_query(&self, sql: &'static str) -> Statement<'_> {
         sqlx::query(sql).persistent(false)
     }
-}
 
-impl PostgresStore {
-    /// Like `run_last`, for a statement that returns one row.
-    async fn one(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<PgRow, StoreError> {
-        let rows = self.all(call, query).await?;
-        rows.into_iter().next().ok_or_else(|| decode::malformed("the query returned no rows"))
+    /// Runs one statement as a complete call. `operation` names it in errors.
+    async fn fetch_all(&self, operation: &'static str, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+        self.run_last(self.work.call(operation).await?, query).await
+    }
+
+    async fn fetch_one(&self, operation: &'static str, query: Statement<'_>) -> Result<PgRow, StoreError> {
+        self.fetch_all(operation, query).await?.into_iter().next().ok_or_else(rows::missing)
+    }
+
+    async fn fetch_map<T>(
+        &self,
+        operation: &'static str,
+        query: Statement<'_>,
+        decode: Decoder<T>,
+    ) -> Result<Vec<T>, StoreError> {
+        self.fetch_all(operation, query).await?.iter().map(decode).collect()
     }
 
     /// Runs the last statement of a call and returns the connection to the pool.
-    async fn all(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
-        let (call, rows) = self.begun(call, query).await?;
+    async fn run_last(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+        let (call, rows) = self.run_first(call, query).await?;
         call.done();
         Ok(rows)
     }
 
     /// Runs a statement and keeps the call open. On failure, ends the call.
-    async fn begun<'a>(
+    async fn run_first<'a>(
         &self,
         mut call: Call<'a, PgConnection>,
         query: Statement<'_>,
@@ -180,26 +184,27 @@ impl PostgresStore {
     }
 
     /// Like `fetch_map`, for large results: decodes each row as it arrives instead of buffering them all.
-    async fn each<T>(
+    async fn stream_map<T>(
         &self,
-        mut call: Call<'_, PgConnection>,
+        operation: &'static str,
         query: Statement<'_>,
-        read: fn(&PgRow) -> Result<T, StoreError>,
+        decode: Decoder<T>,
     ) -> Result<Vec<T>, StoreError> {
         if self.pooler {
-            return self.all(call, query).await?.iter().map(read).collect();
+            return self.fetch_map(operation, query, decode).await;
         }
-        let found = call.run(|connection| async move {
-            let (mut rows, mut found) = (query.fetch(connection), Vec::new());
+        let mut call = self.work.call(operation).await?;
+        let decoded = call.run(|connection| async move {
+            let (mut rows, mut decoded) = (query.fetch(connection), Vec::new());
             while let Some(row) = rows.next().await {
-                found.push(read(&row?));
+                decoded.push(decode(&row?));
             }
-            Ok(found)
+            Ok(decoded)
         });
-        match found.await {
-            Ok(found) => {
+        match decoded.await {
+            Ok(decoded) => {
                 call.done();
-                found.into_iter().collect()
+                decoded.into_iter().collect()
             }
             Err(error) => Err(call.failed(error)),
         }
@@ -220,16 +225,16 @@ impl PostgresStore {
 
 /// The time checks sent with a request: the expected database time, and the caller's deadline on the database clock.
 #[derive(Clone, Copy)]
-struct Timeliness {
+struct Timing {
     /// Read before the request is sent.
     sent: BootInstant,
     expected_now: Option<DateTime<Utc>>,
     give_up_at: Option<DateTime<Utc>>,
 }
 
-impl Timeliness {
+impl Timing {
     /// Must be called immediately before the request is sent.
-    fn of(expected: Option<Expected>, call: &Call<'_, PgConnection>) -> Self {
+    fn new(expected: Option<Expected>, call: &Call<'_, PgConnection>) -> Self {
         let sent = BootInstant::now();
         let expected_now = expected.map(|expected| expected.at(sent));
         let left = call.deadline().saturating_duration_since(Instant::now());

@@ -1,20 +1,23 @@
+//! Implements [`Requests`] and [`Starts`]: cancellations, manual triggers and the poll that finds them.
+
 use async_trait::async_trait;
-use sqlx::postgres::PgRow;
+use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::decode::{column, malformed, optional_run_id, run_id, word};
-use super::drains::host_drain;
-use super::starts::open_start;
 use super::{PostgresStore, sql};
-use crate::fleet::InstanceId;
-use crate::store::requests::{Kind, add, asked};
-use crate::store::{AskedFor, Cancel, CancelAsked, Listener, Notified, OpenCancel, Requests, StoreError};
-use crate::trigger::{RequestOutcome, RunId, RunState};
+use crate::fleet::{HostName, InstanceId};
+use crate::job::JobName;
+use crate::store::rows::{self, column, millis};
+use crate::store::starts::parameters_json;
+use crate::store::{
+    AskedFor, Cancel, CancelAsked, CancelledStart, Listener, MissedStart, Notified, OpenCancel, OpenStart, Requests,
+    StartWish, StartedBy, Starts, StoreError,
+};
+use crate::trigger::{Origin, RequestOutcome, RunId};
 
 #[async_trait]
 impl Requests for PostgresStore {
     async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
-        let call = self.work.call("request cancellation of a run").await?;
         let query = self
             .query(sql::REQUEST_CANCEL)
             .bind(*run.as_uuid())
@@ -22,27 +25,24 @@ impl Requests for PostgresStore {
             .bind(&cancel.by)
             .bind(&cancel.reason)
             .bind(cancel.in_words());
-        let (call, rows) = self.begun(call, query).await?;
-        self.notify_after(call, Notified::Asked).await;
-        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
-        let outcome: String = column(row, "outcome")?;
-        Ok(match outcome.as_str() {
+        let rows = self.fetch_and_notify("request cancellation of a run", query).await?;
+        let row = rows::first(&rows)?;
+        Ok(match column(row, "outcome")? {
             "asked" => CancelAsked::Asked,
             "cancelled" => CancelAsked::Cancelled,
-            "over" => CancelAsked::Over(word(row, "state", RunState::from_column)?),
+            "over" => CancelAsked::Over(column(row, "state")?),
             "unknown" => CancelAsked::Unknown,
-            other => return Err(malformed(format!("column outcome has the unexpected value {other:?}"))),
+            other => return Err(rows::unexpected("outcome", other)),
         })
     }
 
-    async fn asked_for(&self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
-        let call = self.work.call("check for requests").await?;
-        let query = self.query(sql::ASKED_FOR).bind(*of.as_uuid()).bind(for_stuck);
-        read_asked_for(&self.all(call, query).await?)
+    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
+        let query = self.query(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
+        rows::pending_requests(&self.fetch_all("check for requests", query).await?)
     }
 
     async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
-        self.begin_listening().await
+        self.start_listening().await
     }
 
     async fn notify_of_waiting(&self) -> Result<(), StoreError> {
@@ -55,42 +55,71 @@ impl Requests for PostgresStore {
     }
 
     async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let call = self.work.call("check for requests").await?;
         let query = self.query(sql::OPEN_CANCELS).bind(*instance.as_uuid());
-        self.all(call, query).await?.iter().map(open_cancel).collect()
+        self.fetch_map("check for requests", query, rows::open_cancel).await
     }
 
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
-        let call = self.work.call("record a request's outcome").await?;
         let query = self.query(sql::ANSWER_REQUEST).bind(request).bind(*by.as_uuid()).bind(outcome.as_str());
-        Ok(!self.all(call, query).await?.is_empty())
+        Ok(!self.fetch_all("record a request's outcome", query).await?.is_empty())
     }
 }
 
-/// Decodes the rows of `PENDING_REQUESTS`, skipping unreadable requests.
-pub(super) fn read_asked_for(rows: &[PgRow]) -> Result<AskedFor, StoreError> {
-    let mut asked_for = AskedFor::default();
-    for row in rows {
-        match word(row, "what", Kind::from_column)? {
-            Kind::Cancel => add(&mut asked_for.cancels, open_cancel(row)),
-            Kind::Start => add(&mut asked_for.starts, open_start(row)),
-            Kind::Drain => add(&mut asked_for.drains, host_drain(row)),
-            Kind::Waiting => asked_for.runs_wait = true,
-            Kind::Stuck => asked_for.runs_are_stuck = true,
-        }
+#[async_trait]
+impl Starts for PostgresStore {
+    async fn request_start(&self, start: &StartWish) -> Result<DateTime<Utc>, StoreError> {
+        let query = self
+            .query(sql::REQUEST_START)
+            .bind(start.request)
+            .bind(start.job.as_str())
+            .bind(start.host.as_ref().map(HostName::as_str))
+            .bind(&start.by)
+            .bind(&start.reason)
+            .bind(start.even_if_paused)
+            .bind(parameters_json(&start.particulars))
+            .bind(start.particulars.rerun_of.map(|original| *original.run.as_uuid()))
+            .bind(start.particulars.rerun_of.map(|original| original.scheduled_at))
+            .bind(start.at);
+        let rows = self.fetch_and_notify("request a run", query).await?;
+        column(rows::first(&rows)?, "at")
     }
-    Ok(asked_for)
-}
 
-fn open_cancel(row: &PgRow) -> Result<OpenCancel, StoreError> {
-    Ok(OpenCancel {
-        request: column(row, "id")?,
-        run: run_id(row, "run")?,
-        asked: asked(
-            column(row, "made_by")?,
-            column(row, "reason")?,
-            optional_run_id(row, "replaced_by")?,
-            column(row, "forced")?,
-        ),
-    })
+    async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
+        self.fetch_map("check for manual triggers", self.query(sql::OPEN_STARTS), rows::open_start).await
+    }
+
+    async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
+        let query = self
+            .query(sql::MISS_START)
+            .bind(missed.request)
+            .bind(*by.as_uuid())
+            .bind(*missed.run.as_uuid())
+            .bind(missed.trigger.target.as_str())
+            .bind(missed.reason.as_str())
+            .bind(missed.resource.as_str())
+            .bind(millis(missed.start_deadline));
+        Ok(!self.fetch_all("close a manual trigger", query).await?.is_empty())
+    }
+
+    async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
+        let query = self
+            .query(sql::CANCEL_START)
+            .bind(cancelled.request)
+            .bind(*cancelled.run.as_uuid())
+            .bind(cancelled.target.as_str())
+            .bind(cancelled.cancel.in_words())
+            .bind(cancelled.resource.as_str());
+        Ok(!self.fetch_all("cancel a manual trigger", query).await?.is_empty())
+    }
+
+    async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
+        let query = self.query(sql::RUN_OF_START).bind(job.as_str()).bind(at).bind(request.to_string());
+        self.fetch_all("look up a requested run", query).await?.first().map(|row| column(row, "id")).transpose()
+    }
+
+    async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
+        let Ok(request) = Uuid::parse_str(origin.as_str()) else { return Ok(None) };
+        let rows = self.fetch_all("read who requested a run", self.query(sql::STARTED_BY).bind(request)).await?;
+        rows.first().map(rows::started_by).transpose()
+    }
 }

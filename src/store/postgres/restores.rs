@@ -1,3 +1,5 @@
+//! Implements [`Restores`]: detects and recovers from a database restore.
+
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -6,24 +8,23 @@ use sqlx::postgres::PgRow;
 use sqlx::{Executor, PgConnection};
 use tokio::time::Instant;
 
-use super::decode::{column, malformed};
 use super::{PostgresStore, Statement, sql};
 use crate::lock::FencingToken;
 use crate::store::connections::Call;
+use crate::store::rows::{self, column};
 use crate::store::{Audit, Counter, Receipt, Restore, Restored, Restores, StoreError, Unknown};
-use crate::trigger::{RunId, Target};
+use crate::trigger::Target;
 
 /// Long enough to wait for other sessions to release their table locks.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The delay between attempts to lock the tables.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[async_trait]
 impl Restores for PostgresStore {
     async fn counter(&self) -> Result<Counter, StoreError> {
-        let call = self.work.call("read the fencing token counter").await?;
-        counter(&self.one(call, self.query(sql::COUNTER)).await?)
+        rows::counter(&self.fetch_one("read the fencing token counter", self.query(sql::COUNTER)).await?)
     }
 
     fn connection_epoch(&self) -> Option<u64> {
@@ -34,20 +35,18 @@ impl Restores for PostgresStore {
 
     async fn audit(&self, receipts: &[Receipt]) -> Result<Option<Audit>, StoreError> {
         let (tokens, hashes): (Vec<_>, Vec<_>) = receipts.iter().map(|it| (it.token.get(), it.owner_hash)).unzip();
-        let call = self.work.call("check for lost commits").await?;
-        let row = self.one(call, self.query(sql::AUDIT).bind(tokens).bind(hashes)).await?;
+        let row = self.fetch_one("check for lost commits", self.query(sql::AUDIT).bind(tokens).bind(hashes)).await?;
         let newest = column::<Option<i64>>(&row, "newest_token")?.zip(column(&row, "newest_owner_hash")?);
         Ok(Some(Audit {
             has_lost: column(&row, "has_lost")?,
             newest: newest.map(|(token, owner_hash)| Receipt { token: FencingToken::new(token), owner_hash }),
-            drawn: FencingToken::new(column(&row, "drawn")?),
+            drawn: column(&row, "drawn")?,
         }))
     }
 
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
-        let call = self.work.call("record that the database was restored").await?;
-        self.all(call, self.query(sql::NOTE_BEHIND).bind(seen.get()).bind(restored_at)).await?;
-        Ok(())
+        let query = self.query(sql::RECORD_RESTORE_DETECTED).bind(seen.get()).bind(restored_at);
+        self.fetch_all("record that the database was restored", query).await.map(drop)
     }
 
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {
@@ -55,45 +54,36 @@ impl Restores for PostgresStore {
         loop {
             let within = deadline.saturating_duration_since(Instant::now());
             let call = self.direct.call_within("recover from a restore", within).await?;
-            match (Restoring { call, restore }).run().await {
-                Err(StoreError::Busy { .. }) if Instant::now() + PAUSE < deadline => tokio::time::sleep(PAUSE).await,
-                answer => return answer,
+            match (RestoreTransaction { call, restore }).run().await {
+                Err(StoreError::Busy { .. }) if Instant::now() + RETRY_DELAY < deadline => {
+                    tokio::time::sleep(RETRY_DELAY).await
+                }
+                outcome => return outcome,
             }
         }
     }
 }
 
-pub(super) fn counter(row: &PgRow) -> Result<Counter, StoreError> {
-    Ok(Counter {
-        identity: column(row, "identity")?,
-        last: FencingToken::new(column(row, "last")?),
-        told: column::<Option<i64>>(row, "told")?.map(FencingToken::new),
-        noticed: column::<Option<i64>>(row, "noticed")?.map(FencingToken::new),
-        restored_at: column(row, "restored_at")?,
-        held_until: column(row, "held_until")?,
-    })
-}
-
 /// The transaction that recovers from a restore. Dropping it early closes the connection.
-struct Restoring<'a> {
+struct RestoreTransaction<'a> {
     call: Call<'a, PgConnection>,
     restore: &'a Restore<'a>,
 }
 
-impl Restoring<'_> {
+impl RestoreTransaction<'_> {
     async fn run(mut self) -> Result<Restored, StoreError> {
         self.call.run(|connection| connection.execute(sqlx::raw_sql(sql::RESTORE_BEGIN))).await?;
-        let counter = counter(&self.one(query(sql::COUNTER)).await?)?;
-        let look = self.one(query(sql::RESTORE_LOOK)).await?;
-        let at: DateTime<Utc> = column(&look, "now")?;
+        let counter = rows::counter(&self.one(query(sql::COUNTER)).await?)?;
+        let lookup = self.one(query(sql::RESTORE_STATE)).await?;
+        let at: DateTime<Utc> = column(&lookup, "now")?;
         let mut restored = Restored {
             at,
-            newest_run: column(&look, "newest_run")?,
+            newest_run: column(&lookup, "newest_run")?,
             tokens: (counter.last.get(), self.restore.jump(&counter)),
-            held_until: self.restore.held_until(at, column(&look, "longest_ttl_ms")?),
+            held_until: self.restore.held_until(at, column(&lookup, "longest_ttl_ms")?),
             ..Restored::default()
         };
-        self.account(&mut restored).await?;
+        self.advance_watermarks(&mut restored).await?;
         self.close(&mut restored).await?;
         self.record(&restored).await?;
         let end = if self.restore.dry_run { sql::ROLLBACK } else { sql::COMMIT };
@@ -102,7 +92,7 @@ impl Restoring<'_> {
     }
 
     /// Records the triggers with an unknown outcome and moves every catch-up watermark to the current time.
-    async fn account(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
+    async fn advance_watermarks(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
         for row in self.all(query(sql::RESTORE_PROGRESS).bind(restored.at)).await? {
             let (job, target): (String, String) = (column(&row, "job")?, column(&row, "target")?);
             let after: DateTime<Utc> = column(&row, "settled_through")?;
@@ -113,7 +103,7 @@ impl Restoring<'_> {
             let Some(range) = (self.restore.judge)(&unknown) else { continue };
             let query = query(sql::RESTORE_RANGE)
                 .bind(unknown.job.clone())
-                .bind(unknown.target.as_str().to_owned())
+                .bind(unknown.target.as_str())
                 .bind(range.kind.as_str())
                 .bind(range.reason.as_str())
                 .bind(range.from)
@@ -129,8 +119,8 @@ impl Restoring<'_> {
     /// Closes the runs, locks, requests and hosts that the backup left open.
     async fn close(&mut self, restored: &mut Restored) -> Result<(), StoreError> {
         let at = restored.at;
-        for row in self.all(query(sql::RESTORE_LOSE).bind(at)).await? {
-            let run = RunId::from_uuid(column(&row, "id")?);
+        for row in self.all(query(sql::RESTORE_MARK_LOST).bind(at)).await? {
+            let run = column(&row, "id")?;
             restored.lost.push((run, column(&row, "job")?, column(&row, "scheduled_at")?));
         }
         self.all(query(sql::RESTORE_LOCKS).bind(at)).await?;
@@ -166,7 +156,7 @@ impl Restoring<'_> {
     }
 
     async fn one(&mut self, query: Statement<'_>) -> Result<PgRow, StoreError> {
-        self.all(query).await?.into_iter().next().ok_or_else(|| malformed("the query returned no rows"))
+        self.all(query).await?.into_iter().next().ok_or_else(rows::missing)
     }
 }
 

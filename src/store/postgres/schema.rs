@@ -1,15 +1,14 @@
+//! Implements [`Schema`]: checks and migrates the schema.
+
 use std::time::Duration;
 
 use async_trait::async_trait;
-use sqlx::postgres::PgRow;
-use sqlx::{Executor, PgConnection};
+use sqlx::Executor;
 use tokio::time::Instant;
 
-use super::decode::{column, malformed};
 use super::sql::HistoryIndex;
 use super::{PostgresStore, sql};
-use crate::fleet::ClusterName;
-use crate::store::connections::Call;
+use crate::store::rows::{self, column};
 use crate::store::schema::{Migration, SchemaRow, WORK, judge};
 use crate::store::{Migrated, Schema, SchemaError, StoreError};
 
@@ -18,14 +17,13 @@ pub(super) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The mean delay between attempts to lock the tables. A waiting attempt blocks all later queries, and the delay lets
 /// that backlog clear.
-const PAUSE: Duration = Duration::from_secs(3);
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// These operation names include the fix, because the usual cause of failure is a role that does not own the tables.
 const NAMING: &str = "set the cluster name (run `cronlatch migrate` as the role that owns the tables)";
-
 const MIGRATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables)";
 
-const NO_RIGHT: &str = "42501";
+const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
 /// The operation name for a migration that never obtained its table locks.
 const TABLES_IN_USE: &str = "migrate the schema while another session, such as a dump or a long transaction, is using \
@@ -51,16 +49,16 @@ impl Schema for PostgresStore {
     async fn migrate(&self) -> Result<Migrated, StoreError> {
         let deadline = Instant::now() + MIGRATION_TIMEOUT;
         loop {
-            let pause = PAUSE.mul_f64(0.75 + fastrand::f64() / 2.0);
+            let pause = RETRY_DELAY.mul_f64(0.75 + fastrand::f64() / 2.0);
             match self.migrate_once(deadline).await {
                 Err(StoreError::Busy { .. }) if Instant::now() + pause < deadline => tokio::time::sleep(pause).await,
                 Err(StoreError::Busy { source, .. }) => {
                     return Err(StoreError::Busy { operation: TABLES_IN_USE, source });
                 }
-                Err(StoreError::Refused { source, .. }) if lacks_a_right(&source) => {
+                Err(StoreError::Refused { source, .. }) if lacks_privilege(&source) => {
                     return Err(StoreError::Refused { operation: MIGRATING, source });
                 }
-                answer => return answer,
+                outcome => return outcome,
             }
         }
     }
@@ -71,7 +69,7 @@ impl Schema for PostgresStore {
             return Ok(true);
         }
         // Two concurrent index builds would wait for each other.
-        if self.is_indexing().await? {
+        if column(&self.fetch_one("check the history indexes", self.query(sql::IS_INDEXING)).await?, "is_indexing")? {
             return Ok(false);
         }
         let mut call = self.direct.call_within("index the history", WORK).await?;
@@ -79,9 +77,9 @@ impl Schema for PostgresStore {
             call.run(|connection| connection.execute(index.remove)).await?;
         }
         // A concurrent build waits for all open transactions, even a dump, but blocks no other session.
-        call.run(|connection| connection.execute(sql::WAIT_FOR_EVER)).await?;
+        call.run(|connection| connection.execute(sql::DISABLE_LOCK_TIMEOUT)).await?;
         for (index, _) in indexes.iter().filter(|(_, state)| *state != Some(true)) {
-            call.run(|connection| connection.execute(index.build_beside)).await?;
+            call.run(|connection| connection.execute(index.build_concurrently)).await?;
         }
         // Close the connection, so that no other call inherits its unlimited lock timeout.
         drop(call);
@@ -89,29 +87,29 @@ impl Schema for PostgresStore {
     }
 
     async fn check_schema(&self) -> Result<(), StoreError> {
-        judge(self.found().await?.as_ref(), self.cluster.as_ref())?;
+        judge(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
         Ok(())
     }
 
     async fn name_cluster(&self) -> Result<(), StoreError> {
         let Some(wanted) = &self.cluster else { return Ok(()) };
-        if self.found().await?.is_some_and(|row| row.cluster.is_none()) {
-            let call = self.work.call(NAMING).await?;
-            self.all(call, self.query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
+        if self.schema_version().await?.is_some_and(|row| row.cluster.is_none()) {
+            self.fetch_all(NAMING, self.query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
         }
         // Another host may have set a different name first.
         self.check_schema().await
     }
 
     async fn cluster(&self) -> Result<Option<String>, StoreError> {
-        Ok(self.found().await?.ok_or(SchemaError::Missing)?.cluster)
+        Ok(self.schema_version().await?.ok_or(SchemaError::Missing)?.cluster)
     }
 }
 
 impl PostgresStore {
+    /// Applies all pending migrations in one transaction, holding the lock on the schema version row.
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
         // Check first, so that a role without DDL privileges succeeds when the schema is current.
-        if let Some(row) = self.found().await? {
+        if let Some(row) = self.schema_version().await? {
             row.require_cluster(self.cluster.as_ref())?;
             if row.is_current() {
                 return Ok(Migrated { from: row.version, to: row.version });
@@ -120,76 +118,54 @@ impl PostgresStore {
         let within = deadline.saturating_duration_since(Instant::now());
         let mut call = self.direct.call_within("migrate the schema", within).await?;
         call.run(|connection| connection.execute(sqlx::raw_sql(sql::SCHEMA_TABLE))).await?;
-        migrate_under_lock(call, self.cluster.as_ref()).await
+        call.run(|connection| connection.execute(sql::BEGIN_MIGRATION)).await?;
+        let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_LOCK)).await?;
+        call.extend(WORK);
+        let row = rows::schema_row(&row)?;
+        row.require_cluster(self.cluster.as_ref())?;
+        row.require_known()?;
+        let (found, mut to) = (row.version, row.version);
+        for migration in MIGRATIONS.iter().filter(|migration| migration.version > found) {
+            call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;
+            let query =
+                sqlx::query(sql::SCHEMA_WRITE).persistent(false).bind(migration.version).bind(migration.min_reader);
+            call.run(|connection| query.execute(connection)).await?;
+            to = migration.version;
+        }
+        if found == 0 {
+            for index in sql::HISTORY_INDEXES {
+                call.run(|connection| connection.execute(index.build)).await?;
+            }
+        }
+        call.run(|connection| connection.execute(sql::COMMIT)).await?;
+        // Close the connection, because keeping it would exceed this process's connection limit.
+        drop(call);
+        Ok(Migrated { from: found, to })
     }
 
     /// Returns each history index and whether it is valid, or `None` if it does not exist.
     async fn history_indexes(&self) -> Result<Vec<(&'static HistoryIndex, Option<bool>)>, StoreError> {
-        let call = self.work.call("check the history indexes").await?;
         let names: Vec<_> = sql::HISTORY_INDEXES.iter().map(|index| index.name).collect();
-        let rows = self.all(call, self.query(sql::INDEX_STATES).bind(names)).await?;
+        let rows = self.fetch_all("check the history indexes", self.query(sql::INDEX_STATES).bind(names)).await?;
         let states = rows.iter().map(|row| column(row, "is_whole")).collect::<Result<Vec<_>, _>>()?;
         Ok(sql::HISTORY_INDEXES.iter().zip(states).collect())
     }
 
-    /// Checks whether any session is building an index on `runs`.
-    async fn is_indexing(&self) -> Result<bool, StoreError> {
-        let call = self.work.call("check the history indexes").await?;
-        column(&self.one(call, self.query(sql::IS_INDEXING)).await?, "is_indexing")
-    }
-
     /// Reads the schema version row. Returns `None` before the first migration.
-    async fn found(&self) -> Result<Option<SchemaRow>, StoreError> {
+    async fn schema_version(&self) -> Result<Option<SchemaRow>, StoreError> {
         let mut call = self.work.call("check the schema").await?;
-        let rows = self.run(&mut call, self.query(sql::SCHEMA_FOUND)).await?;
-        let row = rows.first().ok_or_else(|| malformed("the query returned no rows"))?;
+        let rows = self.run(&mut call, self.query(sql::SCHEMA_EXISTS)).await?;
+        let row = rows::first(&rows)?;
         if !column::<bool>(row, "found")? {
             call.done();
             return Ok(None);
         }
-        let rows = self.all(call, self.query(sql::SCHEMA_READ)).await?;
-        let found = rows.first().map(schema_row).transpose()?;
+        let rows = self.run_last(call, self.query(sql::SCHEMA_READ)).await?;
+        let found = rows.first().map(rows::schema_row).transpose()?;
         Ok(found.filter(|row| row.version > 0))
     }
 }
 
-fn lacks_a_right(error: &sqlx::Error) -> bool {
-    error.as_database_error().is_some_and(|error| error.code().as_deref() == Some(NO_RIGHT))
-}
-
-/// Applies all pending migrations in one transaction, holding the lock on the schema version row.
-async fn migrate_under_lock(
-    mut call: Call<'_, PgConnection>,
-    cluster: Option<&ClusterName>,
-) -> Result<Migrated, StoreError> {
-    call.run(|connection| connection.execute(sql::BEGIN_MIGRATION)).await?;
-    let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_LOCK)).await?;
-    call.extend(WORK);
-    let row = schema_row(&row)?;
-    row.require_cluster(cluster)?;
-    row.require_known()?;
-    let (found, mut to) = (row.version, row.version);
-    for migration in MIGRATIONS.iter().filter(|migration| migration.version > found) {
-        call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;
-        let query = sqlx::query(sql::SCHEMA_WRITE).persistent(false).bind(migration.version).bind(migration.min_reader);
-        call.run(|connection| query.execute(connection)).await?;
-        to = migration.version;
-    }
-    if found == 0 {
-        for index in sql::HISTORY_INDEXES {
-            call.run(|connection| connection.execute(index.build)).await?;
-        }
-    }
-    call.run(|connection| connection.execute(sql::COMMIT)).await?;
-    // Close the connection, because keeping it would exceed this process's connection limit.
-    drop(call);
-    Ok(Migrated { from: found, to })
-}
-
-fn schema_row(row: &PgRow) -> Result<SchemaRow, StoreError> {
-    Ok(SchemaRow {
-        version: column(row, "version")?,
-        min_reader: column(row, "min_reader")?,
-        cluster: column(row, "cluster")?,
-    })
+fn lacks_privilege(error: &sqlx::Error) -> bool {
+    error.as_database_error().is_some_and(|error| error.code().as_deref() == Some(INSUFFICIENT_PRIVILEGE))
 }

@@ -1,9 +1,14 @@
+//! Queues writers fairly with an `flock` on a file beside the database.
+//!
+//! SQLite's busy handler is unfair: of 16 processes, one was measured to write 9,190 times and another once. The gate
+//! admits writers in arrival order: exactly within this process, and approximately between processes, through the
+//! kernel's wait queue. Correctness does not depend on it, because a writer that bypasses it still needs SQLite's lock.
+
 use std::fs::{self, File, OpenOptions};
-use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{OnceLock, mpsc};
-use std::thread;
+use std::{io, thread};
 
 use rustix::fs::{FlockOperation, flock};
 use tokio::sync::{Mutex, MutexGuard, oneshot};
@@ -19,50 +24,54 @@ pub(super) const SUFFIX: &str = "-gate";
 pub(super) struct Gate {
     path: PathBuf,
     /// Queues the writers of this process.
-    line: Mutex<()>,
+    queue: Mutex<()>,
     /// The thread that blocks in `flock`. Started by the first writer that must wait for another process.
-    waiter: OnceLock<mpsc::Sender<Wait>>,
+    waiter: OnceLock<mpsc::Sender<LockRequest>>,
 }
 
 /// A request to the waiter thread: the file to lock and the channel for the result.
-type Wait = (File, oneshot::Sender<io::Result<Passed>>);
+type LockRequest = (File, oneshot::Sender<io::Result<FileLock>>);
 
 /// Permission to write. Dropping it admits the next writer.
 #[derive(Debug)]
-pub(super) struct Turn<'a> {
+pub(super) struct WritePermit<'a> {
     /// Declared first so that it is released first. Otherwise the next writer in this process would block on it.
-    _passed: Passed,
-    _line: MutexGuard<'a, ()>,
+    _lock: FileLock,
+    _queue: MutexGuard<'a, ()>,
 }
 
 #[derive(Debug)]
-struct Passed(File);
+struct FileLock(File);
 
 impl Gate {
-    pub(super) fn of(database: &Path) -> Self {
-        Self { path: access::companion(database, SUFFIX), line: Mutex::new(()), waiter: OnceLock::new() }
+    pub(super) fn new(database: &Path) -> Self {
+        Self { path: access::companion(database, SUFFIX), queue: Mutex::new(()), waiter: OnceLock::new() }
     }
 
     /// Waits for permission to write, until `deadline` at the latest.
-    pub(super) async fn turn(&self, operation: &'static str, deadline: Instant) -> Result<Turn<'_>, StoreError> {
+    pub(super) async fn acquire(
+        &self,
+        operation: &'static str,
+        deadline: Instant,
+    ) -> Result<WritePermit<'_>, StoreError> {
         let busy = |by: String| StoreError::Busy {
             operation,
             source: Box::new(io::Error::new(io::ErrorKind::TimedOut, by).into()),
         };
         let failed = |error: io::Error| StoreError::NotSent { operation, source: Box::new(error.into()) };
-        let line = timeout_at(deadline, self.line.lock())
+        let queue = timeout_at(deadline, self.queue.lock())
             .await
             .map_err(|_| busy("too many writes are queued in this process".to_owned()))?;
         let gate = open(&self.path).map_err(|error| failed(self.explain(&error)))?;
-        let passed = match flock(&gate, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Passed(gate),
+        let lock = match flock(&gate, FlockOperation::NonBlockingLockExclusive) {
+            Ok(()) => FileLock(gate),
             Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => {
-                let passed = timeout_at(deadline, self.wait(gate)).await.map_err(|_| busy(self.held_by()))?;
-                passed.map_err(failed)?
+                let lock = timeout_at(deadline, self.wait(gate)).await.map_err(|_| busy(self.held_by()))?;
+                lock.map_err(failed)?
             }
             Err(error) => return Err(failed(error.into())),
         };
-        Ok(Turn { _passed: passed, _line: line })
+        Ok(WritePermit { _lock: lock, _queue: queue })
     }
 
     /// Explains a failure to open the gate. If it does not exist, the directory is the likely cause.
@@ -73,25 +82,25 @@ impl Gate {
 
     /// Locks the file in a dedicated thread, because a blocking `flock` cannot be cancelled. If this future is dropped,
     /// the lock is released as soon as it is obtained.
-    async fn wait(&self, gate: File) -> io::Result<Passed> {
-        let (answer, passed) = oneshot::channel();
+    async fn wait(&self, gate: File) -> io::Result<FileLock> {
+        let (reply, lock) = oneshot::channel();
         let waiter = match self.waiter.get() {
             Some(waiter) => waiter,
             None => {
-                let (asks, asked) = mpsc::channel::<Wait>();
-                let wait = move || asked.into_iter().for_each(|(gate, answer)| drop(answer.send(pass(gate))));
+                let (sender, receiver) = mpsc::channel::<LockRequest>();
+                let wait = move || receiver.into_iter().for_each(|(gate, reply)| drop(reply.send(lock_blocking(gate))));
                 thread::Builder::new().name("gate".to_owned()).spawn(wait)?;
-                self.waiter.get_or_init(|| asks)
+                self.waiter.get_or_init(|| sender)
             }
         };
-        waiter.send((gate, answer)).map_err(io::Error::other)?;
-        passed.await.map_err(io::Error::other)?
+        waiter.send((gate, reply)).map_err(io::Error::other)?;
+        lock.await.map_err(io::Error::other)?
     }
 
     /// Waits for this process's current write and blocks new ones until the guard is dropped. Other processes can still
     /// write.
-    pub(super) async fn between_turns(&self) -> BetweenWrites<'_> {
-        BetweenWrites::while_held(self.line.lock().await)
+    pub(super) async fn pause_writes(&self) -> BetweenWrites<'_> {
+        BetweenWrites::while_held(self.queue.lock().await)
     }
 
     /// Names the process that holds the gate, so that an operator can find one that is suspended.
@@ -115,12 +124,12 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path)
 }
 
-fn pass(gate: File) -> io::Result<Passed> {
+fn lock_blocking(gate: File) -> io::Result<FileLock> {
     rustix::io::retry_on_intr(|| flock(&gate, FlockOperation::LockExclusive))?;
-    Ok(Passed(gate))
+    Ok(FileLock(gate))
 }
 
-impl Drop for Passed {
+impl Drop for FileLock {
     fn drop(&mut self) {
         // Unlock explicitly, because a forked child shares the open file until it calls exec. If this fails, closing
         // the file releases the lock.
@@ -131,9 +140,9 @@ impl Drop for Passed {
 /// Finds the process that holds a file's `flock(2)` in the text of `/proc/locks` (see `proc_locks(5)`). A line looks
 /// like `1: FLOCK ADVISORY WRITE 4711 fe:00:1234 0 EOF`. Waiters have an extra `->` field and do not match.
 fn holder(locks: &str, device: u64, inode: u64) -> Option<u32> {
-    let place = format!("{:02x}:{:02x}:{inode}", rustix::fs::major(device), rustix::fs::minor(device));
+    let file_id = format!("{:02x}:{:02x}:{inode}", rustix::fs::major(device), rustix::fs::minor(device));
     locks.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, "FLOCK", _, _, pid, at, ..] if at == place => pid.parse().ok(),
+        [_, "FLOCK", _, _, pid, at, ..] if at == file_id => pid.parse().ok(),
         _ => None,
     })
 }
@@ -143,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_holder_of_a_file_is_found_among_all_locks() {
+    fn finds_the_flock_holder_in_proc_locks() {
         let locks = "1: POSIX  ADVISORY  WRITE 11 fe:00:1234 0 EOF\n\
                      2: FLOCK  ADVISORY  WRITE 12 fe:00:12345 0 EOF\n\
                      3: FLOCK  ADVISORY  WRITE 13 fe:00:1234 0 EOF\n\

@@ -1,14 +1,22 @@
+//! Implements [`Locks`] and [`Forcing`]: acquiring, renewing, releasing and force-releasing locks.
+
 use std::time::Duration;
 
 use async_trait::async_trait;
+use chrono::{DateTime, TimeDelta, Utc};
+use sqlx::sqlite::SqliteRow;
 
-use super::decode::{column, instant, later, lock_row, optional_instant, raw, text, token, valid_until};
+use super::encoding::{raw_token, saturating_add, timestamp};
 use super::transaction::Transaction;
-use super::{SqliteStore, all, sql};
-use crate::lock::{FencingToken, Owner, PublicOwner, Resource};
+use super::{SqliteStore, Statement, sql};
+use crate::clock::BootInstant;
+use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
+use crate::store::rows::{self, Row, between, column};
 use crate::store::{
-    Acquire, Acquired, BetweenWrites, Grant, LockRow, Locks, Loss, Released, Renewal, Renewed, StoreError,
+    Acquire, Acquired, BetweenWrites, Evicted, Forced, ForcedRelease, Forcing, Freed, Grant, LockAtEnd, LockRow, Locks,
+    Loss, PreviousOwner, Released, Renewal, Renewed, StoreError,
 };
+use crate::trigger::RunId;
 
 #[async_trait]
 impl Locks for SqliteStore {
@@ -24,21 +32,19 @@ impl Locks for SqliteStore {
         }
         match self.begin_acquiring(acquire).await? {
             (transaction, None) => transaction.grant_and_commit(acquire).await,
-            (transaction, Some(holder)) => {
-                transaction.commit().await?;
-                Ok(Acquired::Held(holder))
-            }
+            (transaction, Some(holder)) => transaction.commit_and_return(Acquired::Held(holder)).await,
         }
     }
 
     async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
-        let mut transaction = self.begin_heartbeat("renew leases", within).await?;
-        let mut answers = Vec::with_capacity(batch.len());
+        const OPERATION: &str = "renew leases";
+        let call = self.heartbeat.call_within(OPERATION, within).await?;
+        let (mut transaction, _) = self.begin_with(OPERATION, call, sqlx::query(sql::BEGIN)).await?;
+        let mut outcomes = Vec::with_capacity(batch.len());
         for renewal in batch {
-            answers.push(renew_one(&mut transaction, renewal).await?);
+            outcomes.push(renew_one(&mut transaction, renewal).await?);
         }
-        transaction.commit().await?;
-        Ok(answers)
+        transaction.commit_and_return(outcomes).await
     }
 
     async fn release(
@@ -49,32 +55,36 @@ impl Locks for SqliteStore {
     ) -> Result<Released, StoreError> {
         const OPERATION: &str = "release a lock";
         let call = self.work.call(OPERATION).await?;
-        let query = sqlx::query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(raw(token));
+        let query = sqlx::query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(raw_token(token));
         let (transaction, freed) = self.begin_with(OPERATION, call, query).await?;
         transaction.committed();
         if !freed.is_empty() {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
-        Ok(match self.lock(resource).await? {
-            Some(row) => Released::Forbidden(row.holder),
-            None => Released::NotFound,
-        })
+        Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
     async fn lock(&self, resource: &Resource) -> Result<Option<LockRow>, StoreError> {
-        let call = self.work.call("read a lock").await?;
-        let rows = all(call, sqlx::query(sql::LOCK).bind(resource.as_str())).await?;
-        rows.first().map(lock_row).transpose()
+        let rows = self.fetch_all("read a lock", sqlx::query(sql::LOCK).bind(resource.as_str())).await?;
+        rows.first().map(rows::lock_row).transpose()
     }
 
     async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
-        let call = self.work.call("list locks").await?;
-        all(call, sqlx::query(sql::LOCKS)).await?.iter().map(lock_row).collect()
+        self.fetch_map("list locks", sqlx::query(sql::LOCKS), rows::lock_row).await
     }
 
     async fn between_writes(&self) -> BetweenWrites<'_> {
-        self.gate.between_turns().await
+        self.gate.pause_writes().await
+    }
+}
+
+#[async_trait]
+impl Forcing for SqliteStore {
+    async fn force_release(&self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+        let mut transaction = self.begin("force-release a lock").await?;
+        let outcome = transaction.force_release(release).await?;
+        transaction.commit_and_return(outcome).await
     }
 }
 
@@ -84,18 +94,15 @@ impl SqliteStore {
         const OPERATION: &str = "acquire a lock";
         let Acquire { resource, owner, ttl, .. } = acquire;
         let call = self.work.call(OPERATION).await?;
-        let query = sqlx::query(sql::ACQUIRE_FREE).bind(resource.as_str()).bind(owner.reveal()).bind(format!(
-            "+{}.{:03} seconds",
-            ttl.get().as_secs(),
-            ttl.get().subsec_millis()
-        ));
+        let modifier = format!("+{}.{:03} seconds", ttl.get().as_secs(), ttl.get().subsec_millis());
+        let query = sqlx::query(sql::ACQUIRE_FREE).bind(resource.as_str()).bind(owner.reveal()).bind(modifier);
         let (transaction, taken) = self.begin_with(OPERATION, call, query).await?;
-        let sent = transaction.begun;
+        let sent = transaction.begun_at;
         transaction.committed();
-        let grant = |row| {
-            let (acquired_at, expires_at) = (instant(row, "acquired_at")?, instant(row, "expires_at")?);
-            let valid_until = valid_until(sent, acquired_at, expires_at);
-            Ok(Grant { token: token(row, "token")?, acquired_at, expires_at, valid_until, taken_from: None })
+        let grant = |row: &SqliteRow| {
+            let (acquired_at, expires_at) = (row.time("acquired_at")?, row.time("expires_at")?);
+            let valid_until = sent + between(acquired_at, expires_at);
+            Ok(Grant { token: column(row, "token")?, acquired_at, expires_at, valid_until, taken_from: None })
         };
         taken.first().map(grant).transpose()
     }
@@ -103,27 +110,194 @@ impl SqliteStore {
 
 async fn renew_one(transaction: &mut Transaction<'_>, renewal: &Renewal) -> Result<Renewed, StoreError> {
     let now = transaction.now().await?;
-    let expires_at = later(now, renewal.ttl.get());
+    let expires_at = saturating_add(now, renewal.ttl.get());
     let query = sqlx::query(sql::RENEW)
         .bind(renewal.resource.as_str())
         .bind(renewal.owner.reveal())
-        .bind(raw(renewal.token))
-        .bind(text(now))
-        .bind(text(expires_at));
+        .bind(raw_token(renewal.token))
+        .bind(timestamp(now))
+        .bind(timestamp(expires_at));
     if transaction.optional(query).await?.is_some() {
-        let valid_until = valid_until(transaction.sent, now, expires_at);
+        let valid_until = transaction.sent + between(now, expires_at);
         return Ok(Renewed::Renewed { valid_until, expires_at });
     }
-    let look = sqlx::query(sql::RENEW_LOOK).bind(renewal.resource.as_str());
-    let Some(row) = transaction.optional(look).await? else { return Ok(Renewed::Lost(Loss::Gone)) };
+    let lookup = sqlx::query(sql::LOCK_OWNER).bind(renewal.resource.as_str());
+    let Some(row) = transaction.optional(lookup).await? else { return Ok(Renewed::Lost(Loss::Gone)) };
     let owner: &str = column(&row, "owner")?;
-    let ours = owner == renewal.owner.reveal()
-        && renewal.token.is_none_or(|asked| token(&row, "token").is_ok_and(|found| found == asked));
-    let released = optional_instant(&row, "released_at")?.is_some();
-    let live = instant(&row, "expires_at")? > now;
-    Ok(Renewed::Lost(match (ours && !released, live) {
+    let is_own =
+        owner == renewal.owner.reveal() && renewal.token.is_none_or(|token| column(&row, "token").ok() == Some(token));
+    let released = column::<Option<DateTime<Utc>>>(&row, "released_at")?.is_some();
+    let live = row.time("expires_at")? > now;
+    Ok(Renewed::Lost(match (is_own && !released, live) {
         (true, _) => Loss::Expired,
         (false, true) => Loss::TakenOver(PublicOwner::of(owner)),
         (false, false) => Loss::Gone,
     }))
+}
+
+impl Transaction<'_> {
+    /// Grants a lock, or returns the reason why it cannot be granted.
+    pub(super) async fn grant(&mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+        match self.availability(acquire).await? {
+            Availability::Free(free) => {
+                let written = self.all(free.acquire_query(sql::ACQUIRE, acquire)).await?;
+                free.granted(self.sent, acquire.ttl, &written)
+            }
+            Availability::Refused(outcome) => Ok(outcome),
+        }
+    }
+
+    /// Like `grant`, and commits.
+    async fn grant_and_commit(mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
+        match self.availability(acquire).await? {
+            Availability::Free(free) => {
+                let sent = self.sent;
+                let written = self.commit_with(free.acquire_query(sql::ACQUIRE_AND_COMMIT, acquire)).await?;
+                free.granted(sent, acquire.ttl, &written)
+            }
+            Availability::Refused(outcome) => self.commit_and_return(outcome).await,
+        }
+    }
+
+    async fn availability(&mut self, acquire: &Acquire) -> Result<Availability, StoreError> {
+        let Acquire { resource, owner, expected_now, .. } = acquire;
+        let lookup = sqlx::query(sql::LOCK_STATE).bind(resource.as_str());
+        let mut taken_from = None;
+        let (now, kept) = match self.optional(lookup).await? {
+            None => (self.now().await?, None),
+            Some(row) => {
+                let now = row.time("now")?;
+                let found = rows::lock_row(&row)?;
+                let own = column::<&str>(&row, "owner")? == owner.reveal();
+                let live = found.holder.expires_at > now;
+                if live && !own {
+                    return Ok(Availability::Refused(Acquired::Held(found.holder)));
+                }
+                if !live && found.released_at.is_none() {
+                    let off = expected_now.map_or(TimeDelta::zero(), |expected| now - expected.at(BootInstant::now()));
+                    if off.abs() > TimeDelta::seconds(1) {
+                        let off_ms = off.num_milliseconds();
+                        return Ok(Availability::Refused(Acquired::ClockStepped { off_ms }));
+                    }
+                    taken_from = Some(PreviousOwner {
+                        owner: found.holder.owner,
+                        token: found.holder.token,
+                        acquired_at: found.holder.acquired_at,
+                        expired_at: found.holder.expires_at,
+                    });
+                }
+                (now, live.then_some(found.holder.token))
+            }
+        };
+        Ok(Availability::Free(FreeLock { now, kept, taken_from }))
+    }
+
+    async fn force_release(&mut self, release: &ForcedRelease) -> Result<Forced, StoreError> {
+        let resource = release.resource.as_str();
+        let Some(held) = self.optional(sqlx::query(sql::LOCK_TO_FORCE).bind(resource)).await? else {
+            return Ok(Forced::Free);
+        };
+        let now = held.time("now")?;
+        let free_at = if release.when == Freed::Now { now } else { held.time("expires_at")? };
+        let owner = PublicOwner::of(column(&held, "owner")?);
+        let is_forced: bool = column(&held, "is_forced")?;
+        if !is_forced {
+            self.install_tombstone(release, &held).await?;
+        }
+        if release.when == Freed::Now {
+            self.all(sqlx::query(sql::FORCE_FREE).bind(resource)).await?;
+        }
+        if is_forced {
+            return Ok(Forced::Before { owner, free_at });
+        }
+        let run = column::<Option<RunId>>(&held, "run")?.zip(column::<Option<String>>(&held, "job")?);
+        Ok(Forced::Forced(Evicted { owner, run, acquired_at: held.time("acquired_at")?, free_at, now }))
+    }
+
+    /// Replaces the lock's owner with a tombstone, requests cancellation of its run and records the forced release.
+    async fn install_tombstone(&mut self, release: &ForcedRelease, held: &SqliteRow) -> Result<(), StoreError> {
+        let now = timestamp(held.time("now")?);
+        let token: FencingToken = column(&self.one(sqlx::query(sql::DRAW_TOKEN)).await?, "last")?;
+        let (resource, run) = (release.resource.as_str(), column::<Option<String>>(held, "run")?);
+        let owner = PublicOwner::of(column(held, "owner")?);
+        let record = sqlx::query(sql::RECORD_FORCED)
+            .bind(token.get())
+            .bind(resource)
+            .bind(column::<i64>(held, "token")?)
+            .bind(owner.as_str())
+            .bind(run.clone())
+            .bind(&release.by)
+            .bind(now.clone())
+            .bind(&release.reason);
+        self.all(record).await?;
+        let tombstone = sqlx::query(sql::FORCE).bind(resource).bind(release.tombstone.reveal()).bind(token.get());
+        self.all(tombstone).await?;
+        if let Some(run) = run {
+            let request = sqlx::query(sql::FORCE_CANCEL)
+                .bind(release.request.to_string())
+                .bind(column::<Option<String>>(held, "job")?)
+                .bind(run)
+                .bind(&release.by)
+                .bind(now)
+                .bind(&release.reason);
+            self.all(request).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the tombstone of a force-released grant whose holder has stopped. Returns false if there is none.
+    pub(super) async fn free_forced(&mut self, resource: &Resource, token: FencingToken) -> Result<bool, StoreError> {
+        let query = sqlx::query(sql::FREE_FORCED).bind(resource.as_str()).bind(token.get());
+        Ok(self.optional(query).await?.is_some())
+    }
+
+    /// Determines why a finished run no longer owns its lock, and removes its tombstone if there is one.
+    pub(super) async fn release_after_force(
+        &mut self,
+        resource: &Resource,
+        token: FencingToken,
+    ) -> Result<LockAtEnd, StoreError> {
+        let lookup = sqlx::query(sql::FORCED_REASON).bind(resource.as_str()).bind(token.get());
+        let Some(row) = self.optional(lookup).await? else { return Ok(LockAtEnd::Gone) };
+        let reason = column(&row, "forced")?;
+        let freed = self.free_forced(resource, token).await?;
+        Ok(if freed { LockAtEnd::Forced(reason) } else { LockAtEnd::ForcedBefore(reason) })
+    }
+}
+
+/// Whether a requested lock can be granted.
+enum Availability {
+    Free(FreeLock),
+    Refused(Acquired),
+}
+
+struct FreeLock {
+    now: DateTime<Utc>,
+    /// The current token, if the requesting owner already holds the lock.
+    kept: Option<FencingToken>,
+    taken_from: Option<PreviousOwner>,
+}
+
+impl FreeLock {
+    /// Binds the parameters of `ACQUIRE` or `ACQUIRE_AND_COMMIT`.
+    fn acquire_query<'q>(&self, sql: &'static str, acquire: &'q Acquire) -> Statement<'q> {
+        sqlx::query(sql)
+            .bind(acquire.resource.as_str())
+            .bind(acquire.owner.reveal())
+            .bind(raw_token(self.kept))
+            .bind(timestamp(self.now))
+            .bind(timestamp(saturating_add(self.now, acquire.ttl.get())))
+    }
+
+    fn granted(self, sent: BootInstant, ttl: Ttl, written: &[SqliteRow]) -> Result<Acquired, StoreError> {
+        let row = rows::first(written)?;
+        let expires_at = saturating_add(self.now, ttl.get());
+        Ok(Acquired::Granted(Grant {
+            token: column(row, "token")?,
+            acquired_at: self.now,
+            expires_at,
+            valid_until: sent + between(self.now, expires_at),
+            taken_from: self.taken_from,
+        }))
+    }
 }

@@ -1,41 +1,34 @@
 //! The store backend for SQLite, shared by any number of daemons on one machine.
 //!
-//! Each store trait is implemented in the file named after it, and `sql/` has the statements. Every write is one
-//! transaction that starts with `BEGIN IMMEDIATE`, because upgrading a read transaction fails at once regardless of the
-//! busy timeout. A transaction reads the host's wall clock only after it has the write lock, so waiting cannot make the
-//! time stale. The database uses WAL with `synchronous = FULL`: with `NORMAL`, a power failure could lose the last
-//! commits and a fencing token with them.
+//! The store traits are implemented by subject, in the same files as for PostgreSQL, with the statements in `sql/`.
+//! Every write is one transaction that starts with `BEGIN IMMEDIATE`, because upgrading a read transaction fails at
+//! once regardless of the busy timeout. A transaction reads the host's wall clock only after it has the write lock, so
+//! waiting cannot make the time stale. The database uses WAL with `synchronous = FULL`: with `NORMAL`, a power failure
+//! could lose the last commits and a fencing token with them.
 //!
 //! Writers queue at a gate file for fairness. A process that is suspended during a write stalls every daemon on the
 //! database, until their leases run out and their jobs are stopped.
 
 pub(super) mod access;
-mod adopting;
+mod blocked;
 mod checkup;
 mod claims;
 mod decode;
-mod drains;
-mod filesystem;
-mod fleet;
-mod forcing;
+mod encoding;
 mod gate;
-mod held;
 mod holds;
+mod hosts;
 mod jobs;
 mod locks;
-mod notices;
+mod notifications;
 mod pruning;
 mod recovery;
 mod reports;
 mod requests;
 mod restores;
-mod rows;
 mod runs;
 mod schema;
-mod silences;
 mod sql;
-mod starts;
-mod timeline;
 mod transaction;
 
 use std::fs::OpenOptions as FileOptions;
@@ -55,7 +48,7 @@ use crate::fleet::ClusterName;
 
 /// The size in bytes to which the write-ahead log is truncated. Otherwise one large transaction, such as a migration,
 /// would leave it as large as the database forever.
-const LARGEST_LOG: u32 = 16 << 20;
+const MAX_WAL_BYTES: u32 = 16 << 20;
 
 #[derive(Debug)]
 pub(super) struct SqliteStore {
@@ -63,15 +56,15 @@ pub(super) struct SqliteStore {
     heartbeat: Connections<SqliteConnection>,
     gate: Arc<gate::Gate>,
     /// The database file, if it should be created when missing.
-    to_make: Option<PathBuf>,
+    file_to_create: Option<PathBuf>,
     /// The cluster that the database must belong to.
     cluster: Option<ClusterName>,
 }
 
 impl SqliteStore {
     pub(super) fn new(path: &Path, options: &OpenOptions) -> Result<Self, StoreError> {
-        filesystem::refuse_network(path)?;
-        Ok(Self::with_gate(path, options, Arc::new(gate::Gate::of(path))))
+        access::refuse_network(path)?;
+        Ok(Self::with_gate(path, options, Arc::new(gate::Gate::new(path))))
     }
 
     /// Creates a second store that shares this one's write queue.
@@ -88,7 +81,7 @@ impl SqliteStore {
                 .disable_statement_logging()
                 .journal_mode(SqliteJournalMode::Wal)
                 .synchronous(SqliteSynchronous::Full)
-                .pragma("journal_size_limit", LARGEST_LOG.to_string())
+                .pragma("journal_size_limit", MAX_WAL_BYTES.to_string())
                 // The driver's thread blocks for this long. It must return before the call times out, or the connection
                 // is lost.
                 .busy_timeout(timeout * 3 / 4)
@@ -98,15 +91,31 @@ impl SqliteStore {
             work: Connections::new(connect(options.call_timeout), most, options.call_timeout),
             heartbeat: Connections::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
             gate,
-            to_make: options.create.then(|| path.to_owned()),
+            file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),
         }
     }
 
+    /// Runs one read-only statement as a complete call. `operation` names it in errors.
+    async fn fetch_all(&self, operation: &'static str, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+        run_last(self.work.call(operation).await?, query).await
+    }
+
+    async fn fetch_map<T>(
+        &self,
+        operation: &'static str,
+        query: Statement<'_>,
+        decode: Decoder<T>,
+    ) -> Result<Vec<T>, StoreError> {
+        self.fetch_all(operation, query).await?.iter().map(decode).collect()
+    }
+
     /// Creates a missing database file with mode 0600, because it stores job output. SQLite gives its companion files
     /// the same mode. An existing file is never opened: closing it would release this process's locks on it.
-    fn make_file(&self) {
-        let Some(path) = self.to_make.as_deref().filter(|path| matches!(path.try_exists(), Ok(false))) else { return };
+    fn create_file(&self) {
+        let Some(path) = self.file_to_create.as_deref().filter(|path| matches!(path.try_exists(), Ok(false))) else {
+            return;
+        };
         if let Err(error) = FileOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path) {
             // The next call fails for the same reason and reports it.
             tracing::debug!(path = %path.display(), "Cannot create the database file: {error}");
@@ -115,9 +124,10 @@ impl SqliteStore {
 }
 
 type Statement<'q> = Query<'q, Sqlite, SqliteArguments>;
+type Decoder<T> = fn(&SqliteRow) -> Result<T, StoreError>;
 
 /// Runs the last read-only statement of a call and returns the connection to the pool.
-async fn all(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+async fn run_last(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
     match call.run(|connection| query.fetch_all(connection)).await {
         Ok(rows) => {
             call.done();

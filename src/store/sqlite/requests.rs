@@ -1,27 +1,31 @@
+//! Implements [`Requests`] and [`Starts`]: cancellations, manual triggers and the poll that finds them.
+
 use async_trait::async_trait;
-use sqlx::sqlite::SqliteRow;
+use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::decode::{column, instant, optional_run_id, run_id, text, uuid, word};
-use super::drains::host_drain;
-use super::starts::open_start;
-use super::{SqliteStore, all, sql};
+use super::encoding::timestamp;
+use super::{SqliteStore, sql};
 use crate::fleet::InstanceId;
-use crate::store::requests::{Kind, add, asked};
-use crate::store::{AskedFor, Cancel, CancelAsked, Listener, OpenCancel, Requests, StoreError};
-use crate::trigger::{RequestOutcome, RunId, RunState};
+use crate::job::JobName;
+use crate::store::rows::{self, Row, column, millis};
+use crate::store::starts::parameters_json;
+use crate::store::{
+    AskedFor, Cancel, CancelAsked, CancelledStart, Listener, MissedStart, OpenCancel, OpenStart, Requests, StartWish,
+    StartedBy, Starts, StoreError,
+};
+use crate::trigger::{Origin, RequestOutcome, RunId, RunState};
 
 #[async_trait]
 impl Requests for SqliteStore {
     async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
         let mut transaction = self.begin("request cancellation of a run").await?;
-        let Some(row) = transaction.optional(sqlx::query(sql::CANCEL_LOOK).bind(run.to_string())).await? else {
-            transaction.commit().await?;
-            return Ok(CancelAsked::Unknown);
+        let Some(row) = transaction.optional(sqlx::query(sql::RUN_TO_CANCEL).bind(run.to_string())).await? else {
+            return transaction.commit_and_return(CancelAsked::Unknown).await;
         };
-        let now = text(instant(&row, "now")?);
-        let state = word(&row, "state", RunState::from_column)?;
-        let answer = match state {
+        let now = timestamp(row.time("now")?);
+        let state = column::<RunState>(&row, "state")?;
+        let outcome = match state {
             RunState::Waiting => {
                 let query = sqlx::query(sql::CANCEL_WAITING).bind(run.to_string()).bind(cancel.in_words()).bind(now);
                 transaction.all(query).await?;
@@ -32,35 +36,25 @@ impl Requests for SqliteStore {
                     .bind(Uuid::now_v7().to_string())
                     .bind(column::<String>(&row, "job")?)
                     .bind(run.to_string())
-                    .bind(cancel.by.clone())
+                    .bind(&cancel.by)
                     .bind(now)
-                    .bind(cancel.reason.clone());
+                    .bind(&cancel.reason);
                 transaction.all(query).await?;
                 CancelAsked::Asked
             }
             over => CancelAsked::Over(over),
         };
-        transaction.commit().await?;
-        Ok(answer)
+        transaction.commit_and_return(outcome).await
     }
 
-    async fn asked_for(&self, of: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
-        let call = self.work.call("check for requests").await?;
-        let query = sqlx::query(sql::ASKED_FOR).bind(of.to_string());
-        let mut asked_for = AskedFor::default();
-        for row in &all(call, query).await? {
-            match word(row, "what", Kind::from_column)? {
-                Kind::Cancel => add(&mut asked_for.cancels, open_cancel(row)),
-                Kind::Start => add(&mut asked_for.starts, open_start(row)),
-                Kind::Drain => add(&mut asked_for.drains, host_drain(row)),
-                Kind::Waiting => asked_for.runs_wait = true,
-                Kind::Stuck => asked_for.runs_are_stuck = true,
-            }
-        }
+    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
+        let query = sqlx::query(sql::PENDING_REQUESTS).bind(instance.to_string());
+        let mut pending = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
         if for_stuck {
-            asked_for.runs_are_stuck = self.stuck("check for stuck runs").await?.1.any();
+            let stuck = self.find_stuck_runs("check for stuck runs").await?;
+            pending.runs_are_stuck = stuck.lost || stuck.overdue;
         }
-        Ok(asked_for)
+        Ok(pending)
     }
 
     async fn listen(&self) -> Result<Option<Box<dyn Listener>>, StoreError> {
@@ -76,30 +70,81 @@ impl Requests for SqliteStore {
     }
 
     async fn open_cancels(&self, instance: InstanceId) -> Result<Vec<OpenCancel>, StoreError> {
-        let call = self.work.call("check for requests").await?;
         let query = sqlx::query(sql::OPEN_CANCELS).bind(instance.to_string());
-        all(call, query).await?.iter().map(open_cancel).collect()
+        self.fetch_map("check for requests", query, rows::open_cancel).await
     }
 
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
-        let mut transaction = self.begin("record a request's outcome").await?;
         let query =
             sqlx::query(sql::ANSWER_REQUEST).bind(request.to_string()).bind(by.to_string()).bind(outcome.as_str());
-        let answered = transaction.optional(query).await?.is_some();
-        transaction.commit().await?;
-        Ok(answered)
+        self.write("record a request's outcome", query).await
     }
 }
 
-fn open_cancel(row: &SqliteRow) -> Result<OpenCancel, StoreError> {
-    Ok(OpenCancel {
-        request: uuid(column(row, "id")?)?,
-        run: run_id(row, "run")?,
-        asked: asked(
-            column(row, "made_by")?,
-            column(row, "reason")?,
-            optional_run_id(row, "replaced_by")?,
-            column(row, "forced")?,
-        ),
-    })
+#[async_trait]
+impl Starts for SqliteStore {
+    async fn request_start(&self, start: &StartWish) -> Result<DateTime<Utc>, StoreError> {
+        let mut transaction = self.begin("request a run").await?;
+        let query = sqlx::query(sql::REQUEST_START)
+            .bind(start.request.to_string())
+            .bind(start.job.as_str())
+            .bind(start.host.as_ref().map(|host| host.as_str().to_owned()))
+            .bind(&start.by)
+            .bind(&start.reason)
+            .bind(start.even_if_paused)
+            .bind(parameters_json(&start.particulars))
+            .bind(start.particulars.rerun_of.map(|original| original.run.to_string()))
+            .bind(start.particulars.rerun_of.map(|original| timestamp(original.scheduled_at)))
+            .bind(start.at.map(timestamp));
+        let at = transaction.one(query).await?.time("at")?;
+        transaction.commit_and_return(at).await
+    }
+
+    async fn open_starts(&self) -> Result<Vec<OpenStart>, StoreError> {
+        self.fetch_map("check for manual triggers", sqlx::query(sql::OPEN_STARTS), rows::open_start).await
+    }
+
+    async fn miss_start(&self, missed: &MissedStart, by: InstanceId) -> Result<bool, StoreError> {
+        let mut transaction = self.begin("close a manual trigger").await?;
+        let close = sqlx::query(sql::CLOSE_START).bind(missed.request.to_string()).bind(by.to_string());
+        let mut is_missed = transaction.optional(close).await?.is_some();
+        if is_missed {
+            let query = sqlx::query(sql::MISS_START)
+                .bind(missed.request.to_string())
+                .bind(missed.run.to_string())
+                .bind(missed.trigger.target.as_str())
+                .bind(missed.reason.as_str())
+                .bind(missed.resource.as_str())
+                .bind(millis(missed.start_deadline));
+            is_missed = transaction.optional(query).await?.is_some();
+        }
+        transaction.commit_and_return(is_missed).await
+    }
+
+    async fn cancel_start(&self, cancelled: &CancelledStart) -> Result<bool, StoreError> {
+        let mut transaction = self.begin("cancel a manual trigger").await?;
+        let close = sqlx::query(sql::WITHDRAW_START).bind(cancelled.request.to_string());
+        let mut is_cancelled = transaction.optional(close).await?.is_some();
+        if is_cancelled {
+            let query = sqlx::query(sql::CANCEL_START)
+                .bind(cancelled.request.to_string())
+                .bind(cancelled.run.to_string())
+                .bind(cancelled.target.as_str())
+                .bind(cancelled.cancel.in_words())
+                .bind(cancelled.resource.as_str());
+            is_cancelled = transaction.optional(query).await?.is_some();
+        }
+        transaction.commit_and_return(is_cancelled).await
+    }
+
+    async fn run_of_start(&self, job: &JobName, at: DateTime<Utc>, request: Uuid) -> Result<Option<RunId>, StoreError> {
+        let query = sqlx::query(sql::RUN_OF_START).bind(job.as_str()).bind(timestamp(at)).bind(request.to_string());
+        self.fetch_all("look up a requested run", query).await?.first().map(|row| column(row, "id")).transpose()
+    }
+
+    async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError> {
+        let query = sqlx::query(sql::STARTED_BY).bind(origin.as_str());
+        let rows = self.fetch_all("read who requested a run", query).await?;
+        rows.first().map(rows::started_by).transpose()
+    }
 }

@@ -1,12 +1,13 @@
+//! Implements [`Schema`]: checks and migrates the schema.
+
 use std::time::Duration;
 
 use async_trait::async_trait;
 use sqlx::Executor;
-use sqlx::sqlite::SqliteRow;
 use tokio::time::Instant;
 
-use super::decode::column;
-use super::{SqliteStore, all, execute, sql};
+use super::{SqliteStore, execute, run_last, sql};
+use crate::store::rows::{self, column};
 use crate::store::schema::{Migration, SchemaRow, WORK, judge};
 use crate::store::{Migrated, Schema, SchemaError, StoreError};
 
@@ -36,7 +37,7 @@ impl Schema for SqliteStore {
                 Err(StoreError::Busy { .. }) if Instant::now() < deadline => {
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
-                answer => return answer,
+                outcome => return outcome,
             }
         }
     }
@@ -46,50 +47,48 @@ impl Schema for SqliteStore {
     }
 
     async fn check_schema(&self) -> Result<(), StoreError> {
-        self.make_file();
-        judge(self.found().await?.as_ref(), self.cluster.as_ref())?;
+        self.create_file();
+        judge(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
         Ok(())
     }
 
     async fn name_cluster(&self) -> Result<(), StoreError> {
         let Some(wanted) = &self.cluster else { return Ok(()) };
-        if self.found().await?.is_some_and(|row| row.cluster.is_none()) {
-            let mut transaction = self.begin("set the cluster name").await?;
-            transaction.all(sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
-            transaction.commit().await?;
+        if self.schema_version().await?.is_some_and(|row| row.cluster.is_none()) {
+            self.write("set the cluster name", sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
         }
         // Another host may have set a different name first.
         self.check_schema().await
     }
 
     async fn cluster(&self) -> Result<Option<String>, StoreError> {
-        Ok(self.found().await?.ok_or(SchemaError::Missing)?.cluster)
+        Ok(self.schema_version().await?.ok_or(SchemaError::Missing)?.cluster)
     }
 }
 
 impl SqliteStore {
     /// Reads the schema version row. Returns `None` before the first migration.
-    async fn found(&self) -> Result<Option<SchemaRow>, StoreError> {
+    async fn schema_version(&self) -> Result<Option<SchemaRow>, StoreError> {
         let mut call = self.work.call("check the schema").await?;
-        let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_FOUND)).await?;
+        let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_EXISTS)).await?;
         if !column::<bool>(&row, "found")? {
             call.done();
             return Ok(None);
         }
-        let rows = all(call, sqlx::query(sql::SCHEMA_READ)).await?;
-        let found = rows.first().map(schema_row).transpose()?;
+        let rows = run_last(call, sqlx::query(sql::SCHEMA_READ)).await?;
+        let found = rows.first().map(rows::schema_row).transpose()?;
         Ok(found.filter(|row| row.version > 0))
     }
 
     /// Applies all pending migrations in one write transaction.
     async fn migrate_once(&self, deadline: Instant) -> Result<Migrated, StoreError> {
-        let _turn = self.gate.turn("migrate the schema", deadline).await?;
-        self.make_file();
+        let _permit = self.gate.acquire("migrate the schema", deadline).await?;
+        self.create_file();
         let mut call = self.work.call("migrate the schema").await?;
         execute(&mut call, sql::BEGIN).await?;
         execute(&mut call, sql::SCHEMA_TABLE).await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_READ)).await?;
-        let row = schema_row(&row)?;
+        let row = rows::schema_row(&row)?;
         row.require_cluster(self.cluster.as_ref())?;
         row.require_known()?;
         call.extend(WORK);
@@ -104,12 +103,4 @@ impl SqliteStore {
         call.done();
         Ok(Migrated { from: found, to })
     }
-}
-
-fn schema_row(row: &SqliteRow) -> Result<SchemaRow, StoreError> {
-    Ok(SchemaRow {
-        version: column(row, "version")?,
-        min_reader: column(row, "min_reader")?,
-        cluster: column(row, "cluster")?,
-    })
 }

@@ -1,15 +1,14 @@
-use std::time::Duration;
+//! Write transactions, which pass the gate and take the write lock before they read anything.
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 use sqlx::sqlite::{SqliteConnection, SqliteRow};
 
-use super::decode::{column, instant, later, lock_row, malformed, raw, text, token, valid_until};
-use super::gate::Turn;
+use super::gate::WritePermit;
 use super::{SqliteStore, Statement, execute, sql};
-use crate::clock::{BootInstant, Expected};
-use crate::lock::{FencingToken, Owner, Resource, Ttl};
+use crate::clock::BootInstant;
+use crate::store::StoreError;
 use crate::store::connections::Call;
-use crate::store::{Acquire, Acquired, Grant, PreviousOwner, Released, StoreError};
+use crate::store::rows::Row;
 
 /// A transaction that holds the write lock from its start. Dropping it before [`Transaction::commit`] closes the
 /// connection and rolls back.
@@ -18,29 +17,21 @@ pub(super) struct Transaction<'a> {
     /// Precedes every reading of the database clock in this transaction, except those in its first statement.
     pub(super) sent: BootInstant,
     /// Precedes the first statement.
-    pub(super) begun: BootInstant,
-    _turn: Turn<'a>,
+    pub(super) begun_at: BootInstant,
+    _permit: WritePermit<'a>,
 }
 
 impl SqliteStore {
     pub(super) async fn begin(&self, operation: &'static str) -> Result<Transaction<'_>, StoreError> {
-        self.begin_on(operation, self.work.call(operation).await?).await
-    }
-
-    pub(super) async fn begin_heartbeat(
-        &self,
-        operation: &'static str,
-        within: Duration,
-    ) -> Result<Transaction<'_>, StoreError> {
-        self.begin_on(operation, self.heartbeat.call_within(operation, within).await?).await
-    }
-
-    async fn begin_on<'a>(
-        &'a self,
-        operation: &'static str,
-        call: Call<'a, SqliteConnection>,
-    ) -> Result<Transaction<'a>, StoreError> {
+        let call = self.work.call(operation).await?;
         Ok(self.begin_with(operation, call, sqlx::query(sql::BEGIN)).await?.0)
+    }
+
+    /// Runs one statement in its own transaction. Returns whether it produced a row.
+    pub(super) async fn write(&self, operation: &'static str, query: Statement<'_>) -> Result<bool, StoreError> {
+        let mut transaction = self.begin(operation).await?;
+        let has_row = !transaction.all(query).await?.is_empty();
+        transaction.commit_and_return(has_row).await
     }
 
     /// Begins a transaction with `first` and returns its rows. `first` must start with `BEGIN IMMEDIATE` or be a
@@ -52,14 +43,14 @@ impl SqliteStore {
         mut call: Call<'a, SqliteConnection>,
         first: Statement<'_>,
     ) -> Result<(Transaction<'a>, Vec<SqliteRow>), StoreError> {
-        let turn = match self.gate.turn(operation, call.deadline()).await {
-            Ok(turn) => turn,
+        let permit = match self.gate.acquire(operation, call.deadline()).await {
+            Ok(permit) => permit,
             Err(error) => return Err(call.failed(error)),
         };
-        let begun = BootInstant::now();
+        let begun_at = BootInstant::now();
         match call.run(|connection| first.fetch_all(connection)).await {
             // `sent` is read after the write lock is obtained, and before any later statement reads the clock.
-            Ok(rows) => Ok((Transaction { call, sent: BootInstant::now(), begun, _turn: turn }, rows)),
+            Ok(rows) => Ok((Transaction { call, sent: BootInstant::now(), begun_at, _permit: permit }, rows)),
             // The transaction may have begun before the failure. Dropping the call closes the connection and rolls it
             // back.
             Err(error @ StoreError::Busy { .. }) => Err(error),
@@ -92,6 +83,10 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    pub(super) async fn commit_and_return<T>(self, value: T) -> Result<T, StoreError> {
+        self.commit().await.map(|()| value)
+    }
+
     /// Runs a statement that ends with `COMMIT` and returns its rows.
     pub(super) async fn commit_with(mut self, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
         let rows = self.all(query).await?;
@@ -99,138 +94,7 @@ impl Transaction<'_> {
         Ok(rows)
     }
 
-    /// Grants a lock, or returns the reason why it cannot be granted.
-    pub(super) async fn grant(
-        &mut self,
-        resource: &Resource,
-        owner: &Owner,
-        ttl: Ttl,
-        expected_now: Option<Expected>,
-    ) -> Result<Acquired, StoreError> {
-        match self.look_at(resource, owner, expected_now).await? {
-            Found::Free(free) => {
-                let written = self.all(free.taking(sql::ACQUIRE, resource, owner, ttl)).await?;
-                free.granted(self.sent, ttl, &written)
-            }
-            Found::Taken(answer) => Ok(answer),
-        }
-    }
-
-    /// Like `grant`, and commits.
-    pub(super) async fn grant_and_commit(mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
-        let Acquire { resource, owner, ttl, expected_now } = acquire;
-        match self.look_at(resource, owner, *expected_now).await? {
-            Found::Free(free) => {
-                let sent = self.sent;
-                let written = self.commit_with(free.taking(sql::ACQUIRE_AND_COMMIT, resource, owner, *ttl)).await?;
-                free.granted(sent, *ttl, &written)
-            }
-            Found::Taken(answer) => {
-                self.commit().await?;
-                Ok(answer)
-            }
-        }
-    }
-
-    async fn look_at(
-        &mut self,
-        resource: &Resource,
-        owner: &Owner,
-        expected_now: Option<Expected>,
-    ) -> Result<Found, StoreError> {
-        let look = sqlx::query(sql::ACQUIRE_LOOK).bind(resource.as_str());
-        let mut taken_from = None;
-        let (now, kept) = match self.optional(look).await? {
-            None => (self.now().await?, None),
-            Some(row) => {
-                let now = instant(&row, "now")?;
-                let found = lock_row(&row)?;
-                let own = column::<&str>(&row, "owner")? == owner.reveal();
-                let live = found.holder.expires_at > now;
-                if live && !own {
-                    return Ok(Found::Taken(Acquired::Held(found.holder)));
-                }
-                if !live && found.released_at.is_none() {
-                    let off = expected_now.map_or(TimeDelta::zero(), |expected| now - expected.at(BootInstant::now()));
-                    if off.abs() > TimeDelta::seconds(1) {
-                        let off_ms = off.num_milliseconds();
-                        return Ok(Found::Taken(Acquired::ClockStepped { off_ms }));
-                    }
-                    taken_from = Some(PreviousOwner {
-                        owner: found.holder.owner,
-                        token: found.holder.token,
-                        acquired_at: found.holder.acquired_at,
-                        expired_at: found.holder.expires_at,
-                    });
-                }
-                (now, live.then_some(found.holder.token))
-            }
-        };
-        Ok(Found::Free(Free { now, kept, taken_from }))
-    }
-
-    /// Releases a lock if this owner holds it, and returns the token of the released grant.
-    pub(super) async fn free(
-        &mut self,
-        resource: &Resource,
-        owner: &Owner,
-        asked: Option<FencingToken>,
-    ) -> Result<Option<FencingToken>, StoreError> {
-        let query = sqlx::query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(raw(asked));
-        self.optional(query).await?.map(|row| token(&row, "token")).transpose()
-    }
-
-    /// Why nothing was freed.
-    pub(super) async fn not_freed(&mut self, resource: &Resource) -> Result<Released, StoreError> {
-        let found = self.optional(sqlx::query(sql::LOCK).bind(resource.as_str())).await?;
-        Ok(match found.as_ref().map(lock_row).transpose()? {
-            Some(row) => Released::Forbidden(row.holder),
-            None => Released::NotFound,
-        })
-    }
-
     pub(super) async fn now(&mut self) -> Result<DateTime<Utc>, StoreError> {
-        instant(&self.one(sqlx::query(sql::NOW)).await?, "now")
-    }
-
-    pub(super) async fn draw_token(&mut self) -> Result<FencingToken, StoreError> {
-        token(&self.one(sqlx::query(sql::DRAW_TOKEN)).await?, "last")
-    }
-}
-
-/// Whether a requested lock can be granted.
-enum Found {
-    Free(Free),
-    Taken(Acquired),
-}
-
-struct Free {
-    now: DateTime<Utc>,
-    /// The current token, if the requesting owner already holds the lock.
-    kept: Option<FencingToken>,
-    taken_from: Option<PreviousOwner>,
-}
-
-impl Free {
-    /// Binds the parameters of `ACQUIRE` or `ACQUIRE_AND_COMMIT`.
-    fn taking<'q>(&self, sql: &'static str, resource: &'q Resource, owner: &'q Owner, ttl: Ttl) -> Statement<'q> {
-        sqlx::query(sql)
-            .bind(resource.as_str())
-            .bind(owner.reveal())
-            .bind(raw(self.kept))
-            .bind(text(self.now))
-            .bind(text(later(self.now, ttl.get())))
-    }
-
-    fn granted(self, sent: BootInstant, ttl: Ttl, written: &[SqliteRow]) -> Result<Acquired, StoreError> {
-        let row = written.first().ok_or_else(|| malformed("the query returned no rows"))?;
-        let expires_at = later(self.now, ttl.get());
-        Ok(Acquired::Granted(Grant {
-            token: token(row, "token")?,
-            acquired_at: self.now,
-            expires_at,
-            valid_until: valid_until(sent, self.now, expires_at),
-            taken_from: self.taken_from,
-        }))
+        self.one(sqlx::query(sql::NOW)).await?.time("now")
     }
 }

@@ -1,6 +1,6 @@
 //! Statements that inspect the database for `cronlatch doctor`.
 
-pub(in crate::store::postgres) const EXAMINE: &str = "
+pub const EXAMINE: &str = "
 SELECT current_setting('server_version') AS version, current_setting('server_version_num')::integer AS version_number,
        pg_is_in_recovery() AS is_standby, current_setting('default_transaction_read_only') = 'on' AS is_read_only,
        current_setting('default_transaction_isolation') AS isolation,
@@ -9,7 +9,7 @@ SELECT current_setting('server_version') AS version, current_setting('server_ver
        current_setting('max_connections')::bigint - current_setting('superuser_reserved_connections')::bigint
            AS max_connections";
 
-pub(in crate::store::postgres) const MISSING_RIGHTS: &str = "
+pub const MISSING_PRIVILEGES: &str = "
 SELECT p.verb || ' on ' || t.name AS missing
 FROM unnest($1::text[], $2::text[]) AS t (name, verbs) CROSS JOIN LATERAL regexp_split_to_table(t.verbs, ' ') AS p (verb)
 WHERE to_regclass(t.name) IS NOT NULL AND NOT has_table_privilege(t.name, p.verb)
@@ -21,4 +21,4 @@ SELECT 'EXECUTE on ' || proname FROM pg_proc
 WHERE proname LIKE 'cronlatch\\_%' AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')";
 
 /// Sent with the simple query protocol, which may be the only one that a pooler supports.
-pub(in crate::store::postgres) const SESSION: &str = "SELECT pg_backend_pid() AS session";
+pub const SESSION: &str = "SELECT pg_backend_pid() AS session";

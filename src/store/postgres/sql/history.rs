@@ -15,10 +15,10 @@ FROM runs
     };
 }
 
-pub(in crate::store::postgres) const ROWS_OF: &str = concat!(history_columns!(), "WHERE id = ANY($1::uuid[])");
+pub const RUNS_BY_ID: &str = concat!(history_columns!(), "WHERE id = ANY($1::uuid[])");
 
 /// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
-pub(in crate::store::postgres) const NEWEST_OF_EACH: &str = "
+pub const NEWEST_OF_EACH: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
        r.blocked_by, NULL::text AS output_tail, r.cpu_ms, r.memory_peak_kib
@@ -27,7 +27,7 @@ FROM unnest($1::text[]) AS wanted (name) CROSS JOIN LATERAL (
 ORDER BY r.job, r.scheduled_at DESC, r.id DESC";
 
 /// The newest runs by ID, for filters that match often enough among recent rows.
-pub(in crate::store::postgres) const HISTORY: &str = concat!(
+pub const HISTORY: &str = concat!(
     history_columns!(),
     "WHERE ($1::text IS NULL OR job = $1) AND ($2::text IS NULL OR state = $2)
   AND ($3::timestamptz IS NULL OR scheduled_at >= $3) AND id < coalesce($4::uuid, 'ffffffff-ffff-ffff-ffff-ffffffffffff')
@@ -35,7 +35,7 @@ ORDER BY id DESC LIMIT $5"
 );
 
 /// Runs since a given time, by creation time. A trigger is claimed at most one second early.
-pub(in crate::store::postgres) const HISTORY_SINCE: &str = concat!(
+pub const HISTORY_SINCE: &str = concat!(
     history_columns!(),
     "WHERE created_at >= $3::timestamptz - interval '1 second'
   AND ($1::text IS NULL OR job = $1) AND ($2::text IS NULL OR state = $2) AND scheduled_at >= $3
@@ -44,7 +44,7 @@ ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
 /// The runs of one job, using the trigger index.
-pub(in crate::store::postgres) const HISTORY_OF_JOB: &str = concat!(
+pub const HISTORY_OF_JOB: &str = concat!(
     history_columns!(),
     "WHERE job = $1 AND ($2::text IS NULL OR state = $2) AND ($3::timestamptz IS NULL OR scheduled_at >= $3)
   AND ($4::uuid IS NULL OR (scheduled_at, id) < (SELECT b.scheduled_at, b.id FROM runs b WHERE b.id = $4))
@@ -52,7 +52,7 @@ ORDER BY scheduled_at DESC, id DESC LIMIT $5"
 );
 
 /// Runs that ended other than in success. These are rare and have their own index.
-pub(in crate::store::postgres) const HISTORY_ENDED_OTHERWISE: &str = concat!(
+pub const HISTORY_UNSUCCESSFUL: &str = concat!(
     history_columns!(),
     "WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2
   AND ($3::timestamptz IS NULL OR created_at >= $3 - interval '1 second')
@@ -63,7 +63,7 @@ ORDER BY created_at DESC, id DESC LIMIT $5"
 
 /// Open runs, which are few. They are materialized before sorting, or the planner may scan the whole primary key for
 /// its order.
-pub(in crate::store::postgres) const HISTORY_OPEN: &str = concat!(
+pub const HISTORY_OPEN: &str = concat!(
     "WITH found AS MATERIALIZED (
     SELECT r.id AS found_id FROM runs r WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = $2
 )",
@@ -85,7 +85,7 @@ macro_rules! id_end {
 /// If a wrong clock has put those more than ten years apart, it first finds the prefixes that have runs. Falls back to
 /// a scan while the index is missing after an upgrade. The matches are passed as an array, for which the planner
 /// expects few rows. Otherwise it would scan the whole primary key for its order.
-pub(in crate::store::postgres) const HISTORY_ENDING: &str = concat!(
+pub const HISTORY_BY_ID_SUFFIX: &str = concat!(
     "WITH RECURSIVE indexed AS MATERIALIZED (
     SELECT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('runs_by_id_end') AND indisvalid) AS is_there
 ), span AS MATERIALIZED (
@@ -126,3 +126,12 @@ pub(in crate::store::postgres) const HISTORY_ENDING: &str = concat!(
   AND ($3::timestamptz IS NULL OR scheduled_at >= $3) AND ($4::uuid IS NULL OR id < $4)
 ORDER BY id DESC LIMIT $5"
 );
+
+/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
+/// previous page, which showed the ranges that end later.
+pub const MISSED: &str = "
+SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
+WHERE ($1::text IS NULL OR job = $1) AND ($2::timestamptz IS NULL OR range_to >= $2)
+  AND ($3::text IS NULL OR kind = $3)
+  AND ($5::uuid IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
+ORDER BY id DESC LIMIT $4";

@@ -1,22 +1,21 @@
 //! Statements for holds: locks held by commands and API clients instead of runs.
 
-pub(in crate::store::postgres) const HOLD: &str =
+pub const HOLD: &str =
     concat!("SELECT ", grant_columns!("g"), " FROM cronlatch_hold_v1($1, $2, $3, $4, $5, $6, $7, $8, $9) AS g");
 
-pub(in crate::store::postgres) const NOTE_PROCESS: &str =
-    "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
+pub const SET_HOLD_PID: &str = "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
 
-pub(in crate::store::postgres) const LET_GO: &str = "SELECT cronlatch_let_go_v1($1, $2, $3, $4) AS released";
+pub const RELEASE_HOLD: &str = "SELECT cronlatch_let_go_v1($1, $2, $3, $4) AS released";
 
-pub(in crate::store::postgres) const HOLDINGS: &str =
+pub const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";
 
 /// Closes holds whose lock has expired or has another owner.
-pub(in crate::store::postgres) const CLOSE_HOLDS: &str = "
+pub const CLOSE_HOLDS: &str = "
 UPDATE holds h SET ended_at = e.ended_at, ending = e.ending
 FROM cronlatch_hold_ends_v1 e WHERE e.token = h.token AND e.ended_at <= cronlatch_now_v1()";
 
-pub(in crate::store::postgres) const PRUNE_HOLDS: &str = "
+pub const PRUNE_HOLDS: &str = "
 DELETE FROM holds WHERE id IN (
     SELECT id FROM holds
     WHERE ended_at < cronlatch_now_v1() - $1 * interval '1 millisecond'

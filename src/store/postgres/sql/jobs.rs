@@ -1,9 +1,9 @@
 //! Statements for job definitions, pauses and catch-up.
 
-pub(in crate::store::postgres) const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
+pub const REGISTER: &str = "SELECT cronlatch_register_v3($1, $2, $3, $4, $5, $6, $7, $8)";
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
-pub(in crate::store::postgres) const DISAGREEMENTS: &str = "
+pub const DISAGREEMENTS: &str = "
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest
     FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
@@ -18,10 +18,9 @@ SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
 ORDER BY o.job COLLATE \"C\", d.digest COLLATE \"C\" NULLS LAST, l.name COLLATE \"C\"";
 
-pub(in crate::store::postgres) const PAUSE: &str =
-    "SELECT outcome, paused_from, closed FROM cronlatch_pause_v2($1, $2, $3, $4)";
+pub const PAUSE: &str = "SELECT outcome, paused_from, closed FROM cronlatch_pause_v2($1, $2, $3, $4)";
 
-pub(in crate::store::postgres) const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v1($1)";
+pub const RESUME: &str = "SELECT outcome, paused_from, closed FROM cronlatch_resume_v1($1)";
 
 macro_rules! pause_columns {
     () => {
@@ -31,14 +30,14 @@ macro_rules! pause_columns {
     };
 }
 
-pub(in crate::store::postgres) const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
+pub const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
 
-pub(in crate::store::postgres) const JOB_UNDER_WAY: &str = "
+pub const JOB_ACTIVE_RUNS: &str = "
 SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
 /// The live daemons that define a job.
-pub(in crate::store::postgres) const JOB_HOSTS: &str = "
+pub const JOB_HOSTS: &str = "
 SELECT h.name, h.draining,
        EXISTS (SELECT FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '') AS own_triggers
 FROM job_definitions d JOIN hosts h ON h.instance = d.instance
@@ -46,18 +45,18 @@ WHERE d.job = $1 AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interva
 ORDER BY h.name COLLATE \"C\"";
 
 /// Finds a live daemon with a different definition of a job.
-pub(in crate::store::postgres) const OTHER_DEFINITION: &str = "
+pub const OTHER_DEFINITION: &str = "
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
   AND h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
 LIMIT 1";
 
-pub(in crate::store::postgres) const JOB_NAMES: &str = "
+pub const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
 WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name COLLATE \"C\"";
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
-pub(in crate::store::postgres) const FORMER_JOBS: &str = "
+pub const FORMER_JOBS: &str = "
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE NOT EXISTS (SELECT FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
@@ -67,12 +66,12 @@ WHERE EXISTS (SELECT FROM job_progress p WHERE p.job = j.name AND p.digest <> ''
   AND NOT EXISTS (SELECT FROM had WHERE had.job = j.name) AND EXISTS (SELECT FROM had)
 ORDER BY j.name COLLATE \"C\"";
 
-pub(in crate::store::postgres) const PAUSED_JOBS: &str = concat!(
+pub const PAUSED_JOBS: &str = concat!(
     pause_columns!(),
     "WHERE j.paused AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()) ORDER BY j.name COLLATE \"C\""
 );
 
-pub(in crate::store::postgres) const PROGRESS_JOBS: &str = "
+pub const PROGRESS_JOBS: &str = "
 SELECT p.job, p.target, p.caught_up_through,
        greatest(p.caught_up_through, j.pruned_through) AS settled_through,
        CASE WHEN p.edited_at <= cronlatch_now_v1() THEN p.edited_at END AS edited_at,
@@ -82,7 +81,7 @@ JOIN job_progress p ON p.job = i.job AND p.target = i.target
 JOIN jobs j ON j.name = i.job";
 
 /// Pauses that are active or ended after the job's watermark.
-pub(in crate::store::postgres) const PROGRESS_PAUSES: &str = "
+pub const PROGRESS_PAUSES: &str = "
 SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM unnest($1::text[], $2::text[]) AS i (job, target)
 JOIN job_progress p ON p.job = i.job AND p.target = i.target
@@ -90,9 +89,8 @@ JOIN pauses u ON u.job = p.job
  AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > cronlatch_now_v1())
 ORDER BY p.job, p.target, u.paused_from";
 
-pub(in crate::store::postgres) const PROGRESS_ROWS: &str =
-    "SELECT job, target, scheduled_at FROM cronlatch_unsettled_v1($1, $2)";
+pub const PROGRESS_ROWS: &str = "SELECT job, target, scheduled_at FROM cronlatch_unsettled_v1($1, $2)";
 
-pub(in crate::store::postgres) const CATCH_UP: &str = "
+pub const CATCH_UP: &str = "
 SELECT cronlatch_catch_up_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)
     AS carried_out";

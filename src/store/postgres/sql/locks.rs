@@ -1,12 +1,12 @@
-//! Statements that acquire, renew, release and list locks.
+//! Statements for acquiring, renewing, releasing and force-releasing locks.
 
-pub(in crate::store::postgres) const ACQUIRE: &str =
+pub const ACQUIRE: &str =
     concat!("SELECT ", grant_columns!("g"), " FROM cronlatch_acquire_v2($1, $2, $3, $4, $5) AS g");
 
-pub(in crate::store::postgres) const RENEW: &str =
+pub const RENEW: &str =
     "SELECT expires_at, now, is_late, owner, ours, live FROM cronlatch_renew_v1($1, $2, $3, $4, $5)";
 
-pub(in crate::store::postgres) const RELEASE: &str = "SELECT cronlatch_release_v1($1, $2, $3) AS released";
+pub const RELEASE: &str = "SELECT cronlatch_release_v1($1, $2, $3) AS released";
 
 /// Selects a lock with the run that holds it, or that held it when it was force-released.
 macro_rules! lock_columns {
@@ -19,8 +19,9 @@ macro_rules! lock_columns {
     };
 }
 
-pub(in crate::store::postgres) const LOCK: &str =
-    concat!(lock_columns!(), "WHERE l.resource = $1 AND l.expires_at > cronlatch_now_v1()");
+pub const LOCK: &str = concat!(lock_columns!(), "WHERE l.resource = $1 AND l.expires_at > cronlatch_now_v1()");
 
-pub(in crate::store::postgres) const LOCKS: &str =
-    concat!(lock_columns!(), "WHERE l.released_at IS NULL ORDER BY l.resource");
+pub const LOCKS: &str = concat!(lock_columns!(), "WHERE l.released_at IS NULL ORDER BY l.resource");
+
+pub const FORCE_RELEASE: &str = "
+SELECT outcome, owner, run, job, acquired_at, free_at, read_at FROM cronlatch_force_release_v1($1, $2, $3, $4, $5, $6)";

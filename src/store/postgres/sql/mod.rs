@@ -1,51 +1,16 @@
 //! The SQL statements for PostgreSQL. `../../sqlite/sql/` has the same files, names and order.
 
 /// Expands the composite result `$g` of an acquisition into columns.
+#[rustfmt::skip]
 macro_rules! grant_columns {
     ($g:literal) => {
         concat!(
-            "(",
-            $g,
-            ").outcome AS lock_outcome, (",
-            $g,
-            ").resource AS resource, (",
-            $g,
-            ").owner AS owner, \
-             (",
-            $g,
-            ").token AS token, (",
-            $g,
-            ").acquired_at AS acquired_at, (",
-            $g,
-            ").expires_at AS expires_at, \
-             (",
-            $g,
-            ").now AS now, (",
-            $g,
-            ").run AS lock_run, (",
-            $g,
-            ").off_ms AS off_ms, \
-             (",
-            $g,
-            ").prev_owner AS prev_owner, (",
-            $g,
-            ").prev_token AS prev_token, \
-             (",
-            $g,
-            ").prev_acquired_at AS prev_acquired_at, (",
-            $g,
-            ").prev_expires_at AS prev_expires_at"
+            "(", $g, ").outcome AS lock_outcome, (", $g, ").resource AS resource, (", $g, ").owner AS owner, (",
+            $g, ").token AS token, (", $g, ").acquired_at AS acquired_at, (", $g, ").expires_at AS expires_at, (",
+            $g, ").now AS now, (", $g, ").run AS lock_run, (", $g, ").off_ms AS off_ms, (",
+            $g, ").prev_owner AS prev_owner, (", $g, ").prev_token AS prev_token, (",
+            $g, ").prev_acquired_at AS prev_acquired_at, (", $g, ").prev_expires_at AS prev_expires_at"
         )
-    };
-}
-
-/// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
-macro_rules! open_starts {
-    () => {
-        "
-SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at
-FROM requests WHERE done_at IS NULL AND kind = 'start'
-ORDER BY coalesce(start_at, made_at), id LIMIT 1000"
     };
 }
 
@@ -100,41 +65,35 @@ LEFT JOIN cronlatch_hold_ends_v1 e ON h.ended_at IS NULL AND e.token = h.token A
 }
 
 mod checkup;
-mod drains;
-mod fleet;
-mod forcing;
 mod history;
 mod holds;
+mod hosts;
 mod jobs;
 mod locks;
-mod notices;
+mod notifications;
 mod pruning;
+mod recovery;
 mod reports;
 mod requests;
 mod restores;
 mod runs;
 mod schema;
-mod silences;
-mod starts;
 mod timeline;
 
 pub(super) use checkup::*;
-pub(super) use drains::*;
-pub(super) use fleet::*;
-pub(super) use forcing::*;
 pub(super) use history::*;
 pub(super) use holds::*;
+pub(super) use hosts::*;
 pub(super) use jobs::*;
 pub(super) use locks::*;
-pub(super) use notices::*;
+pub(super) use notifications::*;
 pub(super) use pruning::*;
+pub(super) use recovery::*;
 pub(super) use reports::*;
 pub(super) use requests::*;
 pub(super) use restores::*;
 pub(super) use runs::*;
 pub(super) use schema::*;
-pub(super) use silences::*;
-pub(super) use starts::*;
 pub(super) use timeline::*;
 
 /// The default `lock_timeout`. It outlasts a migration's attempt to lock the tables (2 s), but ends a wait before the

@@ -1,4 +1,14 @@
-//! Statements that create, poll and answer operator requests.
+//! Statements for cancellations, manual triggers and the poll that finds them.
+
+/// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
+macro_rules! open_starts {
+    () => {
+        "
+SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at
+FROM requests WHERE done_at IS NULL AND kind = 'start'
+ORDER BY coalesce(start_at, made_at), id LIMIT 1000"
+    };
+}
 
 macro_rules! open_cancels {
     () => {
@@ -17,7 +27,7 @@ macro_rules! channel {
     };
 }
 
-pub(in crate::store::postgres) const CHANNEL: &str = channel!();
+pub const CHANNEL: &str = channel!();
 
 /// The schema that contains the tables. Several clusters can share a database, and thus the channel, in separate
 /// schemas.
@@ -28,22 +38,20 @@ macro_rules! schema {
 }
 
 /// The payload is the kind of wake-up or a probe ID, followed by the schema.
-pub(in crate::store::postgres) const NOTIFY: &str =
-    concat!("SELECT pg_notify('", channel!(), "', $1 || ' ' || ", schema!(), ")");
+pub const NOTIFY: &str = concat!("SELECT pg_notify('", channel!(), "', $1 || ' ' || ", schema!(), ")");
 
 /// The age of this session, and the schema in which it finds the tables.
-pub(in crate::store::postgres) const LISTENING: &str = concat!(
+pub const LISTENER_SESSION: &str = concat!(
     "SELECT (extract(epoch FROM clock_timestamp() - backend_start) * 1000000)::bigint AS age_us, ",
     schema!(),
     " AS schema FROM pg_stat_activity WHERE pid = pg_backend_pid()"
 );
 
-pub(in crate::store::postgres) const REQUEST_CANCEL: &str =
-    "SELECT outcome, state FROM cronlatch_request_cancel_v1($1, $2, $3, $4, $5)";
+pub const REQUEST_CANCEL: &str = "SELECT outcome, state FROM cronlatch_request_cancel_v1($1, $2, $3, $4, $5)";
 
 /// The poll: open cancellations, manual triggers and drains, whether any run is waiting and, if `$2`, whether any run
 /// needs recovery. `what` is the kind of row. Columns that do not apply are null.
-pub(in crate::store::postgres) const ASKED_FOR: &str = concat!(
+pub const PENDING_REQUESTS: &str = concat!(
     "
 SELECT 'cancel' AS what, c.id, c.run, c.replaced_by, c.forced, c.made_by, c.reason, NULL::text AS job, NULL::text AS host,
        NULL::timestamptz AS made_at, NULL::timestamptz AS at, NULL::text AS parameters, NULL::uuid AS rerun_of,
@@ -72,9 +80,51 @@ WHERE $2 AND cronlatch_are_stuck_v1()"
 );
 
 /// The open cancellation requests for one daemon's runs.
-pub(in crate::store::postgres) const OPEN_CANCELS: &str = open_cancels!();
+pub const OPEN_CANCELS: &str = open_cancels!();
 
-pub(in crate::store::postgres) const ANSWER_REQUEST: &str = "
+pub const ANSWER_REQUEST: &str = "
 UPDATE requests SET taken_by = $2, taken_at = cronlatch_now_v1(), done_at = cronlatch_now_v1(), outcome = $3
 WHERE id = $1 AND done_at IS NULL
 RETURNING id";
+
+/// Idempotent: a repeated request returns the existing row.
+pub const REQUEST_START: &str = "
+INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
+                      start_at)
+SELECT $1, 'start', $2, $3, $4, c.now, $5, $6, $7, $8, $9, CASE WHEN $10 > c.now THEN $10 END
+FROM cronlatch_now_v1() AS c (now)
+ON CONFLICT (id) DO UPDATE SET id = excluded.id
+RETURNING coalesce(start_at, made_at) AS at";
+
+pub const OPEN_STARTS: &str = open_starts!();
+
+/// If this races with a claim, the first row inserted into `runs` wins.
+pub const MISS_START: &str = "
+WITH closed AS (
+    UPDATE requests SET taken_by = $2, taken_at = cronlatch_now_v1(), done_at = cronlatch_now_v1(), outcome = 'missed'
+    WHERE id = $1 AND kind = 'start' AND done_at IS NULL
+    RETURNING id, job, coalesce(start_at, made_at) AS at, done_at
+)
+INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
+                  start_deadline_ms, start_by)
+SELECT $3, job, at, $4, id::text, 'manual', 'missed', $5, done_at, done_at, $6, $7, done_at FROM closed
+ON CONFLICT DO NOTHING
+RETURNING id";
+
+pub const CANCEL_START: &str = "
+WITH closed AS (
+    UPDATE requests SET done_at = cronlatch_now_v1(), outcome = 'cancelled'
+    WHERE id = $1 AND kind = 'start' AND done_at IS NULL
+    RETURNING id, job, coalesce(start_at, made_at) AS at, done_at
+)
+INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
+                  start_deadline_ms, start_by)
+SELECT $2, job, at, $3, id::text, 'manual', 'cancelled', $4, done_at, done_at, $5, 0, done_at FROM closed
+ON CONFLICT DO NOTHING
+RETURNING id";
+
+pub const RUN_OF_START: &str = "
+SELECT id FROM runs WHERE job = $1 AND scheduled_at = $2 AND origin = $3 ORDER BY attempt DESC LIMIT 1";
+
+pub const STARTED_BY: &str =
+    "SELECT made_by, reason, parameters, rerun_of, rerun_at FROM requests WHERE id = $1 AND kind = 'start'";

@@ -6,7 +6,7 @@ macro_rules! claim_columns {
     };
 }
 
-pub(in crate::store::postgres) const CLAIM: &str = concat!(
+pub const CLAIM: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
@@ -14,7 +14,7 @@ pub(in crate::store::postgres) const CLAIM: &str = concat!(
 );
 
 /// Takes locks in name order, so that two hosts cannot deadlock. Claims for the same lock keep their arrival order.
-pub(in crate::store::postgres) const CLAIM_TOGETHER: &str = concat!(
+pub const CLAIM_BATCH: &str = concat!(
     "SELECT i.place, ",
     claim_columns!(),
     grant_columns!("c.lock"),
@@ -33,31 +33,31 @@ CROSS JOIN LATERAL cronlatch_claim_at_once_v1(
     i.resource, i.ttl_ms, i.expected_now, i.give_up_at, i.when_held, i.wait_ms, i.start_deadline_ms, i.reruns_left) AS c"
 );
 
-pub(in crate::store::postgres) const ADOPT: &str = concat!(
+pub const ADOPT: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
     " FROM cronlatch_adopt_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) AS c"
 );
 
-pub(in crate::store::postgres) const UNCLAIMED: &str = "SELECT place FROM cronlatch_unclaimed_v1($1, $2, $3, $4)";
+pub const UNCLAIMED: &str = "SELECT place FROM cronlatch_unclaimed_v1($1, $2, $3, $4)";
 
-pub(in crate::store::postgres) const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
+pub const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
 
-pub(in crate::store::postgres) const FINISH: &str = "
+pub const FINISH: &str = "
 SELECT recorded, lock, forced, followers, followed
 FROM cronlatch_finish_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
-pub(in crate::store::postgres) const GIVE_BACK: &str = "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given";
+pub const REQUEUE: &str = "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given";
 
-pub(in crate::store::postgres) const RETRY: &str = "
+pub const RETRY: &str = "
 SELECT outcome, attempt
 FROM cronlatch_retry_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
 /// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target. They are
 /// materialized before sorting. On a table that was never analyzed, the planner would otherwise expect so many that it
 /// scans the whole primary key for its order.
-pub(in crate::store::postgres) const WAITING: &str = "
+pub const WAITING: &str = "
 WITH clock AS MATERIALIZED (
     SELECT cronlatch_now_v1() AS now
 ), waits AS MATERIALIZED (
@@ -76,34 +76,9 @@ WHERE (r.not_before IS NULL OR r.not_before <= clock.now)
   AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
 ORDER BY r.id LIMIT 1000";
 
-pub(in crate::store::postgres) const TAKE: &str = concat!(
+pub const TAKE: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
     " FROM cronlatch_take_v4($1, $2, $3, $4, $5, $6, $7, $8, $9) AS c"
 );
-
-/// Active runs that appear to have no live lock. Read-only, because there are almost never any.
-pub(in crate::store::postgres) const RECOVERABLE: &str =
-    "SELECT cronlatch_now_v1() AS now, cronlatch_without_lock_v1(100) AS lost";
-
-pub(in crate::store::postgres) const LOSE: &str = "SELECT * FROM cronlatch_lose_v3($1, $2)";
-
-pub(in crate::store::postgres) const OVERDUE: &str = "
-UPDATE runs
-SET state = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'skipped' ELSE 'missed' END,
-    reason = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'wait_timed_out' ELSE 'start_deadline' END,
-    finished_at = cronlatch_now_v1()
-WHERE id IN (
-    SELECT id FROM runs WHERE state = 'waiting' AND wait_until <= cronlatch_now_v1()
-    ORDER BY wait_until, id LIMIT 100 FOR UPDATE SKIP LOCKED)
-RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason";
-
-/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
-/// previous page, which showed the ranges that end later.
-pub(in crate::store::postgres) const MISSED: &str = "
-SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
-WHERE ($1::text IS NULL OR job = $1) AND ($2::timestamptz IS NULL OR range_to >= $2)
-  AND ($3::text IS NULL OR kind = $3)
-  AND ($5::uuid IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
-ORDER BY id DESC LIMIT $4";

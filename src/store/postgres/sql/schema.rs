@@ -2,7 +2,7 @@
 
 /// Creates the schema version table and row if they are missing. Two hosts doing so at once would conflict in the
 /// catalog's unique index despite `IF NOT EXISTS`, hence the transaction-scoped advisory lock.
-pub(in crate::store::postgres) const SCHEMA_TABLE: &str = "
+pub const SCHEMA_TABLE: &str = "
 BEGIN;
 SET LOCAL lock_timeout = '2s';
 SELECT pg_advisory_xact_lock(1668246382, 0);
@@ -18,28 +18,25 @@ COMMIT";
 
 /// A session that waits for a table lock blocks all later queries, including claims and results. The server therefore
 /// limits the wait, whatever happens to this host.
-pub(in crate::store::postgres) const BEGIN_MIGRATION: &str =
-    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'";
+pub const BEGIN_MIGRATION: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'";
 
-pub(in crate::store::postgres) const SCHEMA_FOUND: &str = "SELECT to_regclass('cronlatch_schema') IS NOT NULL AS found";
+pub const SCHEMA_EXISTS: &str = "SELECT to_regclass('cronlatch_schema') IS NOT NULL AS found";
 
-pub(in crate::store::postgres) const SCHEMA_LOCK: &str =
-    "SELECT version, min_reader, cluster FROM cronlatch_schema WHERE id = 1 FOR UPDATE";
+pub const SCHEMA_LOCK: &str = "SELECT version, min_reader, cluster FROM cronlatch_schema WHERE id = 1 FOR UPDATE";
 
-pub(in crate::store::postgres) const SCHEMA_READ: &str =
-    "SELECT version, min_reader, cluster FROM cronlatch_schema WHERE id = 1";
+pub const SCHEMA_READ: &str = "SELECT version, min_reader, cluster FROM cronlatch_schema WHERE id = 1";
 
-pub(in crate::store::postgres) const SCHEMA_WRITE: &str =
+pub const SCHEMA_WRITE: &str =
     "UPDATE cronlatch_schema SET version = $1, min_reader = $2, migrated_at = clock_timestamp() WHERE id = 1";
 
 /// An index for listing the history. It is built outside the migrations, because on a large history that would block
 /// claims for minutes.
-pub(in crate::store::postgres) struct HistoryIndex {
+pub struct HistoryIndex {
     pub name: &'static str,
     /// Builds the index in the first migration, before other sessions can see the table.
     pub build: &'static str,
     /// Builds the index without blocking writes.
-    pub build_beside: &'static str,
+    pub build_concurrently: &'static str,
     /// Drops the invalid index that an interrupted build leaves.
     pub remove: &'static str,
 }
@@ -49,13 +46,13 @@ macro_rules! history_index {
         HistoryIndex {
             name: $name,
             build: concat!("CREATE INDEX ", $name, " ON runs ", $of),
-            build_beside: concat!("CREATE INDEX CONCURRENTLY IF NOT EXISTS ", $name, " ON runs ", $of),
+            build_concurrently: concat!("CREATE INDEX CONCURRENTLY IF NOT EXISTS ", $name, " ON runs ", $of),
             remove: concat!("DROP INDEX CONCURRENTLY IF EXISTS ", $name),
         }
     };
 }
 
-pub(in crate::store::postgres) const HISTORY_INDEXES: &[HistoryIndex] = &[
+pub const HISTORY_INDEXES: &[HistoryIndex] = &[
     // For `runs --state failed` and other rare final states. Successes are found among the newest runs, and open runs
     // through the indexes of schema version 1.
     history_index!(
@@ -75,18 +72,17 @@ pub(in crate::store::postgres) const HISTORY_INDEXES: &[HistoryIndex] = &[
     history_index!("runs_by_id_end", "((left(id::text, 6) || reverse(right(id::text, 12))) COLLATE \"C\")"),
 ];
 
-pub(in crate::store::postgres) const INDEX_STATES: &str = "
+pub const INDEX_STATES: &str = "
 SELECT i.indisvalid AS is_whole
 FROM unnest($1::text[]) WITH ORDINALITY AS n (name, place) LEFT JOIN pg_index i ON i.indexrelid = to_regclass(n.name)
 ORDER BY n.place";
 
-pub(in crate::store::postgres) const IS_INDEXING: &str = "
+pub const IS_INDEXING: &str = "
 SELECT EXISTS (
     SELECT FROM pg_stat_progress_create_index WHERE datname = current_database() AND relid = to_regclass('runs')
 ) AS is_indexing";
 
-pub(in crate::store::postgres) const WAIT_FOR_EVER: &str = "SET lock_timeout = 0";
+pub const DISABLE_LOCK_TIMEOUT: &str = "SET lock_timeout = 0";
 
 /// Sets the cluster name once. Run by `cronlatch migrate` and by the first daemon.
-pub(in crate::store::postgres) const SCHEMA_NAME: &str =
-    "UPDATE cronlatch_schema SET cluster = $1 WHERE id = 1 AND cluster IS NULL";
+pub const SCHEMA_NAME: &str = "UPDATE cronlatch_schema SET cluster = $1 WHERE id = 1 AND cluster IS NULL";

@@ -1,4 +1,3 @@
 //! Statements that inspect the database for `cronlatch doctor`.
 
-pub(in crate::store::sqlite) const EXAMINE: &str =
-    "SELECT sqlite_version() AS version, journal_mode FROM pragma_journal_mode";
+pub const EXAMINE: &str = "SELECT sqlite_version() AS version, journal_mode FROM pragma_journal_mode";

@@ -11,11 +11,10 @@ FROM runs
     };
 }
 
-pub(in crate::store::sqlite) const ROWS_OF: &str =
-    concat!(history_columns!(), "WHERE id IN (SELECT value FROM json_each($1))");
+pub const RUNS_BY_ID: &str = concat!(history_columns!(), "WHERE id IN (SELECT value FROM json_each($1))");
 
 /// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
-pub(in crate::store::sqlite) const NEWEST_OF_EACH: &str = "
+pub const NEWEST_OF_EACH: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
        r.blocked_by, NULL AS output_tail, r.cpu_ms, r.memory_peak_kib
@@ -24,7 +23,7 @@ FROM json_each($1) AS wanted JOIN runs r ON r.id IN (
 ORDER BY r.job, r.scheduled_at DESC, r.id DESC";
 
 /// The newest runs by ID, for filters that match often enough among recent rows.
-pub(in crate::store::sqlite) const HISTORY: &str = concat!(
+pub const HISTORY: &str = concat!(
     history_columns!(),
     "WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2)
   AND ($3 IS NULL OR scheduled_at >= $3) AND id < coalesce($4, 'g')
@@ -32,7 +31,7 @@ ORDER BY id DESC LIMIT $5"
 );
 
 /// Runs since a given time, by creation time. A trigger is claimed at most one second early.
-pub(in crate::store::sqlite) const HISTORY_SINCE: &str = concat!(
+pub const HISTORY_SINCE: &str = concat!(
     history_columns!(),
     "WHERE created_at >= strftime('%Y-%m-%dT%H:%M:%fZ', $3, '-1 second')
   AND ($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2) AND scheduled_at >= $3
@@ -42,7 +41,7 @@ ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
 /// The runs of one job, using the trigger index.
-pub(in crate::store::sqlite) const HISTORY_OF_JOB: &str = concat!(
+pub const HISTORY_OF_JOB: &str = concat!(
     history_columns!(),
     "WHERE job = $1 AND ($2 IS NULL OR state = $2) AND scheduled_at >= coalesce($3, '')
   AND scheduled_at <= coalesce((SELECT b.scheduled_at FROM runs b WHERE b.id = $4), '9999-12-31T23:59:59.999Z')
@@ -51,7 +50,7 @@ ORDER BY scheduled_at DESC, id DESC LIMIT $5"
 );
 
 /// Runs that ended other than in success. These are rare and have their own index.
-pub(in crate::store::sqlite) const HISTORY_ENDED_OTHERWISE: &str = concat!(
+pub const HISTORY_UNSUCCESSFUL: &str = concat!(
     history_columns!(),
     "WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2
   AND created_at >= coalesce(strftime('%Y-%m-%dT%H:%M:%fZ', $3, '-1 second'), '')
@@ -62,7 +61,7 @@ ORDER BY created_at DESC, id DESC LIMIT $5"
 );
 
 /// Open runs, which are few. The unary `+` keeps the planner from scanning the whole primary key.
-pub(in crate::store::sqlite) const HISTORY_OPEN: &str = concat!(
+pub const HISTORY_OPEN: &str = concat!(
     history_columns!(),
     "WHERE state IN ('waiting', 'claimed', 'running') AND state = $2
   AND ($1 IS NULL OR job = $1) AND ($3 IS NULL OR scheduled_at >= $3) AND +id < coalesce($4, 'g')
@@ -80,7 +79,7 @@ macro_rules! id_end {
 
 /// Runs whose ID has a given suffix. Probes `runs_by_id_end` for every time prefix that has runs. The index is named,
 /// or the planner may scan the whole primary key for its order.
-pub(in crate::store::sqlite) const HISTORY_ENDING: &str = concat!(
+pub const HISTORY_BY_ID_SUFFIX: &str = concat!(
     "WITH RECURSIVE stretches (past) AS (
     SELECT ''
     UNION ALL
@@ -103,3 +102,12 @@ pub(in crate::store::sqlite) const HISTORY_ENDING: &str = concat!(
   AND ($3 IS NULL OR scheduled_at >= $3) AND ($4 IS NULL OR id < $4)
 ORDER BY id DESC LIMIT $5"
 );
+
+/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
+/// previous page, which showed the ranges that end later.
+pub const MISSED: &str = "
+SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
+WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2)
+  AND ($3 IS NULL OR kind = $3)
+  AND ($5 IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
+ORDER BY id DESC LIMIT $4";

@@ -2,26 +2,25 @@
 
 /// Records a hold and commits. A repeated acquisition updates `acquired_at` to match the lock, because blocked runs
 /// find the hold by that time.
-pub(in crate::store::sqlite) const HOLD: &str = "
+pub const HOLD: &str = "
 INSERT INTO holds (resource, owner, token, acquired_at, host, made_by, command)
 VALUES ($1, $2, $3, $4, $5, $6, $7)
 ON CONFLICT (token) DO UPDATE SET acquired_at = excluded.acquired_at;
 COMMIT";
 
 /// Closes the hold of an owner whose lease expired.
-pub(in crate::store::sqlite) const HOLD_EXPIRED: &str =
+pub const HOLD_EXPIRED: &str =
     "UPDATE holds SET ended_at = $2, ending = 'expired' WHERE token = $1 AND ended_at IS NULL";
 
-pub(in crate::store::sqlite) const NOTE_PROCESS: &str =
-    "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
+pub const SET_HOLD_PID: &str = "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
 
 /// The newest open hold of an owner that gives no token. A lock may have a long history of closed ones.
-pub(in crate::store::sqlite) const LET_GO_LOOK: &str = "
+pub const OPEN_HOLD_OF_OWNER: &str = "
 SELECT token, false AS is_repeated FROM holds INDEXED BY holds_open
 WHERE resource = $1 AND coalesce(secret_owner, owner) = $2 AND $3 IS NULL AND ended_at IS NULL ORDER BY id DESC LIMIT 1";
 
 /// The hold that matches all three arguments, and whether it was already released.
-pub(in crate::store::sqlite) const LET_GO_BY_TOKEN: &str = "
+pub const HOLD_BY_TOKEN: &str = "
 SELECT token, ending IS 'released' AS is_repeated
 FROM holds WHERE token = $3 AND resource = $1 AND coalesce(secret_owner, owner) = $2";
 
@@ -33,19 +32,19 @@ FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND holds.token = $1"
     };
 }
 
-pub(in crate::store::sqlite) const CLOSE_HOLD: &str = close_hold!();
+pub const CLOSE_HOLD: &str = close_hold!();
 
-pub(in crate::store::sqlite) const LET_GO: &str = concat!(close_hold!(), "; COMMIT");
+pub const CLOSE_HOLD_AND_COMMIT: &str = concat!(close_hold!(), "; COMMIT");
 
-pub(in crate::store::sqlite) const HOLDINGS: &str =
+pub const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";
 
 /// Closes holds whose lock has expired or has another owner.
-pub(in crate::store::sqlite) const CLOSE_HOLDS: &str = "
+pub const CLOSE_HOLDS: &str = "
 UPDATE holds SET ended_at = e.ended_at, ending = e.ending
 FROM cronlatch_hold_ends_v1 e WHERE e.token = holds.token AND e.ended_at <= (SELECT now FROM cronlatch_now_v1)";
 
-pub(in crate::store::sqlite) const PRUNE_HOLDS: &str = "
+pub const PRUNE_HOLDS: &str = "
 DELETE FROM holds WHERE id IN (
     SELECT id FROM holds
     WHERE ended_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-' || ($1 / 1000.0) || ' seconds')

@@ -2,12 +2,12 @@
 
 /// Registers jobs and writes only rows that changed. `$1` is a JSON array of `[name, digest, target, start delay, has
 /// watermark, schedule]`.
-pub(in crate::store::sqlite) const REGISTER: &str = "
+pub const REGISTER: &str = "
 INSERT INTO jobs (name, digest)
 SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE true
 ON CONFLICT (name) DO UPDATE SET digest = excluded.digest WHERE jobs.digest <> excluded.digest";
 
-/// Whether a registration leaves the schedule unchanged. Release 238661b stores it without the last pair, `local_times`.
+/// Whether a registration leaves the schedule unchanged. Older releases store it without the last pair, `local_times`.
 macro_rules! same_schedule {
     () => {
         r#"(p.schedule = excluded.schedule
@@ -18,7 +18,7 @@ macro_rules! same_schedule {
 /// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
 /// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
 /// whose claims may still be in flight.
-pub(in crate::store::sqlite) const REGISTER_PROGRESS: &str = concat!(
+pub const REGISTER_PROGRESS: &str = concat!(
     "
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
 SELECT i.value ->> 0, i.value ->> 2, i.value ->> 1,
@@ -53,26 +53,26 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
 
 /// Retires watermarks that must not be reused if an edit is reverted: those of a job that changed between running on
 /// every host and on one, and those of a job that this host no longer serves.
-pub(in crate::store::sqlite) const REGISTER_KIND: &str = "
+pub const REGISTER_KIND: &str = "
 UPDATE job_progress SET digest = ''
 FROM json_each($1) i
 WHERE job = i.value ->> 0 AND digest <> ''
   AND ((target = '') <> (i.value ->> 2 = '') OR target = i.value ->> 2 AND NOT i.value ->> 4)";
 
-pub(in crate::store::sqlite) const REGISTER_DEFINITION: &str = "
+pub const REGISTER_DEFINITION: &str = "
 INSERT INTO job_definitions (job, instance, digest, seen_at)
 SELECT i.value ->> 0, $2, i.value ->> 1, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i WHERE true
 ON CONFLICT (job, instance) DO UPDATE SET digest = excluded.digest, seen_at = excluded.seen_at
 WHERE job_definitions.digest <> excluded.digest";
 
-pub(in crate::store::sqlite) const FORGET_DEFINITIONS: &str = "
+pub const UNREGISTER: &str = "
 DELETE FROM job_definitions
 WHERE instance = $2 AND job NOT IN (SELECT i.value ->> 0 FROM json_each($1) i)
 RETURNING job";
 
 /// Retires the watermark of a removed job that no other daemon defines, so that it counts as new if it returns. Recent
 /// definitions without a host count, because a starting daemon registers its jobs before its first heartbeat.
-pub(in crate::store::sqlite) const FORGET_PROGRESS: &str = "
+pub const RETIRE_PROGRESS: &str = "
 UPDATE job_progress SET digest = ''
 WHERE job = $1 AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
   AND NOT EXISTS (
@@ -83,7 +83,7 @@ WHERE job = $1 AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE i
                h.name IS NOT NULL OR d.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 minute'))))";
 
 /// Each live daemon's digest of the jobs that differ between daemons. Reads only `hosts` if all schedule digests match.
-pub(in crate::store::sqlite) const DISAGREEMENTS: &str = "
+pub const DISAGREEMENTS: &str = "
 WITH live AS MATERIALIZED (
     SELECT instance, name, schedule_digest FROM hosts
     WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
@@ -99,20 +99,20 @@ SELECT o.job, d.digest, l.name
 FROM odd o CROSS JOIN live l LEFT JOIN job_definitions d ON d.job = o.job AND d.instance = l.instance
 ORDER BY o.job, d.digest NULLS LAST, l.name";
 
-pub(in crate::store::sqlite) const PAUSE_LOOK: &str = "
+pub const PAUSE_STATE: &str = "
 SELECT c.now, j.name IS NOT NULL AS known, j.paused_at,
        coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused
 FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1";
 
-pub(in crate::store::sqlite) const PAUSE: &str = "
+pub const PAUSE: &str = "
 UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until = $4, paused_at = $5 WHERE name = $1";
 
 /// Also clears `paused`, so that a backward clock step cannot revive the pause.
-pub(in crate::store::sqlite) const RESUME: &str =
+pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
 /// Closes the waiting runs of a job that is or was paused, except manual triggers that override the pause.
-pub(in crate::store::sqlite) const CLOSE_WAITING: &str = "
+pub const CLOSE_WAITING: &str = "
 UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND NOT EXISTS (
     SELECT 1 FROM requests q WHERE q.id = runs.origin AND q.kind = 'start' AND q.even_if_paused)
@@ -126,14 +126,14 @@ macro_rules! pause_columns {
     };
 }
 
-pub(in crate::store::sqlite) const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
+pub const JOB: &str = concat!(pause_columns!(), "WHERE j.name = $1");
 
-pub(in crate::store::sqlite) const JOB_UNDER_WAY: &str = "
+pub const JOB_ACTIVE_RUNS: &str = "
 SELECT count(*) AS under_way FROM runs
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'";
 
 /// The live daemons that define a job.
-pub(in crate::store::sqlite) const JOB_HOSTS: &str = "
+pub const JOB_HOSTS: &str = "
 SELECT h.name, h.draining,
        EXISTS (SELECT 1 FROM job_progress p WHERE p.job = d.job AND p.target = h.name AND p.digest <> '')
            AS own_triggers
@@ -143,19 +143,19 @@ WHERE d.job = $1 AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM
 ORDER BY h.name";
 
 /// Finds a live daemon with a different definition of a job.
-pub(in crate::store::sqlite) const OTHER_DEFINITION: &str = "
+pub const OTHER_DEFINITION: &str = "
 SELECT h.name FROM job_definitions d JOIN hosts h ON h.instance = d.instance
 WHERE d.job = $1 AND d.digest <> $2
   AND h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                            '-' || (h.stale_after_ms / 1000.0) || ' seconds')
 LIMIT 1";
 
-pub(in crate::store::sqlite) const JOB_NAMES: &str = "
+pub const JOB_NAMES: &str = "
 SELECT j.name AS job FROM jobs j
 WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = j.name AND p.digest <> '') ORDER BY j.name";
 
 /// Jobs that no daemon defines any more. The definitions of a dead daemon do not count once its host has restarted.
-pub(in crate::store::sqlite) const FORMER_JOBS: &str = "
+pub const FORMER_JOBS: &str = "
 WITH had AS MATERIALIZED (
     SELECT DISTINCT d.job FROM job_definitions d JOIN hosts h ON h.instance = d.instance
     WHERE NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
@@ -165,10 +165,10 @@ WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = j.name AND p.digest <> 
   AND NOT EXISTS (SELECT 1 FROM had WHERE had.job = j.name) AND EXISTS (SELECT 1 FROM had)
 ORDER BY j.name";
 
-pub(in crate::store::sqlite) const PAUSED_JOBS: &str =
+pub const PAUSED_JOBS: &str =
     concat!(pause_columns!(), "WHERE j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) ORDER BY j.name");
 
-pub(in crate::store::sqlite) const PROGRESS_JOBS: &str = "
+pub const PROGRESS_JOBS: &str = "
 SELECT p.job, p.target, p.caught_up_through,
        max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through,
        CASE WHEN p.edited_at <= c.now THEN p.edited_at END AS edited_at,
@@ -178,7 +178,7 @@ JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
 JOIN jobs j ON j.name = p.job";
 
 /// Pauses that are active or ended after the job's watermark.
-pub(in crate::store::sqlite) const PROGRESS_PAUSES: &str = "
+pub const PROGRESS_PAUSES: &str = "
 SELECT p.job, p.target, u.paused_from, u.paused_until
 FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
 JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
@@ -186,7 +186,7 @@ JOIN pauses u ON u.job = p.job
  AND (u.paused_until IS NULL OR u.paused_until > p.caught_up_through OR u.paused_until > c.now)
 ORDER BY p.job, p.target, u.paused_from";
 
-pub(in crate::store::sqlite) const PROGRESS_ROWS: &str = "
+pub const PROGRESS_ROWS: &str = "
 SELECT r.job, r.target, r.scheduled_at
 FROM json_each($1) i
 JOIN job_progress p ON p.job = i.value ->> 0 AND p.target = i.value ->> 1
@@ -195,31 +195,31 @@ JOIN runs r ON r.job = p.job AND r.scheduled_at > max(p.caught_up_through, coale
 WHERE r.origin = 'schedule' AND r.target = p.target AND r.attempt = 1
 ORDER BY r.job, r.target, r.scheduled_at";
 
-pub(in crate::store::sqlite) const ROWS_SEEN: &str = "
+pub const ROWS_SEEN: &str = "
 SELECT count(*) AS rows FROM runs
 WHERE job = $1 AND scheduled_at > $3 AND scheduled_at <= $4 AND origin = 'schedule' AND target = $2 AND attempt = 1";
 
 /// Checks whether a job is paused, which forbids catch-up runs.
-pub(in crate::store::sqlite) const CATCH_UP_PAUSED: &str = "
+pub const CATCH_UP_PAUSED: &str = "
 SELECT j.name FROM jobs j CROSS JOIN cronlatch_now_v1 c
 WHERE j.name = $1 AND j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now)";
 
 /// Finds a trigger newer than the planned catch-up run. Rows in the future were written while the clock was wrong.
-pub(in crate::store::sqlite) const NEWER_ROW: &str = "
+pub const NEWER_ROW: &str = "
 SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
 WHERE r.job = $1 AND r.target = $2 AND r.origin = 'schedule' AND r.attempt = 1 AND r.scheduled_at > $3
   AND r.scheduled_at <= c.now
 LIMIT 1";
 
-pub(in crate::store::sqlite) const MOVE_WATERMARK: &str = "
+pub const MOVE_WATERMARK: &str = "
 UPDATE job_progress SET caught_up_through = $4 WHERE job = $1 AND target = $2 AND caught_up_through = $3
 RETURNING job";
 
-pub(in crate::store::sqlite) const TRIGGER_RANGE: &str = "
+pub const TRIGGER_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
 
-pub(in crate::store::sqlite) const LATE_RUN: &str = "
+pub const INSERT_CATCH_UP_RUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, wait_until, resource,
                   start_deadline_ms, start_by, reruns_left)
 SELECT $1, $2, $4, $3, 'catch_up', 'waiting', 'catch_up', c.now,

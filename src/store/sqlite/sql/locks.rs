@@ -1,6 +1,6 @@
-//! Statements that acquire, renew, release and list locks.
+//! Statements for acquiring, renewing, releasing and force-releasing locks.
 
-pub(in crate::store::sqlite) const ACQUIRE_LOOK: &str = "
+pub const LOCK_STATE: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.renewed_at, l.expires_at, l.released_at, r.id AS lock_run,
        c.now
 FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
@@ -8,8 +8,7 @@ LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN
                 AND r.state <> 'waiting'
 WHERE l.resource = $1";
 
-pub(in crate::store::sqlite) const DRAW_TOKEN: &str =
-    "UPDATE fencing_tokens SET last = last + 1 WHERE id = 1 RETURNING last";
+pub const DRAW_TOKEN: &str = "UPDATE fencing_tokens SET last = last + 1 WHERE id = 1 RETURNING last";
 
 /// Acquires a lock that was found to be free. Draws a new token unless the owner keeps its current one (`$3`).
 macro_rules! acquire {
@@ -26,13 +25,13 @@ RETURNING token"
     };
 }
 
-pub(in crate::store::sqlite) const ACQUIRE: &str = acquire!();
+pub const ACQUIRE: &str = acquire!();
 
-pub(in crate::store::sqlite) const ACQUIRE_AND_COMMIT: &str = concat!(acquire!(), "; COMMIT");
+pub const ACQUIRE_AND_COMMIT: &str = concat!(acquire!(), "; COMMIT");
 
 /// Acquires a lock that is new or was released, which is the common case. Returns no row for any other lock. The whole
 /// transaction is sent at once, because each further round trip to the driver's thread delays all writers.
-pub(in crate::store::sqlite) const ACQUIRE_FREE: &str = "
+pub const ACQUIRE_FREE: &str = "
 BEGIN IMMEDIATE;
 UPDATE fencing_tokens SET last = last + 1
 WHERE id = 1 AND NOT EXISTS (SELECT 1 FROM distributed_locks WHERE resource = $1 AND released_at IS NULL)
@@ -46,16 +45,15 @@ SET owner = excluded.owner, token = excluded.token, acquired_at = excluded.acqui
 RETURNING token, acquired_at, expires_at;
 COMMIT";
 
-pub(in crate::store::sqlite) const RENEW: &str = "
+pub const RENEW: &str = "
 UPDATE distributed_locks SET renewed_at = $4, expires_at = $5
 WHERE resource = $1 AND owner = $2 AND ($3 IS NULL OR token = $3) AND released_at IS NULL AND expires_at > $4
 RETURNING expires_at";
 
-pub(in crate::store::sqlite) const RENEW_LOOK: &str =
-    "SELECT owner, token, expires_at, released_at FROM distributed_locks WHERE resource = $1";
+pub const LOCK_OWNER: &str = "SELECT owner, token, expires_at, released_at FROM distributed_locks WHERE resource = $1";
 
 /// Outside a transaction, this statement also takes the write lock before it reads the clock.
-pub(in crate::store::sqlite) const RELEASE: &str = "
+pub const RELEASE: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
 WHERE resource = $1 AND owner = $2 AND ($3 IS NULL OR token = $3) AND released_at IS NULL
@@ -74,8 +72,60 @@ macro_rules! lock_columns {
     };
 }
 
-pub(in crate::store::sqlite) const LOCK: &str =
-    concat!(lock_columns!(), "WHERE l.resource = $1 AND l.expires_at > c.now");
+pub const LOCK: &str = concat!(lock_columns!(), "WHERE l.resource = $1 AND l.expires_at > c.now");
 
-pub(in crate::store::sqlite) const LOCKS: &str =
-    concat!(lock_columns!(), "WHERE l.released_at IS NULL ORDER BY l.resource");
+pub const LOCKS: &str = concat!(lock_columns!(), "WHERE l.released_at IS NULL ORDER BY l.resource");
+
+/// A lock that is held by an owner or a tombstone, with its run.
+pub const LOCK_TO_FORCE: &str = "
+SELECT c.now, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS run, r.job,
+       EXISTS (SELECT 1 FROM forced_releases f WHERE f.token = l.token) AS is_forced
+FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
+LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
+                AND r.state <> 'waiting'
+WHERE l.resource = $1 AND l.released_at IS NULL AND l.expires_at > c.now";
+
+pub const RECORD_FORCED: &str = "
+INSERT INTO forced_releases (token, resource, from_token, owner, run, made_by, made_at, reason)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
+
+/// Replaces the owner with a tombstone. The expiry is kept, so that the previous owner has time to stop.
+pub const FORCE: &str = "UPDATE distributed_locks SET owner = $2, token = $3 WHERE resource = $1";
+
+/// A run has at most one cancellation request, and an earlier one takes precedence.
+pub const FORCE_CANCEL: &str = "
+INSERT INTO requests (id, kind, job, run, made_by, made_at, reason, forced)
+VALUES ($1, 'cancel', $2, $3, $4, $5, $6, true)
+ON CONFLICT DO NOTHING";
+
+/// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
+pub const FORCE_FREE: &str = "
+UPDATE distributed_locks
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1) WHERE resource = $1";
+
+/// Releases the tombstone of a grant whose holder has stopped.
+pub const FREE_FORCED: &str = "
+UPDATE distributed_locks
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+FROM forced_releases f
+WHERE f.resource = $1 AND f.from_token = $2 AND distributed_locks.resource = f.resource
+  AND distributed_locks.token = f.token AND distributed_locks.released_at IS NULL
+RETURNING distributed_locks.id";
+
+/// Who force-released a grant, and why.
+pub const FORCED_REASON: &str = "
+SELECT words AS forced FROM cronlatch_forced_in_words_v1 WHERE resource = $1 AND token = $2";
+
+/// Releases expired tombstones, so that the next grant is not reported as a takeover.
+pub const FREE_EXPIRED_FORCED: &str = "
+UPDATE distributed_locks
+SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
+WHERE released_at IS NULL AND expires_at <= (SELECT now FROM cronlatch_now_v1)
+  AND token IN (SELECT token FROM forced_releases)";
+
+pub const PRUNE_FORCED: &str = "
+DELETE FROM forced_releases WHERE token IN (
+    SELECT f.token FROM forced_releases f
+    WHERE f.made_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+                               '-' || (max($1, 604800000) / 1000.0) || ' seconds')
+    LIMIT 1000)";

@@ -5,16 +5,6 @@
 //! contains their condition verbatim, so `state IN ('waiting', 'claimed', 'running')` appears even next to a narrower
 //! condition.
 
-/// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
-macro_rules! open_starts {
-    () => {
-        "
-SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at
-FROM requests WHERE done_at IS NULL AND kind = 'start'
-ORDER BY coalesce(start_at, made_at), id LIMIT 1000"
-    };
-}
-
 /// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
 macro_rules! drains {
     () => {
@@ -63,14 +53,12 @@ LEFT JOIN cronlatch_forced_in_words_v1 f ON f.resource = h.resource AND f.token 
 }
 
 mod checkup;
-mod drains;
-mod fleet;
-mod forcing;
 mod history;
 mod holds;
+mod hosts;
 mod jobs;
 mod locks;
-mod notices;
+mod notifications;
 mod pruning;
 mod recovery;
 mod reports;
@@ -78,19 +66,15 @@ mod requests;
 mod restores;
 mod runs;
 mod schema;
-mod silences;
-mod starts;
 mod timeline;
 
 pub(super) use checkup::*;
-pub(super) use drains::*;
-pub(super) use fleet::*;
-pub(super) use forcing::*;
 pub(super) use history::*;
 pub(super) use holds::*;
+pub(super) use hosts::*;
 pub(super) use jobs::*;
 pub(super) use locks::*;
-pub(super) use notices::*;
+pub(super) use notifications::*;
 pub(super) use pruning::*;
 pub(super) use recovery::*;
 pub(super) use reports::*;
@@ -98,8 +82,6 @@ pub(super) use requests::*;
 pub(super) use restores::*;
 pub(super) use runs::*;
 pub(super) use schema::*;
-pub(super) use silences::*;
-pub(super) use starts::*;
 pub(super) use timeline::*;
 
 /// Takes the write lock before reading anything.
@@ -115,32 +97,32 @@ mod tests {
     use super::*;
 
     /// Statements that run frequently or under the write lock.
-    const ABOUT_OPEN_RUNS: [&str; 26] = [
-        ACQUIRE_LOOK,
+    const OPEN_RUN_STATEMENTS: [&str; 26] = [
+        LOCK_STATE,
         ANY_WAITING,
-        ASKED_FOR,
+        PENDING_REQUESTS,
         CLOSE_WAITING,
-        FOLLOW,
-        FORCE_LOOK,
+        QUEUE_DOWNSTREAM,
+        LOCK_TO_FORCE,
         HISTORY_OPEN,
-        JOB_UNDER_WAY,
+        JOB_ACTIVE_RUNS,
         LATE_SUCCESS,
         LOCK,
         LOCKS,
         LOCK_USES,
-        LOSE,
+        MARK_LOST,
         OTHER_RUN,
         OVERDUE,
         RECOVERABLE,
-        REPLACE_LOOK,
-        SHIFT_LATE_RUNS,
+        REPLACE_STATE,
+        SHIFT_CATCH_UP_RUNS,
         STOPPING_RUN,
         SUPERSEDE,
-        TAKE_LOOK,
+        TAKE_STATE,
         TIMELINE_BRIEF,
         TIMELINE_LOCKS,
         TIMELINE_USES,
-        UNDER_WAY,
+        ACTIVE_RUNS,
         WAITING,
     ];
 
@@ -156,12 +138,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn open_runs_are_found_without_a_look_at_the_history() {
+    async fn open_run_statements_do_not_scan_the_history() {
         let mut connection = SqliteConnection::connect("sqlite::memory:").await.expect("it needs no file");
         for migration in MIGRATIONS {
             connection.execute(sqlx::raw_sql(migration.sql)).await.expect("the tables can be made");
         }
-        for statement in ABOUT_OPEN_RUNS {
+        for statement in OPEN_RUN_STATEMENTS {
             let plan = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {statement}"));
             let steps = connection.fetch_all(sqlx::raw_sql(plan)).await.expect("it is a statement");
             let steps: Vec<String> = steps.iter().map(|step| step.get("detail")).collect();

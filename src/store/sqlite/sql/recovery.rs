@@ -2,7 +2,7 @@
 
 /// Counts active runs without a live lock, and waiting runs past their deadline. A tombstone counts as live, which
 /// gives a force-released run time to stop. Read-only, because there are almost never any.
-pub(in crate::store::sqlite) const RECOVERABLE: &str = "
+pub const RECOVERABLE: &str = "
 SELECT c.now,
        (SELECT count(*) FROM runs r
         WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state <> 'waiting' AND NOT EXISTS (
@@ -14,7 +14,7 @@ SELECT c.now,
         WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND wait_until <= c.now) AS overdue
 FROM cronlatch_now_v1 c";
 
-pub(in crate::store::sqlite) const LOSE: &str = "
+pub const MARK_LOST: &str = "
 UPDATE runs SET state = 'lost', finished_at = (SELECT now FROM cronlatch_now_v1), expired_at = (
     SELECT l.expires_at FROM distributed_locks l
     WHERE l.resource = runs.resource AND l.released_at IS NULL AND l.token = coalesce(
@@ -38,7 +38,7 @@ RETURNING id, job, scheduled_at, target, origin, attempt, host, resource, token,
 
 /// Queues the next attempt of a lost run if it has reruns left and no cancellation request. A run that was lost during
 /// its retry delay keeps the rest of that delay.
-pub(in crate::store::sqlite) const RERUN: &str = "
+pub const RERUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
 SELECT $2, l.job, l.scheduled_at, l.target, l.origin, l.attempt + 1, 'rerun', 'waiting', 'rerun', l.now, l.rest_of_pause,
@@ -66,7 +66,7 @@ macro_rules! is_at_least_once {
 }
 
 /// See `cronlatch_give_back_v3` in the PostgreSQL migrations.
-pub(in crate::store::sqlite) const OUTLAST_RESTART: &str = concat!(
+pub const EXTEND_FOR_RESTART: &str = concat!(
     "
 UPDATE runs AS r SET wait_until = max(r.start_by, c.until), start_by = max(r.start_by, c.until)
 FROM (SELECT strftime('%Y-%m-%dT%H:%M:%fZ', now, '+7 days') AS until FROM cronlatch_now_v1) c
@@ -75,7 +75,7 @@ WHERE r.id = $1 AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt 
 );
 
 /// See `cronlatch_rerun_drained_v1` in the PostgreSQL migrations.
-pub(in crate::store::sqlite) const RERUN_DRAINED: &str = concat!("
+pub const RERUN_DRAINED: &str = concat!("
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
 SELECT $2, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', c.now,
@@ -85,7 +85,7 @@ WHERE r.id = $1 AND r.reason = 'drained' AND NOT EXISTS (SELECT 1 FROM requests 
   AND ", is_at_least_once!(), "
 ON CONFLICT DO NOTHING");
 
-pub(in crate::store::sqlite) const OVERDUE: &str = "
+pub const OVERDUE: &str = "
 UPDATE runs
 SET state = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'skipped' ELSE 'missed' END,
     reason = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'wait_timed_out' ELSE 'start_deadline' END,
@@ -95,12 +95,3 @@ WHERE id IN (
     WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.wait_until <= c.now
     ORDER BY r.wait_until, r.id LIMIT 100)
 RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason";
-
-/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
-/// previous page, which showed the ranges that end later.
-pub(in crate::store::sqlite) const MISSED: &str = "
-SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
-WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2)
-  AND ($3 IS NULL OR kind = $3)
-  AND ($5 IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
-ORDER BY id DESC LIMIT $4";

@@ -2,7 +2,7 @@
 
 /// Runs created or finished since `$2`, and older ones that are still open. `$1` bounds the creation time of long runs.
 /// The unary `+` keeps the planner from using the creation time index for open runs.
-pub(in crate::store::sqlite) const LOCK_USES: &str = packed_lock_uses!(
+pub const LOCK_USES: &str = packed_lock_uses!(
     lock_use_columns!(),
     "
 WHERE r.created_at >= $1 AND (r.created_at >= $2 OR r.finished_at >= $2)
@@ -15,7 +15,7 @@ WHERE +r.created_at < $2 AND r.state IN ('waiting', 'claimed', 'running')
 );
 
 /// Open holds are included however old they are.
-pub(in crate::store::sqlite) const LOCK_HOLDS: &str = concat!(
+pub const LOCK_HOLDS: &str = concat!(
     hold_columns!(),
     "
 WHERE h.acquired_at >= $1 AND h.ended_at >= $2 AND ($3 IS NULL OR h.resource = $3)
@@ -25,7 +25,7 @@ UNION ALL ",
 WHERE h.ended_at IS NULL AND (e.ended_at IS NULL OR e.ended_at >= $2) AND ($3 IS NULL OR h.resource = $3)"
 );
 
-pub(in crate::store::sqlite) const ATTEMPTS: &str = "
+pub const ATTEMPTS: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
        r.blocked_by, NULL AS output_tail, r.cpu_ms, r.memory_peak_kib, r.instance, r.created_at,
@@ -37,19 +37,19 @@ LEFT JOIN holds h ON r.blocked_by IS NULL AND h.resource = r.held_lock AND h.acq
 WHERE r.job = $1 AND r.scheduled_at >= $2 AND r.scheduled_at < $3
 ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000";
 
-pub(in crate::store::sqlite) const RANGES_AT: &str = "
+pub const RANGES_AT: &str = "
 SELECT job, target, kind, range_from, range_to, count, reason, recorded_at, paused_by, paused_reason
 FROM trigger_ranges WHERE job = $1 AND range_to >= $2 AND range_from <= $2
 ORDER BY id LIMIT 1000";
 
-pub(in crate::store::sqlite) const JOB_STANDING: &str = "
+pub const JOB_STATUS: &str = "
 SELECT coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused, j.paused_by, j.paused_reason,
        j.paused_at, j.paused_until, j.pruned_through, p.target, p.caught_up_through, c.now
 FROM cronlatch_now_v1 c JOIN jobs j ON j.name = $1 LEFT JOIN job_progress p ON p.job = j.name
 ORDER BY p.target";
 
 /// The latest outcome of each job and target, using the trigger index.
-pub(in crate::store::sqlite) const LAST_OUTCOMES: &str = "
+pub const LAST_OUTCOMES: &str = "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
        r.blocked_by, NULL AS output_tail, r.cpu_ms, r.memory_peak_kib
@@ -66,7 +66,7 @@ WHERE p.digest <> '' ORDER BY r.job, r.target";
 
 /// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
 /// every host to running on one has two targets.
-pub(in crate::store::sqlite) const LAST_SUCCESSES: &str = "
+pub const LAST_SUCCESSES: &str = "
 SELECT job, max(succeeded_at) AS succeeded_at FROM (
     SELECT p.job, coalesce((
         SELECT r.finished_at FROM runs r
@@ -77,24 +77,24 @@ SELECT job, max(succeeded_at) AS succeeded_at FROM (
 ) found
 WHERE succeeded_at IS NOT NULL GROUP BY job ORDER BY job";
 
-pub(in crate::store::sqlite) const KNOWN_HOSTS: &str = "
+pub const KNOWN_HOSTS: &str = "
 SELECT instance, name, version, labels, schedule_digest, clock_offset_ms, draining, started_at, seen_at, stale_after_ms
 FROM hosts ORDER BY name, started_at";
 
-pub(in crate::store::sqlite) const OUTAGES_AT: &str = "
+pub const OUTAGES_AT: &str = "
 SELECT host AS name, instance, outage_from, outage_to FROM outages
 WHERE outage_to >= $1 AND outage_from <= $1 ORDER BY host, outage_from LIMIT 1000";
 
-pub(in crate::store::sqlite) const FORGET_OUTAGES: &str = "
+pub const PRUNE_OUTAGES: &str = "
 DELETE FROM outages WHERE outage_to < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-90 days')";
 
-pub(in crate::store::sqlite) const NOTE_OUTAGE: &str = "
+pub const RECORD_OUTAGE: &str = "
 INSERT INTO outages (host, instance, outage_from, outage_to) VALUES ($1, $2, $3, $4)
 ON CONFLICT DO NOTHING";
 
 /// A start deadline counts only time in which a host could claim the run, so waiting runs get back the time that an
 /// outage took. Repeating this, even from another host, changes nothing.
-pub(in crate::store::sqlite) const GIVE_TIME_AGAIN: &str = "
+pub const EXTEND_DEADLINES: &str = "
 UPDATE runs SET wait_until = max(wait_until, w.until), start_by = max(start_by, w.until)
 FROM (
     SELECT id, strftime('%Y-%m-%dT%H:%M:%fZ', since, '+' || (start_deadline_ms / 1000.0) || ' seconds',
@@ -107,6 +107,6 @@ FROM (
 WHERE runs.id = w.id";
 
 /// Up to 1,000 lock names, plus `$1` if that lock exists.
-pub(in crate::store::sqlite) const LOCK_NAMES: &str = "
+pub const LOCK_NAMES: &str = "
 SELECT resource FROM distributed_locks WHERE resource = $1
 UNION SELECT resource FROM (SELECT resource FROM distributed_locks ORDER BY resource LIMIT 1000) AS others";

@@ -1,6 +1,6 @@
 //! Statements that detect and recover from a database restore.
 
-pub(in crate::store::sqlite) const COUNTER: &str = "
+pub const COUNTER: &str = "
 SELECT f.last, h.told, r.noticed, i.identity,
        r.restored_at, CASE WHEN r.held_until > c.now THEN r.held_until END AS held_until
 FROM fencing_tokens f CROSS JOIN cronlatch_now_v1 c
@@ -19,56 +19,56 @@ WHERE r.held_until IS NULL OR r.held_until > c.now ORDER BY r.held_until DESC NU
     };
 }
 
-pub(in crate::store::sqlite) const HELD_UNTIL: &str = held_until!();
+pub const HELD_UNTIL: &str = held_until!();
 
-pub(in crate::store::sqlite) const BEGIN_ACQUIRING: &str = concat!("BEGIN IMMEDIATE;", held_until!());
+pub const BEGIN_ACQUIRING: &str = concat!("BEGIN IMMEDIATE;", held_until!());
 
 /// Records a detected restore once, however many daemons report it.
-pub(in crate::store::sqlite) const NOTE_BEHIND: &str = "
+pub const RECORD_RESTORE_DETECTED: &str = "
 INSERT INTO restores (noticed_at, seen_token)
 SELECT now, $1 FROM cronlatch_now_v1 WHERE (SELECT max(restored_at) FROM restores) IS $2
 ON CONFLICT DO NOTHING";
 
-pub(in crate::store::sqlite) const RESTORE_LOOK: &str = "
+pub const RESTORE_STATE: &str = "
 SELECT c.now, (SELECT max(created_at) FROM runs) AS newest_run,
        (SELECT CAST(max(julianday(expires_at) - julianday(renewed_at)) * 86400000 + 0.5 AS INTEGER)
         FROM distributed_locks WHERE released_at IS NULL) AS longest_ttl_ms
 FROM cronlatch_now_v1 c";
 
 /// The time through which each job's triggers are accounted for.
-pub(in crate::store::sqlite) const RESTORE_PROGRESS: &str = "
+pub const RESTORE_PROGRESS: &str = "
 SELECT p.job, p.target, max(p.caught_up_through, coalesce(j.pruned_through, '')) AS settled_through
 FROM job_progress p JOIN jobs j ON j.name = p.job
 WHERE p.digest <> '' AND max(p.caught_up_through, coalesce(j.pruned_through, '')) < $1
 ORDER BY p.job, p.target";
 
-pub(in crate::store::sqlite) const RESTORE_ROWS: &str = "
+pub const RESTORE_ROWS: &str = "
 SELECT scheduled_at FROM runs
 WHERE job = $1 AND target = $2 AND origin = 'schedule' AND attempt = 1 AND scheduled_at > $3 AND scheduled_at <= $4
 ORDER BY scheduled_at";
 
-pub(in crate::store::sqlite) const RESTORE_RANGE: &str = "
+pub const RESTORE_RANGE: &str = "
 INSERT INTO trigger_ranges (job, target, kind, reason, range_from, range_to, count, recorded_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
 
-pub(in crate::store::sqlite) const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
+pub const RESTORE_WATERMARKS: &str = "UPDATE job_progress SET caught_up_through = $1";
 
 /// Runs that were open in the backup may have finished since. A run with a live lock is kept, because that lock is
 /// being renewed in this database.
-pub(in crate::store::sqlite) const RESTORE_LOSE: &str = "
+pub const RESTORE_MARK_LOST: &str = "
 UPDATE runs SET state = 'lost', reason = 'restored', finished_at = $1
 WHERE state IN ('waiting', 'claimed', 'running') AND NOT EXISTS (
     SELECT 1 FROM distributed_locks l
     WHERE l.resource = runs.resource AND l.token = runs.token AND l.released_at IS NULL AND l.expires_at > $1)
 RETURNING id, job, scheduled_at";
 
-pub(in crate::store::sqlite) const RESTORE_LOCKS: &str = "
+pub const RESTORE_LOCKS: &str = "
 UPDATE distributed_locks SET expires_at = '1970-01-01T00:00:00.000Z', released_at = $1
 WHERE released_at IS NULL AND expires_at <= $1
 RETURNING id";
 
 /// Closes requests that were due, because they may have been carried out since the backup.
-pub(in crate::store::sqlite) const RESTORE_REQUESTS: &str = "
+pub const RESTORE_REQUESTS: &str = "
 UPDATE requests SET done_at = $1, outcome = 'restored'
 WHERE done_at IS NULL AND (
     kind = 'start' AND coalesce(start_at, made_at) <= $1
@@ -76,24 +76,23 @@ WHERE done_at IS NULL AND (
         SELECT 1 FROM runs r WHERE r.id = requests.run AND r.state IN ('waiting', 'claimed', 'running')))
 RETURNING kind";
 
-pub(in crate::store::sqlite) const RESTORE_HOSTS: &str = "
+pub const RESTORE_HOSTS: &str = "
 DELETE FROM hosts
 WHERE NOT seen_at BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', $1, '-' || (stale_after_ms / 1000.0) || ' seconds')
                       AND strftime('%Y-%m-%dT%H:%M:%fZ', $1, '+' || (stale_after_ms / 1000.0) || ' seconds')
 RETURNING instance";
 
-pub(in crate::store::sqlite) const RESTORE_DEFINITIONS: &str =
+pub const RESTORE_DEFINITIONS: &str =
     "DELETE FROM job_definitions WHERE NOT EXISTS (SELECT 1 FROM hosts h WHERE h.instance = job_definitions.instance)";
 
 /// An explicit hold time also shortens earlier holds.
-pub(in crate::store::sqlite) const RESTORE_HOLD: &str = "UPDATE restores SET held_until = $1 WHERE held_until > $1";
+pub const RESTORE_HOLD: &str = "UPDATE restores SET held_until = $1 WHERE held_until > $1";
 
-pub(in crate::store::sqlite) const RESTORE_TOKENS: &str =
-    "UPDATE fencing_tokens SET last = max(last, $1) WHERE id = 1 RETURNING last";
+pub const RESTORE_TOKENS: &str = "UPDATE fencing_tokens SET last = max(last, $1) WHERE id = 1 RETURNING last";
 
-pub(in crate::store::sqlite) const RESTORE_RECORD: &str = "
+pub const RESTORE_RECORD: &str = "
 INSERT INTO restores (restored_at, held_until, token_from, token_to, made_by) VALUES ($1, $2, $3, $4, $5)";
 
-pub(in crate::store::sqlite) const RESTORE_NOTICED: &str = "
+pub const RESTORE_NOTICED: &str = "
 UPDATE restores SET restored_at = $1, held_until = $2, token_from = $3, token_to = $4, made_by = $5
 WHERE restored_at IS NULL RETURNING id";

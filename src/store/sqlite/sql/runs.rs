@@ -1,28 +1,28 @@
 //! Statements that claim, start, finish and retry runs.
 
 /// The job state that a claim checks before it inserts the run.
-pub(in crate::store::sqlite) const CLAIM_JOB: &str = "
+pub const CLAIM_JOB: &str = "
 SELECT c.now, j.pruned_through, p.caught_up_through,
        j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AND NOT EXISTS (
            SELECT 1 FROM requests q WHERE q.id = $3 AND q.kind = 'start' AND q.even_if_paused) AS paused
 FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1
 LEFT JOIN job_progress p ON p.job = j.name AND p.target = $2";
 
-pub(in crate::store::sqlite) const CLAIM: &str = "
+pub const CLAIM: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, start_deadline_ms, start_by, reruns_left)
 VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15)";
 
-pub(in crate::store::sqlite) const CLAIMED: &str = "
+pub const CLAIMED: &str = "
 SELECT id, host, owner, state, reason, wait_until, token FROM runs
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt = $5";
 
 /// Finds an offline run whose result is already recorded.
-pub(in crate::store::sqlite) const ADOPT_LOOK: &str =
+pub const ADOPT_IS_FINISHED: &str =
     "SELECT id FROM runs WHERE id = $1 AND state IN ('succeeded', 'failed', 'cancelled')";
 
 /// Inserts an offline run. Its row may already exist, from a claim whose reply was lost.
-pub(in crate::store::sqlite) const ADOPT: &str = "
+pub const ADOPT: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, started_at, start_deadline_ms, start_by, reruns_left, taken_from)
 SELECT $1, $2, $3, $4, $5, 1 + coalesce(max(attempt), 0), $6, 'running', $7, $8, $9, $10, $11, $12, $7, $7, $13, $14, $15,
@@ -34,23 +34,23 @@ SET state = 'running', host = excluded.host, instance = excluded.instance, owner
     started_at = excluded.started_at, taken_from = excluded.taken_from, reason = NULL, finished_at = NULL,
     wait_until = NULL, blocked_by = NULL, held_by = NULL, held_lock = NULL, held_since = NULL, held_left_ms = NULL";
 
-pub(in crate::store::sqlite) const ADOPT_LOCK: &str =
+pub const ADOPT_LOCK: &str =
     "UPDATE distributed_locks SET acquired_at = min(acquired_at, $3) WHERE resource = $1 AND token = $2";
 
 /// Cancels waiting attempts of the same trigger, which the offline run makes unnecessary.
-pub(in crate::store::sqlite) const ADOPT_ALONE: &str = "
+pub const ADOPT_CANCEL_WAITING: &str = "
 UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE job = $2 AND scheduled_at = $3 AND target = $4 AND origin = $5 AND id <> $1 AND state = 'waiting'";
 
 /// Finds the grant of a repeated claim.
-pub(in crate::store::sqlite) const OWN_LOCK: &str = "
+pub const OWN_LOCK: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now
 FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 
 /// Finds an active run of this job under a different lock, because its `lock` setting changed or differs between hosts.
 /// Includes a force-released run that is still stopping.
-pub(in crate::store::sqlite) const OTHER_RUN: &str = "
+pub const OTHER_RUN: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
 WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
@@ -59,11 +59,11 @@ WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'runnin
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
 LIMIT 1";
 
-pub(in crate::store::sqlite) const IS_HELD: &str = "
+pub const IS_HELD: &str = "
 SELECT 1 FROM cronlatch_now_v1 c CROSS JOIN distributed_locks l WHERE l.resource = $1 AND l.expires_at > c.now";
 
 /// Finds a force-released run of a job that is still stopping.
-pub(in crate::store::sqlite) const STOPPING_RUN: &str = "
+pub const STOPPING_RUN: &str = "
 SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN runs r
 JOIN forced_releases f ON f.resource = r.resource AND f.from_token = r.token
 JOIN distributed_locks l ON l.resource = f.resource AND l.token = f.token
@@ -71,62 +71,61 @@ WHERE r.job = $1 AND r.target = $2 AND r.state IN ('waiting', 'claimed', 'runnin
   AND l.released_at IS NULL AND l.expires_at > c.now
 LIMIT 1";
 
-pub(in crate::store::sqlite) const CLAIM_GRANTED: &str =
-    "UPDATE runs SET token = $2, claimed_at = $3, taken_from = $4 WHERE id = $1";
+pub const CLAIM_GRANTED: &str = "UPDATE runs SET token = $2, claimed_at = $3, taken_from = $4 WHERE id = $1";
 
-pub(in crate::store::sqlite) const ANY_WAITING: &str = "
+pub const ANY_WAITING: &str = "
 SELECT id FROM runs
 WHERE job = $1 AND target = $2 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting'
   AND reason IN ('lock_held', 'replacing')
 LIMIT 1";
 
-pub(in crate::store::sqlite) const CLAIM_SKIPPED: &str = "
+pub const CLAIM_SKIPPED: &str = "
 UPDATE runs SET state = 'skipped', reason = $2, blocked_by = $3, owner = NULL, finished_at = $4,
                 held_by = $5, held_lock = $6, held_since = $7, held_left_ms = $8
 WHERE id = $1";
 
-pub(in crate::store::sqlite) const CLAIM_WAITING: &str = "
+pub const CLAIM_WAITING: &str = "
 UPDATE runs SET state = 'waiting', reason = $2, blocked_by = $3, host = NULL, instance = NULL, owner = NULL,
                 wait_until = $4, held_by = $5, held_lock = $6, held_since = $7, held_left_ms = $8
 WHERE id = $1";
 
 /// Returns a row if the holder is a run of this job, with whether a later trigger supersedes the replacing one.
-pub(in crate::store::sqlite) const REPLACE_LOOK: &str = "
+pub const REPLACE_STATE: &str = "
 SELECT r.scheduled_at > $4
        OR EXISTS (SELECT 1 FROM runs o WHERE o.job = $2 AND o.target = $3
                   AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting' AND o.reason = 'replacing' AND o.scheduled_at > $4) AS superseded
 FROM runs r WHERE r.id = $1 AND r.job = $2 AND r.target = $3";
 
 /// Requests cancellation of the holder, unless a request exists.
-pub(in crate::store::sqlite) const REPLACE: &str = "
+pub const REPLACE: &str = "
 INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
 SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";
 
 /// Skips a job's waiting scheduled runs, and their later attempts, that are older than a replacing trigger. Manual,
 /// downstream and catch-up runs are kept, unless they are themselves waiting to replace a run.
-pub(in crate::store::sqlite) const SUPERSEDE: &str = "
+pub const SUPERSEDE: &str = "
 UPDATE runs
 SET state = 'skipped', reason = 'superseded', blocked_by = $1, finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE job = $2 AND target = $3 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND id <> $1
   AND (reason = 'replacing' AND scheduled_at <= $4 OR trigger = 'schedule' AND scheduled_at < $4
        OR trigger IN ('retry', 'rerun') AND origin = 'schedule' AND scheduled_at < $4)";
 
-pub(in crate::store::sqlite) const UNCLAIMED: &str = "
+pub const UNCLAIMED: &str = "
 SELECT id FROM runs WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt = 1";
 
-pub(in crate::store::sqlite) const START: &str = "
+pub const START: &str = "
 UPDATE runs SET state = 'running', started_at = $4
 WHERE id = $1 AND owner = $2 AND token = $3 AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting'
 RETURNING id";
 
-pub(in crate::store::sqlite) const FINISH_LOOK: &str = "
+pub const FINISH_STATE: &str = "
 SELECT c.now, r.state, r.job, r.target, r.scheduled_at, r.finished_at
 FROM cronlatch_now_v1 c LEFT JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
 /// Keeps the reason and time of a loss that is already recorded. Prefers the reason of a forced release, because the
 /// host may have noticed the lost lock before it learned that reason.
-pub(in crate::store::sqlite) const FINISH: &str = "
+pub const FINISH: &str = "
 UPDATE runs
 SET state = $2, exit_code = $3, signal = $4,
     reason = CASE WHEN state = 'lost' AND $2 = 'lost' THEN reason
@@ -139,7 +138,7 @@ SET state = $2, exit_code = $3, signal = $4,
 WHERE id = $1";
 
 /// Cancels the waiting rerun of a lost run that turned out to have succeeded.
-pub(in crate::store::sqlite) const LATE_SUCCESS: &str = "
+pub const LATE_SUCCESS: &str = "
 UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND reason = 'rerun' AND EXISTS (
     SELECT 1 FROM runs r WHERE r.id = $1 AND r.job = runs.job AND r.scheduled_at = runs.scheduled_at
@@ -147,7 +146,7 @@ WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND reaso
 
 /// Queues a downstream job once, when all its upstream jobs have succeeded for the same scheduled time and target. The
 /// run is skipped if one for an earlier time is still waiting for that target.
-pub(in crate::store::sqlite) const FOLLOW: &str = "
+pub const QUEUE_DOWNSTREAM: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, finished_at,
                   resource, start_deadline_ms, start_by, reruns_left)
 SELECT $2, $3, f.scheduled_at, f.target, f.id, 'after',
@@ -175,30 +174,30 @@ WHERE coalesce(f.pruned_through, '') < f.scheduled_at
 ON CONFLICT DO NOTHING";
 
 /// Finds the downstream run that this success queued.
-pub(in crate::store::sqlite) const FOLLOWED: &str = "
+pub const DOWNSTREAM_RUN: &str = "
 SELECT a.id FROM runs r JOIN runs a
     ON a.job = $2 AND a.scheduled_at = r.scheduled_at AND a.target = r.target AND a.origin = r.id
 WHERE r.id = $1 AND a.trigger = 'after' AND NOT (a.state = 'missed' AND a.reason = 'paused')
   AND NOT (a.state = 'skipped' AND a.reason = 'already_waiting')";
 
-pub(in crate::store::sqlite) const FINISH_JOB: &str = "
+pub const FINISH_JOB: &str = "
 UPDATE jobs
 SET last_run_at = max(coalesce(last_run_at, $2), $2),
     last_success_at = CASE WHEN $3 THEN max(coalesce(last_success_at, $2), $2) ELSE last_success_at END
 WHERE name = $1";
 
-pub(in crate::store::sqlite) const FINISH_LOCK_LOOK: &str = "
+pub const FINISH_LOCK_STATE: &str = "
 SELECT l.expires_at <= c.now AS expired FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3 AND l.released_at IS NULL";
 
 /// Sets the expiry to the epoch, so that a backward clock step cannot revive the lock.
-pub(in crate::store::sqlite) const FREE_LOCK: &str = "
+pub const FREE_LOCK: &str = "
 UPDATE distributed_locks
 SET expires_at = '1970-01-01T00:00:00.000Z', released_at = (SELECT now FROM cronlatch_now_v1)
 WHERE resource = $1 AND token = $2 AND released_at IS NULL";
 
 /// Cancels a run that has a cancellation request, instead of requeuing it.
-pub(in crate::store::sqlite) const GIVE_BACK_CANCELLED: &str = "
+pub const CANCEL_INSTEAD_OF_REQUEUE: &str = "
 UPDATE runs
 SET state = 'cancelled', finished_at = (SELECT now FROM cronlatch_now_v1),
     reason = CASE WHEN q.replaced_by IS NULL THEN 'cancelled' ELSE 'replaced' END
@@ -207,7 +206,7 @@ WHERE runs.id = $1 AND runs.owner = $2 AND runs.token = $3 AND runs.state = 'cla
   AND q.kind = 'cancel'
 RETURNING runs.id";
 
-pub(in crate::store::sqlite) const GIVE_BACK: &str = "
+pub const REQUEUE: &str = "
 UPDATE runs
 SET state = 'waiting', reason = $4, owner = NULL, host = NULL, instance = NULL, token = NULL, claimed_at = NULL,
     wait_until = start_by
@@ -215,7 +214,7 @@ WHERE id = $1 AND owner = $2 AND token = $3 AND state = 'claimed'
 RETURNING id";
 
 /// Reads the run and whether it has a cancellation request, its lock is live and the next attempt already exists.
-pub(in crate::store::sqlite) const RETRY_LOOK: &str = "
+pub const RETRY_STATE: &str = "
 SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
        EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel') AS cancelled,
        EXISTS (SELECT 1 FROM distributed_locks l
@@ -229,7 +228,7 @@ FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = 
 
 /// Inserts the next attempt under the same lease. Its host observes the retry delay, so the start deadline counts from
 /// the end of that delay.
-pub(in crate::store::sqlite) const RETRY: &str = "
+pub const RETRY: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
                   resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries)
 SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $3, host, instance, owner, resource,
@@ -238,7 +237,7 @@ SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $
 FROM runs WHERE id = $1";
 
 /// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target.
-pub(in crate::store::sqlite) const WAITING: &str = "
+pub const WAITING: &str = "
 WITH first AS MATERIALIZED (
     SELECT job, target, min(scheduled_at) AS scheduled_at FROM runs CROSS JOIN cronlatch_now_v1 c
     WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger = 'catch_up'
@@ -254,7 +253,7 @@ WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r
   AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
 ORDER BY +r.id LIMIT 1000";
 
-pub(in crate::store::sqlite) const TAKE_LOOK: &str = "
+pub const TAKE_STATE: &str = "
 SELECT c.now, r.state, r.reason, r.owner, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
        r.not_before > c.now
        OR EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
@@ -268,7 +267,7 @@ SELECT c.now, r.state, r.reason, r.owner, r.token, r.job, r.target, r.scheduled_
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1";
 
 /// Time spent waiting for the lock does not count toward the start deadline.
-pub(in crate::store::sqlite) const TAKE: &str = "
+pub const TAKE: &str = "
 UPDATE runs
 SET state = 'claimed', host = $2, instance = $3, owner = $4, resource = $5, token = $6, claimed_at = $7,
     wait_until = NULL, taken_from = $8,
@@ -278,11 +277,11 @@ SET state = 'claimed', host = $2, instance = $3, owner = $4, resource = $5, toke
 WHERE id = $1 AND state = 'waiting'";
 
 /// Records the host that skipped a waiting run.
-pub(in crate::store::sqlite) const TAKE_SKIPPED: &str = "UPDATE runs SET host = $2, instance = $3 WHERE id = $1";
+pub const TAKE_SKIPPED: &str = "UPDATE runs SET host = $2, instance = $3 WHERE id = $1";
 
 /// Delays the remaining catch-up runs of a plan by as much as this one started late, which preserves their spacing. The
 /// runs of one plan have the same `created_at`.
-pub(in crate::store::sqlite) const SHIFT_LATE_RUNS: &str = "
+pub const SHIFT_CATCH_UP_RUNS: &str = "
 UPDATE runs
 SET not_before = strftime('%Y-%m-%dT%H:%M:%fZ', runs.not_before, '+' || (l.ms / 1000.0) || ' seconds'),
     wait_until = strftime('%Y-%m-%dT%H:%M:%fZ', runs.wait_until, '+' || (l.ms / 1000.0) || ' seconds'),
@@ -299,5 +298,4 @@ WHERE runs.job = l.job AND runs.target = l.target AND runs.state IN ('waiting', 
 RETURNING id";
 
 /// If the run is requeued and claimed again, only the additional delay shifts the following runs.
-pub(in crate::store::sqlite) const LATE_RUN_STARTS: &str =
-    "UPDATE runs SET not_before = max(coalesce(not_before, $2), $2) WHERE id = $1";
+pub const SET_CATCH_UP_START: &str = "UPDATE runs SET not_before = max(coalesce(not_before, $2), $2) WHERE id = $1";

@@ -4,7 +4,7 @@
 //! end of the time window.
 
 /// If the window has more than `$3` runs or holds, the creation time at which reading must stop. Otherwise null.
-pub(in crate::store::sqlite) const TIMELINE_REACH: &str = "
+pub const TIMELINE_REACH: &str = "
 SELECT nullif(max(
     coalesce((SELECT created_at FROM runs WHERE created_at >= $1 AND created_at < $2
               ORDER BY created_at DESC LIMIT 1 OFFSET $3), ''),
@@ -13,7 +13,7 @@ SELECT nullif(max(
 
 /// Runs created or finished in the window, and older ones that are still open. The unary `+` keeps the planner from
 /// using the creation time index for open runs.
-macro_rules! runs_of_the_time {
+macro_rules! runs_in_window {
     ($columns:expr, $condition:expr) => {
         concat!(
             $columns,
@@ -30,7 +30,7 @@ WHERE +r.created_at < $2 AND r.state IN ('waiting', 'claimed', 'running') AND ",
 }
 
 /// The equivalent for holds by commands and API clients.
-macro_rules! holds_of_the_time {
+macro_rules! holds_in_window {
     () => {
         concat!(
             hold_columns!(),
@@ -46,18 +46,18 @@ WHERE h.ended_at IS NULL AND h.acquired_at < $3 AND (e.ended_at IS NULL OR e.end
 
 /// Counts grants and blocked triggers per lock. A trigger counts toward the lock that blocked it, which is not always
 /// its job's lock.
-pub(in crate::store::sqlite) const TIMELINE_LOCKS: &str = concat!(
+pub const TIMELINE_LOCKS: &str = concat!(
     "SELECT lock, count(*) FILTER (WHERE was_held_off) AS held_off, count(*) FILTER (WHERE had_it) AS held,
        count(*) OVER () AS known
 FROM (",
-    runs_of_the_time!(
+    runs_in_window!(
         "SELECT coalesce(r.held_lock, r.resource) AS lock, r.token IS NOT NULL AND r.trigger <> 'retry' AS had_it,
        r.held_since IS NOT NULL AND coalesce(r.claimed_at, r.finished_at, $3) >= $2 AS was_held_off
 FROM runs r",
         "true"
     ),
     " UNION ALL SELECT resource, true, false FROM (",
-    holds_of_the_time!(),
+    holds_in_window!(),
     "))
 WHERE (had_it OR was_held_off) AND ($4 IS NULL OR lock = $4)
 GROUP BY lock ORDER BY held_off DESC, held DESC, lock LIMIT $5"
@@ -80,7 +80,7 @@ macro_rules! is_brief_hold {
 
 /// Aggregates brief runs and holds. `$4` is the locks, `$5` the threshold for brief and `$6` the bucket width, both in
 /// ms.
-pub(in crate::store::sqlite) const TIMELINE_BRIEF: &str = concat!(
+pub const TIMELINE_BRIEF: &str = concat!(
     "SELECT lock, count(*) AS count, min(begun) AS begun, max(ended) AS ended,
        CASE WHEN count(host) = count(*) AND min(host) = max(host) THEN min(host) END AS host,
        CASE WHEN min(what) = max(what) THEN min(what) END AS what, CASE WHEN count(*) = 1 THEN min(run) END AS run,
@@ -106,9 +106,9 @@ GROUP BY lock, CAST((julianday(begun) - julianday($2)) * 86400000 / $6 AS INTEGE
 
 /// The newest runs that are not brief. `$4` is the locks, `$5` the threshold for brief in ms and `$6` the row limit.
 /// Without the unary `+`, SQLite scans the whole history in this order to find the open runs.
-pub(in crate::store::sqlite) const TIMELINE_USES: &str = packed_lock_uses!(
+pub const TIMELINE_USES: &str = packed_lock_uses!(
     "SELECT * FROM (",
-    runs_of_the_time!(
+    runs_in_window!(
         lock_use_columns!(),
         concat!(
             "(r.resource IN (SELECT value FROM json_each($4)) OR r.held_lock IN (SELECT value FROM json_each($4)))
@@ -120,9 +120,9 @@ pub(in crate::store::sqlite) const TIMELINE_USES: &str = packed_lock_uses!(
 );
 
 /// The equivalent for holds by commands and API clients.
-pub(in crate::store::sqlite) const TIMELINE_HOLDS: &str = concat!(
+pub const TIMELINE_HOLDS: &str = concat!(
     "SELECT * FROM (",
-    holds_of_the_time!(),
+    holds_in_window!(),
     ") h
 WHERE h.resource IN (SELECT value FROM json_each($4)) AND NOT ",
     is_brief_hold!(),

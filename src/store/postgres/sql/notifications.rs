@@ -1,4 +1,4 @@
-//! Statements that decide which host sends a failure or recovery notification.
+//! Statements for deciding which host sends a failure, recovery or overdue-job alert.
 
 /// Reads a job's notification state as of one trigger or missed range.
 ///
@@ -6,7 +6,7 @@
 /// within the `recent` window, so that no plan reads the whole table. The window bounds the work for a job that is
 /// skipped repeatedly, and is not read for a success with no recovery notification due. A notification lease that was
 /// written while the clock was wrong is ignored.
-pub(in crate::store::postgres) const STANDING: &str = "
+pub const NOTIFICATION_STATE: &str = "
 WITH told AS (
     SELECT told_through AS through, recovery_due FROM notices
     WHERE job = $1 AND target = $2 AND told_through <= cronlatch_now_v1()
@@ -64,7 +64,7 @@ FROM own LEFT JOIN told ON true LEFT JOIN success ON true LEFT JOIN runs r ON r.
 
 /// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
 /// while the clock was wrong, and is overridden.
-pub(in crate::store::postgres) const START_TELLING: &str = "
+pub const CLAIM_NOTIFICATION: &str = "
 INSERT INTO notices (job, target, teller, telling_until)
 VALUES ($1, $2, $3, cronlatch_now_v1() + $4 * interval '1 millisecond')
 ON CONFLICT (job, target) DO UPDATE SET teller = EXCLUDED.teller, telling_until = EXCLUDED.telling_until
@@ -73,7 +73,7 @@ WHERE (notices.teller IS NULL OR notices.teller = EXCLUDED.teller OR notices.tel
   AND CASE WHEN notices.told_through <= cronlatch_now_v1() THEN notices.told_through END IS NOT DISTINCT FROM $5
 RETURNING teller";
 
-pub(in crate::store::postgres) const STOP_TELLING: &str = "
+pub const RELEASE_NOTIFICATION: &str = "
 UPDATE notices
 SET teller = NULL, telling_until = NULL,
     told_through = CASE WHEN $4::timestamptz IS NULL THEN told_through ELSE least($4, cronlatch_now_v1()) END,
@@ -82,6 +82,49 @@ WHERE job = $1 AND target = $2 AND teller = $3
 RETURNING job";
 
 /// Deletes the notification state of jobs that no longer have a watermark.
-pub(in crate::store::postgres) const FORGET_NOTICES: &str = "
+pub const PRUNE_NOTICES: &str = "
 DELETE FROM notices WHERE NOT EXISTS (
     SELECT FROM job_progress p WHERE p.job = notices.job AND p.target = notices.target)";
+
+/// Checks whether any job has an overdue-job alert.
+pub const ANY_ALERT: &str = "SELECT job FROM silences LIMIT 1";
+
+/// The advisory lock excludes a registration that retires watermarks, which also deletes their `silences` rows.
+pub const WATCH: &str = "
+WITH turn AS MATERIALIZED (
+    SELECT pg_advisory_xact_lock_shared(1668246384, 0)
+), i AS MATERIALIZED (
+    SELECT i.* FROM turn CROSS JOIN unnest($1::text[], $2::text[], $3::bigint[]) AS i (job, target, after_ms)
+), gone AS (
+    DELETE FROM silences s USING i WHERE s.job = i.job AND s.target = i.target AND i.after_ms IS NULL
+)
+INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
+SELECT i.job, i.target, i.after_ms, cronlatch_now_v1()
+FROM i LEFT JOIN silences k ON k.job = i.job AND k.target = i.target
+WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms
+ORDER BY i.job, i.target
+ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
+WHERE s.alert_after_ms <> excluded.alert_after_ms";
+
+pub const ALERT_STATES: &str = "
+SELECT job, target, alert_after_ms, since, last_success, greatest(quiet_ms, 0) AS quiet_ms, is_paused, told_for,
+       is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
+FROM cronlatch_silences_v1 ORDER BY job, target";
+
+/// Takes the notification lease. `told_for` is checked under the row lock, so only one concurrent caller succeeds. An
+/// existing lease that would outlast a new one by more than its duration was written while the clock was wrong, and is
+/// overridden.
+pub const CLAIM_ALERT: &str = "
+UPDATE silences s
+SET teller = $3, telling_until = cronlatch_now_v1() + $4 * interval '1 millisecond'
+FROM cronlatch_silences_v1 v
+WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
+  AND s.told_for IS NOT DISTINCT FROM $6
+  AND (s.teller IS NULL OR s.teller = $3 OR s.telling_until <= cronlatch_now_v1()
+       OR s.telling_until > cronlatch_now_v1() + 2 * $4 * interval '1 millisecond')
+RETURNING s.teller";
+
+pub const RELEASE_ALERT: &str = "
+UPDATE silences SET teller = NULL, telling_until = NULL, told_for = $4
+WHERE job = $1 AND target = $2 AND teller = $3
+RETURNING job";

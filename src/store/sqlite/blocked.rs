@@ -1,29 +1,27 @@
 //! Decides whether a blocked trigger is skipped, waits or replaces the holder. Mirrors `cronlatch_claim_v4`,
 //! `cronlatch_replace_v1` and `cronlatch_supersede_v1` on PostgreSQL.
 
-use std::time::Duration;
-
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::decode::{column, later, text};
-use super::runs::millis;
+use super::encoding::{saturating_add, timestamp};
 use super::transaction::Transaction;
 use super::{Statement, sql};
 use crate::fleet::HostName;
+use crate::store::rows::{column, millis};
 use crate::store::{Became, Claim, Holder, StoreError, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 
 impl Transaction<'_> {
     /// Records the outcome of a claim that was not granted its lock. `held` is `None` after a clock step.
-    pub(super) async fn hold_off(
+    pub(super) async fn record_blocked(
         &mut self,
         claim: &Claim,
         held: Option<&Holder>,
         now: DateTime<Utc>,
     ) -> Result<Became, StoreError> {
         let Some(holder) = held else {
-            let until = later(now.max(claim.trigger.scheduled_at), claim.start_deadline);
+            let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
             return self.wait(claim.run, "clock_stepped", None, until).await;
         };
         match claim.when_held {
@@ -34,26 +32,18 @@ impl Transaction<'_> {
                 if self.optional(any_waiting).await?.is_some() {
                     return self.skip(claim.run, SkipReason::AlreadyWaiting, holder, now).await;
                 }
-                self.wait(claim.run, "lock_held", Some(holder), later(now, wait)).await
+                self.wait(claim.run, "lock_held", Some(holder), saturating_add(now, wait)).await
             }
-            WhenHeld::Replace(wait) => self.replace_or_skip(claim, holder, now, wait).await,
+            WhenHeld::Replace(wait) => {
+                if let Some(reason) = self.replace(claim.run, &claim.trigger, &claim.claimant.host, holder).await? {
+                    return self.skip(claim.run, reason, holder, now).await;
+                }
+                self.supersede(claim.run, &claim.trigger).await?;
+                let until = saturating_add(now, wait);
+                self.wait(claim.run, "replacing", Some(holder), until).await?;
+                Ok(Became::Replacing { until })
+            }
         }
-    }
-
-    async fn replace_or_skip(
-        &mut self,
-        claim: &Claim,
-        holder: &Holder,
-        now: DateTime<Utc>,
-        wait: Duration,
-    ) -> Result<Became, StoreError> {
-        if let Some(reason) = self.replace(claim.run, &claim.trigger, &claim.claimant.host, holder).await? {
-            return self.skip(claim.run, reason, holder, now).await;
-        }
-        self.supersede(claim.run, &claim.trigger).await?;
-        let until = later(now, wait);
-        self.wait(claim.run, "replacing", Some(holder), until).await?;
-        Ok(Became::Replacing { until })
     }
 
     /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. Otherwise returns
@@ -67,31 +57,29 @@ impl Transaction<'_> {
     ) -> Result<Option<SkipReason>, StoreError> {
         let held_by = match holder.run {
             Some(run) => Some(run.to_string()),
-            None => self.stopping_run(trigger).await?,
+            None => {
+                let query = sqlx::query(sql::STOPPING_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str());
+                self.optional(query).await?.map(|row| column(&row, "id")).transpose()?
+            }
         };
         let Some(held_by) = held_by else { return Ok(Some(SkipReason::LockHeld)) };
-        let look = sqlx::query(sql::REPLACE_LOOK)
+        let lookup = sqlx::query(sql::REPLACE_STATE)
             .bind(held_by.clone())
             .bind(trigger.job.as_str())
             .bind(trigger.target.as_str())
-            .bind(text(trigger.scheduled_at));
-        let Some(row) = self.optional(look).await? else { return Ok(Some(SkipReason::LockHeld)) };
+            .bind(timestamp(trigger.scheduled_at));
+        let Some(row) = self.optional(lookup).await? else { return Ok(Some(SkipReason::LockHeld)) };
         if column(&row, "superseded")? {
             return Ok(Some(SkipReason::Superseded));
         }
-        let ask = sqlx::query(sql::REPLACE)
+        let request = sqlx::query(sql::REPLACE)
             .bind(Uuid::now_v7().to_string())
             .bind(trigger.job.as_str())
             .bind(held_by)
             .bind(host.as_str())
             .bind(run.to_string());
-        self.all(ask).await?;
+        self.all(request).await?;
         Ok(None)
-    }
-
-    async fn stopping_run(&mut self, trigger: &Trigger) -> Result<Option<String>, StoreError> {
-        let look = sqlx::query(sql::STOPPING_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str());
-        self.optional(look).await?.map(|row| column(&row, "id")).transpose()
     }
 
     /// Skips the job's waiting runs that are older than the replacing trigger.
@@ -100,9 +88,8 @@ impl Transaction<'_> {
             .bind(run.to_string())
             .bind(trigger.job.as_str())
             .bind(trigger.target.as_str())
-            .bind(text(trigger.scheduled_at));
-        self.all(query).await?;
-        Ok(())
+            .bind(timestamp(trigger.scheduled_at));
+        self.all(query).await.map(drop)
     }
 
     async fn wait(
@@ -116,7 +103,7 @@ impl Transaction<'_> {
             .bind(run.to_string())
             .bind(reason)
             .bind(held.and_then(|holder| holder.run).map(|run| run.to_string()))
-            .bind(text(until));
+            .bind(timestamp(until));
         self.all(bind_holder(query, held)).await?;
         Ok(Became::Waiting { until })
     }
@@ -132,7 +119,7 @@ impl Transaction<'_> {
             .bind(run.to_string())
             .bind(reason.as_str())
             .bind(holder.run.map(|run| run.to_string()))
-            .bind(text(now));
+            .bind(timestamp(now));
         self.all(bind_holder(query, Some(holder))).await?;
         Ok(Became::Skipped(reason))
     }
@@ -143,6 +130,6 @@ fn bind_holder<'q>(query: Statement<'q>, held: Option<&Holder>) -> Statement<'q>
     query
         .bind(held.map(|holder| holder.owner.as_str().to_owned()))
         .bind(held.map(|holder| holder.resource.as_str().to_owned()))
-        .bind(held.map(|holder| text(holder.acquired_at)))
+        .bind(held.map(|holder| timestamp(holder.acquired_at)))
         .bind(held.map(|holder| millis(holder.remaining)))
 }

@@ -1,6 +1,6 @@
-//! Statements for host heartbeats and time zone rules.
+//! Statements for host heartbeats, shared time zone rules and drains.
 
-pub(in crate::store::sqlite) const BEAT: &str = "
+pub const HEARTBEAT: &str = "
 INSERT INTO hosts (instance, name, version, labels, schedule_digest, clock_offset_ms, draining, stale_after_ms,
                    highest_token, tzdata_version, started_at, seen_at, tzdata_seen_at)
 SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, c.now, c.now, c.now FROM cronlatch_now_v1 c WHERE true
@@ -9,23 +9,23 @@ SET version = excluded.version, labels = excluded.labels, schedule_digest = excl
     clock_offset_ms = excluded.clock_offset_ms, draining = excluded.draining, stale_after_ms = excluded.stale_after_ms, highest_token = excluded.highest_token,
     seen_at = excluded.seen_at, tzdata_version = excluded.tzdata_version, tzdata_seen_at = excluded.seen_at";
 
-pub(in crate::store::sqlite) const FORGET_DEAD: &str = "
+pub const PRUNE_HOSTS: &str = "
 DELETE FROM hosts
 WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                          '-' || max(86400, stale_after_ms * 2 / 1000.0) || ' seconds')";
 
-pub(in crate::store::sqlite) const LEAVE: &str = "DELETE FROM hosts WHERE instance = $1";
+pub const DELETE_HOST: &str = "DELETE FROM hosts WHERE instance = $1";
 
-pub(in crate::store::sqlite) const HOSTS: &str = "
+pub const HOSTS: &str = "
 SELECT instance, name, version, labels, schedule_digest, clock_offset_ms, draining, started_at, seen_at, stale_after_ms
 FROM hosts
 WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                          '-' || (stale_after_ms / 1000.0) || ' seconds')
 ORDER BY instance";
 
-pub(in crate::store::sqlite) const NOW: &str = "SELECT now FROM cronlatch_now_v1";
+pub const NOW: &str = "SELECT now FROM cronlatch_now_v1";
 
-pub(in crate::store::sqlite) const HOST_TZDATA: &str = "
+pub const HOST_TZDATA: &str = "
 SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
 FROM hosts h
 WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
@@ -33,18 +33,50 @@ WHERE seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1
    OR tzdata_seen_at IS NOT seen_at AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
 ORDER BY name, instance";
 
-pub(in crate::store::sqlite) const RULES_STAMP: &str = "
+pub const RULES_STAMP: &str = "
 SELECT count(*) AS total, max(effective_from) AS latest, (SELECT now FROM cronlatch_now_v1) AS now FROM time_zone_rules";
 
-pub(in crate::store::sqlite) const RULES: &str = "
+pub const RULES: &str = "
 SELECT zone, revision, version, offsets, schedules, effective_from, switch_from FROM time_zone_rules ORDER BY zone, revision";
 
-pub(in crate::store::sqlite) const ADD_RULES: &str = "
+pub const ADD_RULES: &str = "
 INSERT INTO time_zone_rules (zone, revision, version, offsets, schedules, effective_from, switch_from)
 SELECT $1, $2, $3, $4, $5, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds'),
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds')
 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";
 
-pub(in crate::store::sqlite) const REGISTERED_SCHEDULES: &str =
+pub const REGISTERED_SCHEDULES: &str =
     "SELECT DISTINCT schedule FROM job_progress WHERE schedule IS NOT NULL AND digest <> ''";
+
+/// Updates an existing drain and keeps its start time.
+pub const UPDATE_DRAIN: &str = "
+UPDATE host_drains SET made_by = $2, reason = coalesce($3, reason) WHERE host = $1 AND drained_to IS NULL
+RETURNING drained_from";
+
+pub const DRAIN: &str = "
+INSERT INTO host_drains (host, made_by, reason, drained_from) SELECT $1, $2, $3, now FROM cronlatch_now_v1
+RETURNING drained_from";
+
+pub const PRUNE_DRAINS: &str = "
+DELETE FROM host_drains
+WHERE drained_to < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-90 days')";
+
+pub const IS_DRAINED: &str =
+    "SELECT EXISTS (SELECT 1 FROM host_drains WHERE host = $1 AND drained_to IS NULL) AS is_drained";
+
+pub const UNDRAIN: &str = "
+UPDATE host_drains SET drained_to = max(drained_from, (SELECT now FROM cronlatch_now_v1))
+WHERE host = $1 AND drained_to IS NULL
+RETURNING host AS name, made_by, reason, drained_from, drained_to";
+
+pub const DRAINS: &str = drains!();
+
+pub const DRAINS_AT: &str = "
+SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains
+WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY host, drained_from";
+
+/// Counts active runs per host, using the index of open runs.
+pub const ACTIVE_RUNS: &str = "
+SELECT host AS name, count(*) AS running FROM runs
+WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND host IS NOT NULL GROUP BY host";

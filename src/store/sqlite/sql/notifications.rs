@@ -1,4 +1,4 @@
-//! Statements that decide which host sends a failure or recovery notification.
+//! Statements for deciding which host sends a failure, recovery or overdue-job alert.
 
 /// Reads a job's notification state as of one trigger or missed range.
 ///
@@ -6,7 +6,7 @@
 /// within the `recent` window, so that no plan reads the whole table. The window bounds the work for a job that is
 /// skipped repeatedly, and is not read for a success with no recovery notification due. A notification lease that was
 /// written while the clock was wrong is ignored.
-pub(in crate::store::sqlite) const STANDING: &str = "
+pub const NOTIFICATION_STATE: &str = "
 WITH told AS (
     SELECT told_through AS through, recovery_due FROM notices
     WHERE job = $1 AND target = $2 AND told_through <= (SELECT now FROM cronlatch_now_v1)
@@ -64,7 +64,7 @@ FROM own LEFT JOIN told ON 1 LEFT JOIN success ON 1 LEFT JOIN runs r ON r.id = o
 
 /// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
 /// while the clock was wrong, and is overridden.
-pub(in crate::store::sqlite) const START_TELLING: &str = "
+pub const CLAIM_NOTIFICATION: &str = "
 INSERT INTO notices (job, target, teller, telling_until)
 SELECT $1, $2, $3, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, ($4 / 1000.0) || ' seconds') FROM cronlatch_now_v1 c WHERE 1
 ON CONFLICT (job, target) DO UPDATE SET teller = excluded.teller, telling_until = excluded.telling_until
@@ -74,7 +74,7 @@ WHERE (notices.teller IS NULL OR notices.teller = excluded.teller
   AND CASE WHEN notices.told_through <= (SELECT now FROM cronlatch_now_v1) THEN notices.told_through END IS $5
 RETURNING teller";
 
-pub(in crate::store::sqlite) const STOP_TELLING: &str = "
+pub const RELEASE_NOTIFICATION: &str = "
 UPDATE notices
 SET teller = NULL, telling_until = NULL,
     told_through = CASE WHEN $4 IS NULL THEN told_through ELSE min($4, (SELECT now FROM cronlatch_now_v1)) END,
@@ -83,6 +83,45 @@ WHERE job = $1 AND target = $2 AND teller = $3
 RETURNING job";
 
 /// Deletes the notification state of jobs that no longer have a watermark.
-pub(in crate::store::sqlite) const FORGET_NOTICES: &str = "
+pub const PRUNE_NOTICES: &str = "
 DELETE FROM notices WHERE NOT EXISTS (
     SELECT 1 FROM job_progress p WHERE p.job = notices.job AND p.target = notices.target)";
+
+/// `$1` is a JSON array of `[job, target, alert delay in ms]`.
+pub const WATCH: &str = "
+INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
+SELECT i.value ->> 0, i.value ->> 1, i.value ->> 2, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
+WHERE i.value ->> 2 IS NOT NULL
+ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
+WHERE s.alert_after_ms <> excluded.alert_after_ms";
+
+pub const UNWATCH: &str = "
+DELETE FROM silences WHERE (job, target) IN (
+    SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE i.value ->> 2 IS NULL)";
+
+pub const ALERT_STATES: &str = "
+SELECT job, target, alert_after_ms, since, last_success, max(quiet_ms, 0) AS quiet_ms, is_paused, told_for,
+       is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
+FROM cronlatch_silences_v1 ORDER BY job, target";
+
+/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// while the clock was wrong, and is overridden.
+pub const CLAIM_ALERT: &str = "
+UPDATE silences AS s
+SET teller = $3, telling_until = strftime('%Y-%m-%dT%H:%M:%fZ', c.now, ($4 / 1000.0) || ' seconds')
+FROM cronlatch_silences_v1 v, cronlatch_now_v1 c
+WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
+  AND s.told_for IS $6
+  AND (s.teller IS NULL OR s.teller = $3 OR s.telling_until <= c.now
+       OR s.telling_until > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (2 * $4 / 1000.0) || ' seconds'))
+RETURNING teller";
+
+pub const RELEASE_ALERT: &str = "
+UPDATE silences SET teller = NULL, telling_until = NULL, told_for = $4
+WHERE job = $1 AND target = $2 AND teller = $3
+RETURNING job";
+
+/// Records a success, which ends the job's overdue period.
+pub const RECORD_SUCCESS: &str = "
+UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min($3, (SELECT now FROM cronlatch_now_v1)))
+WHERE job = $1 AND target = $2";

@@ -1,4 +1,4 @@
-//! Statements for host heartbeats and time zone rules.
+//! Statements for host heartbeats, shared time zone rules and drains.
 
 macro_rules! host_columns {
     () => {
@@ -9,7 +9,7 @@ macro_rules! host_columns {
 /// Records a heartbeat. Returns the live hosts, the token counter, the database time and the processing time since the
 /// request arrived (`transaction_timestamp()`). The commit is asynchronous: the next heartbeat replaces a lost one, and
 /// waiting for a flush or a standby would make the clock reading stale.
-pub(in crate::store::postgres) const BEAT: &str = concat!(
+pub const HEARTBEAT: &str = concat!(
     "
 WITH swift AS MATERIALIZED (
     SELECT set_config('synchronous_commit', 'off', true)
@@ -41,28 +41,44 @@ FROM swift CROSS JOIN live CROSS JOIN (",
 ORDER BY live.instance"
 );
 
-pub(in crate::store::postgres) const LEAVE: &str = "DELETE FROM hosts WHERE instance = $1";
+pub const DELETE_HOST: &str = "DELETE FROM hosts WHERE instance = $1";
 
-pub(in crate::store::postgres) const HOSTS: &str = concat!(
+pub const HOSTS: &str = concat!(
     "SELECT ",
     host_columns!(),
     " FROM hosts WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond' ORDER BY instance"
 );
 
-pub(in crate::store::postgres) const HOST_TZDATA: &str = "
+pub const HOST_TZDATA: &str = "
 SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
 FROM hosts h
 WHERE seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
    OR tzdata_seen_at IS DISTINCT FROM seen_at AND NOT EXISTS (SELECT FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
 ORDER BY name COLLATE \"C\", instance";
 
-pub(in crate::store::postgres) const RULES_STAMP: &str =
-    "SELECT total, latest, now FROM cronlatch_zone_rules_stamp_v1()";
+pub const RULES_STAMP: &str = "SELECT total, latest, now FROM cronlatch_zone_rules_stamp_v1()";
 
-pub(in crate::store::postgres) const RULES: &str = "
+pub const RULES: &str = "
 SELECT zone, revision, version, offsets, schedules, effective_from, switch_from FROM time_zone_rules ORDER BY zone, revision";
 
-pub(in crate::store::postgres) const ADD_RULES: &str = "SELECT cronlatch_add_zone_rules_v1($1, $2, $3, $4, $5, $6, $7)";
+pub const ADD_RULES: &str = "SELECT cronlatch_add_zone_rules_v1($1, $2, $3, $4, $5, $6, $7)";
 
-pub(in crate::store::postgres) const REGISTERED_SCHEDULES: &str =
+pub const REGISTERED_SCHEDULES: &str =
     "SELECT DISTINCT schedule FROM job_progress WHERE schedule IS NOT NULL AND digest <> ''";
+
+pub const DRAIN: &str = "SELECT * FROM cronlatch_drain_v1($1, $2, $3)";
+
+pub const UNDRAIN: &str = "
+UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1()) WHERE host = $1 AND drained_to IS NULL
+RETURNING host AS name, made_by, reason, drained_from, drained_to";
+
+pub const DRAINS: &str = drains!();
+
+pub const DRAINS_AT: &str = "
+SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains
+WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY host, drained_from";
+
+/// Counts active runs per host, using the index of open runs.
+pub const ACTIVE_RUNS: &str = "
+SELECT host AS name, count(*) AS running FROM runs
+WHERE state IN ('claimed', 'running') AND host IS NOT NULL GROUP BY host";

@@ -1,0 +1,80 @@
+//! Decodes hosts, drains, outages, time zone rules and the schema version.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use super::{Row, column};
+use crate::fleet::HostRow;
+use crate::store::fleet::labels;
+use crate::store::schema::SchemaRow;
+use crate::store::{HostDrain, HostTzdata, Outage, RulesRow, RulesStamp, StoreError, StoredRules};
+
+pub fn host(row: &impl Row) -> Result<HostRow, StoreError> {
+    Ok(HostRow {
+        instance: column(row, "instance")?,
+        name: column(row, "name")?,
+        version: column(row, "version")?,
+        labels: labels(row.text("labels")?),
+        schedule_digest: column(row, "schedule_digest")?,
+        clock_offset_ms: column(row, "clock_offset_ms")?,
+        draining: column(row, "draining")?,
+        started_at: column(row, "started_at")?,
+        seen_at: column(row, "seen_at")?,
+        stale_after: column(row, "stale_after_ms")?,
+    })
+}
+
+pub fn host_drain(row: &impl Row) -> Result<HostDrain, StoreError> {
+    Ok(HostDrain {
+        host: column(row, "name")?,
+        by: column(row, "made_by")?,
+        reason: column(row, "reason")?,
+        from: column(row, "drained_from")?,
+        to: column(row, "drained_to")?,
+    })
+}
+
+pub fn outage(row: &impl Row) -> Result<Outage, StoreError> {
+    Ok(Outage {
+        host: column(row, "name")?,
+        instance: column(row, "instance")?,
+        from: column(row, "outage_from")?,
+        to: column(row, "outage_to")?,
+    })
+}
+
+pub fn host_tzdata(row: &impl Row) -> Result<HostTzdata, StoreError> {
+    Ok(HostTzdata {
+        instance: column(row, "instance")?,
+        name: column(row, "name")?,
+        version: column(row, "tzdata_version")?,
+        stale_after: Duration::from_millis(row.bigint("stale_after_ms")?.unsigned_abs()),
+    })
+}
+
+pub fn rules_stamp(row: &impl Row) -> Result<(RulesStamp, DateTime<Utc>), StoreError> {
+    Ok((RulesStamp { rows: column(row, "total")?, latest: column(row, "latest")? }, column(row, "now")?))
+}
+
+pub fn stored_rules(row: &impl Row) -> Result<StoredRules, StoreError> {
+    Ok(StoredRules {
+        row: RulesRow {
+            zone: column(row, "zone")?,
+            revision: column(row, "revision")?,
+            version: column(row, "version")?,
+            offsets: column(row, "offsets")?,
+            schedules: column(row, "schedules")?,
+        },
+        effective_from: column(row, "effective_from")?,
+        switch_from: column(row, "switch_from")?,
+    })
+}
+
+pub fn schema_row(row: &impl Row) -> Result<SchemaRow, StoreError> {
+    Ok(SchemaRow {
+        version: column(row, "version")?,
+        min_reader: column(row, "min_reader")?,
+        cluster: column(row, "cluster")?,
+    })
+}

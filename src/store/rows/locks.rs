@@ -1,0 +1,110 @@
+//! Decodes locks, holds and the fencing token counter.
+
+use super::{Row, between, column};
+use crate::lock::FencingToken;
+use crate::store::reports::held_by;
+use crate::store::{
+    BriefHolds, Counter, HeldBy, HoldRow, Holder, Holding, LockCount, LockRow, Released, StoreError, starts,
+};
+
+pub fn holder(row: &impl Row) -> Result<Holder, StoreError> {
+    let now = column(row, "now")?;
+    let acquired_at = column(row, "acquired_at")?;
+    let expires_at = column(row, "expires_at")?;
+    Ok(Holder {
+        resource: column(row, "resource")?,
+        owner: column(row, "owner")?,
+        token: column(row, "token")?,
+        acquired_at,
+        expires_at,
+        held: between(acquired_at, now),
+        remaining: between(now, expires_at),
+        run: column(row, "lock_run")?,
+    })
+}
+
+pub fn lock_row(row: &impl Row) -> Result<LockRow, StoreError> {
+    Ok(LockRow {
+        holder: holder(row)?,
+        renewed_at: column(row, "renewed_at")?,
+        released_at: column(row, "released_at")?,
+    })
+}
+
+/// Explains a release that freed nothing, given the lock's live row if there is one.
+pub fn release_refusal(lock: Option<LockRow>) -> Released {
+    lock.map_or(Released::NotFound, |lock| Released::Forbidden(lock.holder))
+}
+
+pub fn counter(row: &impl Row) -> Result<Counter, StoreError> {
+    Ok(Counter {
+        identity: column(row, "identity")?,
+        last: column(row, "last")?,
+        told: column(row, "told")?,
+        noticed: column(row, "noticed")?,
+        restored_at: column(row, "restored_at")?,
+        held_until: column(row, "held_until")?,
+    })
+}
+
+pub fn open_hold(row: &impl Row) -> Result<(FencingToken, Holding), StoreError> {
+    let (user, command, pid) = (column(row, "made_by")?, column(row, "command")?, column(row, "pid")?);
+    Ok((column(row, "token")?, Holding { host: column(row, "name")?, user, command, pid }))
+}
+
+pub fn hold(row: &impl Row) -> Result<HoldRow, StoreError> {
+    Ok(HoldRow {
+        resource: column(row, "resource")?,
+        owner: column(row, "owner")?,
+        token: column(row, "token")?,
+        acquired_at: column(row, "acquired_at")?,
+        ended_at: column(row, "ended_at")?,
+        ending: column(row, "ending")?,
+        forced: column(row, "forced")?,
+        holding: holding(row)?,
+    })
+}
+
+/// Decodes the command that held a lock, if any.
+pub fn holding(row: &impl Row) -> Result<Option<Holding>, StoreError> {
+    let Some(host) = starts::host(column(row, "hold_host")?)? else { return Ok(None) };
+    Ok(Some(Holding {
+        host,
+        user: column(row, "hold_user")?,
+        command: column(row, "hold_command")?,
+        pid: column(row, "hold_pid")?,
+    }))
+}
+
+/// Decodes the holder that blocked a run, if any.
+pub fn blocker(row: &impl Row) -> Result<Option<HeldBy>, StoreError> {
+    let held = HeldBy {
+        run: column(row, "blocked_by")?,
+        job: column(row, "held_job")?,
+        host: column(row, "held_host")?,
+        resource: column(row, "held_lock")?,
+        since: column(row, "held_since")?,
+        left: None,
+        holding: None,
+        forced_by: None,
+    };
+    let owner: Option<String> = column(row, "held_by")?;
+    Ok(held_by(held, owner.as_deref(), column(row, "held_left_ms")?))
+}
+
+pub fn lock_count(row: &impl Row) -> Result<LockCount, StoreError> {
+    Ok(LockCount { lock: column(row, "lock")?, held_off: column(row, "held_off")?, held: column(row, "held")? })
+}
+
+pub fn brief_holds(row: &impl Row) -> Result<BriefHolds, StoreError> {
+    Ok(BriefHolds {
+        lock: column(row, "lock")?,
+        count: column(row, "count")?,
+        host: column(row, "host")?,
+        what: column(row, "what")?,
+        run: column(row, "run")?,
+        from: column(row, "begun")?,
+        to: column(row, "ended")?,
+        held: column(row, "held_ms")?,
+    })
+}

@@ -1,0 +1,172 @@
+//! Decodes runs, ranges of triggers without runs, and operator requests.
+
+use super::{Row, between, blocker, column, holding, host_drain, invalid};
+use crate::store::requests::{Kind, add, asked};
+use crate::store::{
+    AskedFor, Attempt, HeldBy, LostRun, MissedRow, OpenCancel, OpenStart, OverdueRun, RangeAt, RunRow, StartedBy,
+    StoreError, WaitingRun, starts,
+};
+use crate::trigger::{Particulars, Trigger};
+
+pub fn trigger(row: &impl Row) -> Result<Trigger, StoreError> {
+    Ok(Trigger {
+        job: column(row, "job")?,
+        scheduled_at: column(row, "scheduled_at")?,
+        target: column(row, "target")?,
+        origin: column(row, "origin")?,
+    })
+}
+
+pub fn attempt_number(row: &impl Row) -> Result<u32, StoreError> {
+    u32::try_from(row.integer("attempt")?).map_err(|error| invalid("attempt", error))
+}
+
+pub fn run_row(row: &impl Row) -> Result<RunRow, StoreError> {
+    Ok(RunRow {
+        run: column(row, "id")?,
+        job: column(row, "job")?,
+        scheduled_at: column(row, "scheduled_at")?,
+        target: column(row, "target")?,
+        origin: column(row, "origin")?,
+        attempt: attempt_number(row)?,
+        kind: column(row, "trigger")?,
+        state: column(row, "state")?,
+        host: column(row, "host")?,
+        resource: column(row, "resource")?,
+        token: column(row, "token")?,
+        claimed_at: column(row, "claimed_at")?,
+        started_at: column(row, "started_at")?,
+        finished_at: column(row, "finished_at")?,
+        wait_until: column(row, "wait_until")?,
+        not_before: column(row, "not_before")?,
+        exit_code: column(row, "exit_code")?,
+        signal: column(row, "signal")?,
+        reason: column(row, "reason")?,
+        blocked_by: column(row, "blocked_by")?,
+        output_tail: column(row, "output_tail")?,
+        cpu: column(row, "cpu_ms")?,
+        memory_peak_kib: column::<Option<i64>>(row, "memory_peak_kib")?.and_then(|kib| u64::try_from(kib).ok()),
+    })
+}
+
+pub fn waiting_run(row: &impl Row) -> Result<WaitingRun, StoreError> {
+    Ok(WaitingRun {
+        run: column(row, "id")?,
+        trigger: trigger(row)?,
+        attempt: attempt_number(row)?,
+        kind: column(row, "trigger")?,
+        since: column(row, "created_at")?,
+        wait_until: column(row, "wait_until")?,
+        particulars: particulars(row)?,
+        retries: u32::try_from(row.integer("retries")?).unwrap_or_default(),
+    })
+}
+
+pub fn lost_run(row: &impl Row) -> Result<LostRun, StoreError> {
+    Ok(LostRun {
+        run: column(row, "id")?,
+        trigger: trigger(row)?,
+        attempt: attempt_number(row)?,
+        host: column::<Option<String>>(row, "host")?.unwrap_or_default(),
+        resource: column(row, "resource")?,
+        token: column(row, "token")?,
+        reason: column(row, "reason")?,
+        is_forced: column(row, "forced")?,
+        held: between(column(row, "claimed_at")?, column(row, "finished_at")?),
+        rerun: None,
+    })
+}
+
+pub fn overdue_run(row: &impl Row) -> Result<OverdueRun, StoreError> {
+    Ok(OverdueRun {
+        run: column(row, "id")?,
+        trigger: trigger(row)?,
+        attempt: attempt_number(row)?,
+        resource: column(row, "resource")?,
+        state: column(row, "state")?,
+        reason: column(row, "reason")?,
+    })
+}
+
+pub fn attempt(row: &impl Row) -> Result<Attempt, StoreError> {
+    Ok(Attempt {
+        row: run_row(row)?,
+        instance: column(row, "instance")?,
+        created_at: column(row, "created_at")?,
+        held: blocker(row)?.map(|held| Ok::<_, StoreError>(HeldBy { holding: holding(row)?, ..held })).transpose()?,
+    })
+}
+
+pub fn missed_row(row: &impl Row) -> Result<MissedRow, StoreError> {
+    Ok(MissedRow {
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        kind: column(row, "kind")?,
+        from: column(row, "range_from")?,
+        to: column(row, "range_to")?,
+        count: column(row, "count")?,
+        reason: column(row, "reason")?,
+        recorded_at: column(row, "recorded_at")?,
+    })
+}
+
+pub fn range_at(row: &impl Row) -> Result<RangeAt, StoreError> {
+    Ok(RangeAt {
+        range: missed_row(row)?,
+        paused_by: column(row, "paused_by")?,
+        paused_reason: column(row, "paused_reason")?,
+    })
+}
+
+/// Decodes the rows of `PENDING_REQUESTS`, skipping unreadable requests.
+pub fn pending_requests(rows: &[impl Row]) -> Result<AskedFor, StoreError> {
+    let mut pending = AskedFor::default();
+    for row in rows {
+        match column::<Kind>(row, "what")? {
+            Kind::Cancel => add(&mut pending.cancels, open_cancel(row)),
+            Kind::Start => add(&mut pending.starts, open_start(row)),
+            Kind::Drain => add(&mut pending.drains, host_drain(row)),
+            Kind::Waiting => pending.runs_wait = true,
+            Kind::Stuck => pending.runs_are_stuck = true,
+        }
+    }
+    Ok(pending)
+}
+
+pub fn open_cancel(row: &impl Row) -> Result<OpenCancel, StoreError> {
+    Ok(OpenCancel {
+        request: column(row, "id")?,
+        run: column(row, "run")?,
+        asked: asked(
+            column(row, "made_by")?,
+            column(row, "reason")?,
+            column(row, "replaced_by")?,
+            column(row, "forced")?,
+        ),
+    })
+}
+
+pub fn open_start(row: &impl Row) -> Result<OpenStart, StoreError> {
+    let StartedBy { by, reason, particulars } = started_by(row)?;
+    Ok(OpenStart {
+        request: column(row, "id")?,
+        job: column(row, "job")?,
+        host: starts::host(column(row, "host")?)?,
+        made_at: column(row, "made_at")?,
+        at: column(row, "at")?,
+        by,
+        reason,
+        particulars,
+    })
+}
+
+pub fn started_by(row: &impl Row) -> Result<StartedBy, StoreError> {
+    let by: Option<String> = column(row, "made_by")?;
+    Ok(StartedBy { by: by.unwrap_or_default(), reason: column(row, "reason")?, particulars: particulars(row)? })
+}
+
+/// Decodes the details of a manual trigger. The columns are null for other triggers.
+fn particulars(row: &impl Row) -> Result<Particulars, StoreError> {
+    let parameters = column::<Option<String>>(row, "parameters")?;
+    starts::particulars(parameters.as_deref(), column(row, "rerun_of")?, column(row, "rerun_at")?)
+}
