@@ -1,46 +1,32 @@
-//! Floor 6½: the daemon's door for programs and for people: locks over HTTP, metrics, whether it lives, and pages.
+//! The daemon's HTTP server: a lock API, Prometheus metrics, health checks and a web UI.
 //!
-//! | file | does |
-//! |---|---|
-//! | `server` | listens, serves connections, stops gracefully |
-//! | `app` | which paths there are, and the layers that every request passes |
-//! | `access` | who may do what: tokens, the socket's peer, the `Host` header |
-//! | `locks`, `words` | the lock contract; what it asks and answers |
-//! | `health` | for service managers and load balancers |
-//! | `metrics` | for Prometheus, with what the tables say of the cluster's jobs |
-//! | `page` | pages for people |
-//! | `openapi` | the description of all of it, made from the code |
-//! | `answering` | what each request passes besides its path |
-//! | `body`, `problem` | what comes in and what goes out when it can't be served (RFC 9457) |
+//! [`Server`] accepts connections and passes each request through shared middleware to one of two independent modules:
+//! `api` serves programs and `ui` serves browsers. Both use [`Access`] for authentication and report errors as RFC 9457
+//! problem details. [`App`] supplies their state.
 //!
-//! Requests have connections to the database of their own, so that none delays a heartbeat. What is not answered within
-//! [`REQUEST_TIMEOUT`], or comes while too many are under way, is refused as 503 and may be tried again.
+//! Requests use a separate database connection pool, so they cannot delay heartbeats. A request that exceeds
+//! [`REQUEST_TIMEOUT`] or the concurrency limit receives a 503 response and can be retried.
 //!
-//! What it does *not* promise: that a lock was not granted to a request whose answer never came. Asking again under the
-//! same owner says it.
+//! A request that received no response may still have acquired its lock. Repeat it with the same owner to find out.
 
-mod access;
-mod answering;
+mod api;
 mod app;
+mod auth;
 mod body;
-mod health;
-mod locks;
-mod metrics;
-mod openapi;
-mod page;
+mod compat;
+mod middleware;
 mod problem;
+mod router;
 mod server;
-mod words;
+mod ui;
 
-use std::time::Duration;
-
-pub use access::Access;
+pub use api::locks::validate_lock_body;
+pub use api::metrics_cache::MetricsCache;
+pub use api::state::Readiness;
 pub use app::App;
-pub use health::Readiness;
-pub use locks::refusals;
-pub use metrics::Tables;
-pub use page::Pages;
-pub use server::{BindError, End, LeftOpen, Server};
-
-/// How long a request may take, from its last byte.
-pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+pub use auth::Access;
+#[doc(hidden)]
+pub use compat::*;
+pub use router::REQUEST_TIMEOUT;
+pub use server::{BindError, HandoverSocket, Server, ServerStopReason};
+pub use ui::state::PageData;

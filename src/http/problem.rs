@@ -1,3 +1,5 @@
+//! Error responses.
+
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -6,13 +8,10 @@ use utoipa::ToSchema;
 
 use crate::store::StoreError;
 
-/// The detail of a response to a request whose handler panicked.
-pub(super) const INTERNAL_ERROR: &str = "An internal error occurred. This is a bug; see the daemon's log.";
-
 /// Advice for a request that failed after it may have been committed.
-pub(super) const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner.";
+pub const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner.";
 
-/// Why a request was not served, as RFC 9457 has it.
+/// An error response, sent as RFC 9457 problem details.
 #[derive(Debug)]
 pub struct Problem {
     status: StatusCode,
@@ -36,33 +35,42 @@ pub struct ProblemBody {
     detail: String,
 }
 
-/// Its `detail`, in the extensions of the answer: for whoever makes a page of it.
+/// A response extension that carries the problem's `detail`, so that the web UI can render it as a page.
 #[derive(Clone, Debug)]
-pub struct Detail(pub String);
+pub struct ProblemDetail(pub String);
 
 impl Problem {
-    /// One of this status.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         Self { status, detail: detail.into(), header: None }
     }
 
-    /// What was sent can be read, and means nothing that can be done.
     pub fn unprocessable(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, detail)
     }
 
-    /// Not allowed, with or without a token.
+    pub fn not_found(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, detail)
+    }
+
+    pub fn unknown_path() -> Self {
+        Self::not_found("This path does not exist. See `/openapi.json` for the API paths.")
+    }
+
+    /// The response to a panic.
+    pub fn internal() -> Self {
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "An internal error occurred. This is a bug; see the daemon's log.")
+    }
+
     pub fn forbidden(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, detail)
     }
 
-    /// A token is missing or wrong.
     pub fn unauthorized(detail: impl Into<String>) -> Self {
         let header = (WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"cronlatch\""));
         Self { header: Some(header), ..Self::new(StatusCode::UNAUTHORIZED, detail) }
     }
 
-    /// Not now; worth another try in a second.
+    /// A 503 response that asks the client to retry in one second.
     pub fn unavailable(detail: impl Into<String>) -> Self {
         let header = (RETRY_AFTER, HeaderValue::from_static("1"));
         Self { header: Some(header), ..Self::new(StatusCode::SERVICE_UNAVAILABLE, detail) }
@@ -86,10 +94,10 @@ impl IntoResponse for Problem {
             status: self.status.as_u16(),
             detail: self.detail.clone(),
         };
-        // Texts and a number: it can't fail.
+        // Serializing strings and a number cannot fail.
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let mut response = (self.status, [(CONTENT_TYPE, "application/problem+json")], body).into_response();
-        response.extensions_mut().insert(Detail(self.detail));
+        response.extensions_mut().insert(ProblemDetail(self.detail));
         if let Some((name, value)) = self.header {
             response.headers_mut().insert(name, value);
         }
@@ -97,16 +105,11 @@ impl IntoResponse for Problem {
     }
 }
 
-/// A path that is not there.
-pub async fn no_such_path() -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, "This path does not exist. See `/openapi.json` for the API paths.")
-}
-
-/// A method that this path doesn't have; which it has is said in `Allow`, and that is all that `OPTIONS` asks for.
-pub async fn no_such_method(method: Method) -> Response {
+/// Responds to an unsupported method. The router adds the `Allow` header, which is all that `OPTIONS` needs.
+pub async fn method_not_allowed(method: Method) -> Response {
     if method == Method::OPTIONS {
         return StatusCode::NO_CONTENT.into_response();
     }
-    let said = "This method is not allowed for this path. The Allow header lists the supported methods.";
-    Problem::new(StatusCode::METHOD_NOT_ALLOWED, said).into_response()
+    let detail = "This method is not allowed for this path. The Allow header lists the supported methods.";
+    Problem::new(StatusCode::METHOD_NOT_ALLOWED, detail).into_response()
 }

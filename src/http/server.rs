@@ -1,3 +1,5 @@
+//! Binds the listening socket, serves connections and shuts down gracefully.
+
 use std::convert::Infallible;
 use std::io;
 use std::net::TcpListener as StdTcpListener;
@@ -20,53 +22,53 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::TaskTracker;
 use tower::ServiceBuilder;
 
-use super::access::{Access, Peer};
-use super::answering::allow_options;
 use super::app::App;
+use super::auth::{Access, Peer};
+use super::middleware::allow_options;
+use super::router::build_router;
 use crate::config::{HttpSettings, Listen};
 use crate::events;
 
-/// How many connections are open at once; more wait in the system's queue.
-const CONNECTIONS: usize = 512;
+/// Further connections wait in the kernel's listen queue.
+const MAX_CONNECTIONS: usize = 512;
 
-/// How long a connection may take to say what it wants, and rest between two requests.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time allowed for sending the request headers, which also limits idle time between requests.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long requests may go on when the daemon stops.
-const FAREWELL: Duration = Duration::from_secs(2);
+/// How long active requests can continue when the daemon stops.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
 
-/// The same when it becomes its next version: no lease is renewed meanwhile.
-const SHORT_FAREWELL: Duration = Duration::from_millis(200);
+/// The same during an upgrade. It is short because no lease is renewed in the meantime.
+const UPGRADE_GRACE: Duration = Duration::from_millis(200);
 
-/// The pause after a connection that could not be taken: no descriptor is left, for one.
-const AFTER_FAILURE: Duration = Duration::from_millis(100);
+/// The delay after a failed `accept`, for example when file descriptors are exhausted.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Why nothing can be listened on.
+/// An error from [`Server::bind`].
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
-    /// The address.
+    /// The address cannot be bound.
     #[error("cannot listen on http.listen = {address:?}: {source}{remedy}")]
     Address {
-        /// As the configuration has it.
+        /// The configured address.
         address: String,
-        /// What the system says.
+        /// The operating system error.
         source: io::Error,
-        /// What to do about it, behind a semicolon.
+        /// A suggested fix that starts with a semicolon, or an empty string.
         remedy: &'static str,
     },
-    /// The tokens or the writers.
+    /// The token file or `http.writers` is invalid.
     #[error("{0}")]
     Access(String),
 }
 
-/// A socket that listens, and whom it lets in.
+/// A listening socket and its access policy.
 #[derive(Debug)]
 pub struct Server {
     listener: Listener,
     access: Arc<Access>,
-    /// As the configuration has it.
     listen: String,
-    /// As it is, where any free port was asked for.
+    /// The bound address, which differs from `listen` if that specifies port 0.
     address: String,
     file: Option<SocketFile>,
 }
@@ -77,32 +79,32 @@ enum Listener {
     Unix(UnixListener),
 }
 
-/// Why nobody is served any more.
+/// Why the server stops serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
-    /// The daemon stops.
+pub enum ServerStopReason {
+    /// The daemon is shutting down.
     Stop,
-    /// It becomes its next version, for which whoever connects meanwhile waits.
+    /// The daemon is upgrading. The socket stays open, and new connections wait for the next version.
     Depart,
 }
 
-/// A socket that goes on listening while nobody serves.
+/// A listening socket that stays open across an upgrade.
 #[derive(Debug)]
-pub struct LeftOpen {
-    /// Where, as the configuration has it.
+pub struct HandoverSocket {
+    /// The configured address.
     pub listen: String,
-    /// It.
+    /// The socket's file descriptor.
     pub socket: OwnedFd,
 }
 
-impl LeftOpen {
-    /// Closes it, and removes its name.
+impl HandoverSocket {
+    /// Closes the socket and, for a Unix socket, removes its file.
     pub fn close(self) {
         drop(self.listen.strip_prefix("unix:").map(|path| SocketFile(path.into())));
     }
 
-    /// It, if that is where to listen now; else it is closed.
-    fn if_at(self, listen: &str) -> Option<Self> {
+    /// Returns the socket if it is for the address `listen`, and closes it otherwise.
+    fn reuse_for(self, listen: &str) -> Option<Self> {
         if self.listen == listen {
             return Some(self);
         }
@@ -111,33 +113,32 @@ impl LeftOpen {
     }
 }
 
-/// Removed when it is dropped.
+/// The path of a Unix socket, removed on drop.
 #[derive(Debug)]
 struct SocketFile(PathBuf);
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        // It may be gone already.
+        // The file may already have been removed.
         std::fs::remove_file(&self.0).ok();
     }
 }
 
 impl Server {
-    /// Listens, inside a runtime. Whoever connects waits until [`Self::serve`]. What the version before has left is taken
-    /// over if it is the socket that the settings ask for, and closed else.
+    /// Starts listening. Connections wait until [`Self::serve`] is called. Must be called within a tokio runtime.
     ///
-    /// # Errors
-    /// [`BindError`] names the place and the remedy.
-    pub fn bind(settings: &HttpSettings, left: Option<LeftOpen>) -> Result<Self, BindError> {
-        let listen = shown(&settings.listen);
-        let left = left.and_then(|left| left.if_at(&listen));
+    /// A socket `inherited` from the previous version is reused if it is for the configured address, and closed
+    /// otherwise.
+    pub fn bind(settings: &HttpSettings, inherited: Option<HandoverSocket>) -> Result<Self, BindError> {
+        let listen = format_address(&settings.listen);
+        let inherited = inherited.and_then(|inherited| inherited.reuse_for(&listen));
         let access = Arc::new(Access::new(settings).map_err(BindError::Access)?);
-        let bound = match (&settings.listen, left) {
-            (Listen::Tcp(_), Some(left)) => serve_tcp(left.socket.into()),
-            (Listen::Unix(path), Some(left)) => serve_unix(left.socket.into(), path),
-            // The standard library sets SO_REUSEADDR, so that a restart needn't wait for old connections.
-            (Listen::Tcp(address), None) => StdTcpListener::bind(address).and_then(serve_tcp),
-            (Listen::Unix(path), None) => bind_unix(path).and_then(|listener| serve_unix(listener, path)),
+        let bound = match (&settings.listen, inherited) {
+            (Listen::Tcp(_), Some(inherited)) => register_tcp(inherited.socket.into()),
+            (Listen::Unix(path), Some(inherited)) => register_unix(inherited.socket.into(), path),
+            // The standard library sets SO_REUSEADDR, so a restart does not have to wait for old connections.
+            (Listen::Tcp(address), None) => StdTcpListener::bind(address).and_then(register_tcp),
+            (Listen::Unix(path), None) => bind_unix(path).and_then(|listener| register_unix(listener, path)),
         };
         let (listener, address, file) = bound.map_err(|source| {
             let remedy = match source.kind() {
@@ -151,103 +152,93 @@ impl Server {
         Ok(Self { listener, access, listen, address, file })
     }
 
-    /// Serves until it is dropped or the `end` is there; then what is under way may end within two seconds, or a short
-    /// moment if the daemon only becomes its next version. Gives what that one takes over.
+    /// Serves requests until `stop` completes, then gives active requests two seconds to finish, or 200 ms during an
+    /// upgrade. For an upgrade, returns the socket to pass to the next version.
     ///
-    /// # Cancel safety
-    /// Dropped, nobody new is served; connections go on until their runtime ends.
-    pub async fn serve(self, app: App, end: impl Future<Output = End>) -> Option<LeftOpen> {
+    /// If the future is dropped, no more connections are accepted. Open ones continue until the runtime shuts down.
+    pub async fn serve(self, app: App, stop: impl Future<Output = ServerStopReason>) -> Option<HandoverSocket> {
         events::http_listening(&self.address);
-        let app = Arc::new(app);
+        let (api, ui) = app.into_states(self.access.clone());
         let tasks = TaskTracker::new();
-        let router = app.clone().router(self.access.clone(), tasks.clone());
+        let router = build_router(&api, &ui, tasks.clone());
         let graceful = GracefulShutdown::new();
-        let end = tokio::select! {
+        let reason = tokio::select! {
             never = self.accept(&router, &graceful, &tasks) => match never {},
-            never = app.pages.look_on(&app.store, &app.clock) => match never {},
-            end = end => end,
+            never = ui.data.poller.run(&ui.store, &ui.clock) => match never {},
+            reason = stop => reason,
         };
-        // They would never have enough.
-        app.pages.close();
-        let (left, farewell) = match end {
-            End::Stop => {
+        // Event streams never end by themselves and would use up the grace period.
+        ui.data.close_streams.cancel();
+        let (socket, grace) = match reason {
+            ServerStopReason::Stop => {
                 self.close();
-                (None, FAREWELL)
+                (None, SHUTDOWN_GRACE)
             }
-            End::Depart => (self.leave_open(), SHORT_FAREWELL),
+            ServerStopReason::Depart => (self.into_handover_socket(), UPGRADE_GRACE),
         };
         let done = async {
             graceful.shutdown().await;
             tasks.close();
             tasks.wait().await;
         };
-        tokio::time::timeout(farewell, done).await.ok();
-        left
+        tokio::time::timeout(grace, done).await.ok();
+        socket
     }
 
-    /// The name goes first: once nobody listens, another daemon may make the socket anew.
+    /// Removes the file first, because another daemon can recreate it as soon as the listener is closed.
     fn close(self) {
         drop(self.file);
         drop(self.listener);
     }
 
-    fn leave_open(self) -> Option<LeftOpen> {
+    fn into_handover_socket(self) -> Option<HandoverSocket> {
         let socket = match self.listener {
             Listener::Tcp(listener) => listener.into_std().map(OwnedFd::from),
             Listener::Unix(listener) => listener.into_std().map(OwnedFd::from),
         };
         let socket = socket.ok()?;
-        // Its name stays with it.
+        // The next version still needs the socket file.
         std::mem::forget(self.file);
-        Some(LeftOpen { listen: self.listen, socket })
+        Some(HandoverSocket { listen: self.listen, socket })
     }
 
-    async fn accept(&self, app: &Router, graceful: &GracefulShutdown, tasks: &TaskTracker) -> Infallible {
-        let room = Arc::new(Semaphore::new(CONNECTIONS));
+    async fn accept(&self, router: &Router, graceful: &GracefulShutdown, tasks: &TaskTracker) -> Infallible {
+        let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
-            let place = room.clone().acquire_owned().await.expect("the semaphore is never closed");
-            let failed = match &self.listener {
-                Listener::Tcp(listener) => match listener.accept().await {
-                    Ok((stream, from)) => {
-                        stream.set_nodelay(true).ok();
-                        tasks.spawn(converse(app, graceful, stream, Peer::Tcp(from), place));
-                        None
-                    }
-                    Err(error) => Some(error),
-                },
-                Listener::Unix(listener) => {
-                    match listener.accept().await.and_then(|(stream, _)| Ok((stream.peer_cred()?, stream))) {
-                        Ok((by, stream)) => {
-                            tasks.spawn(converse(app, graceful, stream, Peer::Unix(Uid::from_raw(by.uid())), place));
-                            None
-                        }
-                        Err(error) => Some(error),
-                    }
-                }
+            let permit = permits.clone().acquire_owned().await.expect("the semaphore is never closed");
+            let accepted = match &self.listener {
+                Listener::Tcp(listener) => listener.accept().await.map(|(stream, address)| {
+                    stream.set_nodelay(true).ok();
+                    tasks.spawn(connection_task(router, graceful, stream, Peer::Tcp(address), permit));
+                }),
+                Listener::Unix(listener) => listener.accept().await.and_then(|(stream, _)| {
+                    let peer = Peer::Unix(Uid::from_raw(stream.peer_cred()?.uid()));
+                    tasks.spawn(connection_task(router, graceful, stream, peer, permit));
+                    Ok(())
+                }),
             };
-            if let Some(error) = failed {
+            if let Err(error) = accepted {
                 tracing::debug!("Cannot accept an HTTP connection: {error}");
-                tokio::time::sleep(AFTER_FAILURE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
 }
 
-/// Serves a connection to its end.
-fn converse<S>(
-    app: &Router,
+fn connection_task<S>(
+    router: &Router,
     graceful: &GracefulShutdown,
     stream: S,
     peer: Peer,
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
 ) -> impl Future<Output = ()> + use<S>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let service = ServiceBuilder::new().map_response(allow_options).layer(Extension(peer)).service(app.clone());
+    let service = ServiceBuilder::new().map_response(allow_options).layer(Extension(peer)).service(router.clone());
     let mut connection = http1::Builder::new();
-    connection.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT);
-    // Else a request whose sender closes right behind it is dropped before it is begun: a lock would stay.
+    connection.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
+    // Otherwise a request is dropped if the client closes right after sending it, and a release would be lost.
     connection.half_close(true);
     let connection =
         graceful.watch(connection.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service)));
@@ -255,11 +246,11 @@ where
         if let Err(error) = connection.await {
             tracing::debug!("An HTTP connection ended with an error: {error}");
         }
-        drop(place);
+        drop(permit);
     }
 }
 
-fn shown(listen: &Listen) -> String {
+fn format_address(listen: &Listen) -> String {
     match listen {
         Listen::Tcp(address) => address.to_string(),
         Listen::Unix(path) => format!("unix:{}", path.display()),
@@ -268,35 +259,35 @@ fn shown(listen: &Listen) -> String {
 
 type Bound = (Listener, String, Option<SocketFile>);
 
-fn serve_tcp(listener: StdTcpListener) -> io::Result<Bound> {
+fn register_tcp(listener: StdTcpListener) -> io::Result<Bound> {
     listener.set_nonblocking(true)?;
-    let address = shown(&Listen::Tcp(listener.local_addr()?));
+    let address = format_address(&Listen::Tcp(listener.local_addr()?));
     Ok((Listener::Tcp(TcpListener::from_std(listener)?), address, None))
 }
 
-fn serve_unix(listener: StdUnixListener, path: &Path) -> io::Result<Bound> {
+fn register_unix(listener: StdUnixListener, path: &Path) -> io::Result<Bound> {
     let file = SocketFile(path.to_owned());
     listener.set_nonblocking(true)?;
-    let address = shown(&Listen::Unix(path.to_owned()));
+    let address = format_address(&Listen::Unix(path.to_owned()));
     Ok((Listener::Unix(UnixListener::from_std(listener)?), address, Some(file)))
 }
 
-/// Whoever may open the socket is let in; what it may do is judged by who it is. A file that a daemon has left behind is
-/// replaced, any other is not touched.
+/// Binds a socket that every user can open, because access is decided by peer credentials. A stale socket is replaced;
+/// any other file is left alone.
 fn bind_unix(path: &Path) -> io::Result<StdUnixListener> {
-    const FOR_ALL: u32 = 0o666;
+    const WORLD_WRITABLE: u32 = 0o666;
     let listener = match StdUnixListener::bind(path) {
-        Err(error) if error.kind() == io::ErrorKind::AddrInUse && is_left_behind(path) => {
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse && is_stale_socket(path) => {
             std::fs::remove_file(path)?;
             StdUnixListener::bind(path)?
         }
         bound => bound?,
     };
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(FOR_ALL))?;
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(WORLD_WRITABLE))?;
     Ok(listener)
 }
 
-fn is_left_behind(path: &Path) -> bool {
+fn is_stale_socket(path: &Path) -> bool {
     let is_socket = std::fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket());
     is_socket && StdUnixStream::connect(path).is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }

@@ -6,21 +6,20 @@ use std::path::Path;
 
 use crate::http::stage::Stage;
 
-/// What the sources under a folder route, but for what is made for people: handlers of `page`.
+/// Returns the paths that the sources under `folder` route, except for those of the web UI.
 fn routed(folder: &Path) -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
         let path = entry.path();
         if path.is_dir() {
-            if path.file_name().is_some_and(|name| name != "page") {
+            if path.file_name().is_some_and(|name| name != "ui") {
                 paths.extend(routed(&path));
             }
             continue;
         }
         let text = fs::read_to_string(&path).unwrap();
         let routes = text.split(".route(").skip(1).map(|route| route.trim_start().split('\n').next().unwrap());
-        let programs = routes.filter(|route| !route.contains("page::"));
-        paths.extend(programs.filter_map(|route| Some(route.strip_prefix('"')?.split_once('"')?.0.to_owned())));
+        paths.extend(routes.filter_map(|route| Some(route.strip_prefix('"')?.split_once('"')?.0.to_owned())));
     }
     paths
 }
@@ -32,7 +31,7 @@ fn every_path_for_programs_is_described_with_the_methods_that_it_has() {
     let described = document["paths"].as_object().unwrap();
     let routed = routed(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http"));
     assert!(routed.len() > 4, "{routed:?}");
-    assert_eq!(routed, described.keys().cloned().collect(), "a path is missing in src/http/openapi.rs, or gone");
+    assert_eq!(routed, described.keys().cloned().collect(), "a path is missing in src/http/api/openapi.rs, or gone");
     for (path, item) in described {
         let answer = stage.door.ask("OPTIONS", &path.replace("{resource}", "report"), None);
         assert_eq!((answer.status, answer.body.len()), (204, 0), "{path}");

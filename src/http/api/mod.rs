@@ -1,0 +1,12 @@
+//! The endpoints for programs: locks, metrics, health checks and their OpenAPI description.
+//!
+//! utoipa publishes the doc comments of handlers and the names and doc comments of schema types, so changing them
+//! changes `/openapi.json`.
+
+pub mod locks;
+pub mod metrics_cache;
+mod monitoring;
+mod openapi;
+pub mod routes;
+mod schema;
+pub mod state;

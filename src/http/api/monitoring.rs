@@ -1,0 +1,65 @@
+//! The health checks for service managers and load balancers, and the Prometheus endpoint.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+
+use super::state::{ApiState, DatabaseStatus};
+use crate::http::problem::Problem;
+
+/// Check that the daemon is alive.
+///
+/// Reports whether the scheduler and heartbeat loops are running. Does not query the database or require a token.
+#[utoipa::path(get, path = "/healthz", tag = "health", security(()), responses(
+    (status = 200, description = "The daemon is alive.", content_type = "text/plain", body = String),
+    (status = 503, description = "The scheduler loop or a heartbeat loop has stalled."),
+))]
+pub async fn healthz(State(api): State<Arc<ApiState>>) -> Response {
+    match api.vitals.stopped() {
+        None => ok(),
+        Some(stalled) => {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("The daemon is unhealthy: {stalled} has stalled."))
+                .into_response()
+        }
+    }
+}
+
+/// Check that the database is ready.
+///
+/// Reports whether the database is reachable and has a schema that this version supports. Does not require a token.
+#[utoipa::path(get, path = "/readyz", tag = "health", security(()), responses(
+    (status = 200, description = "The database is ready.", content_type = "text/plain", body = String),
+    (status = 503, description = "The database is unreachable or its schema is incompatible."),
+))]
+pub async fn readyz(State(api): State<Arc<ApiState>>) -> Response {
+    match api.readiness.check(&api.store).await {
+        DatabaseStatus::Ready => ok(),
+        // The store's error can name the database, so it is withheld from this unauthenticated endpoint.
+        DatabaseStatus::Unreachable => Problem::unavailable("The database is unreachable.").into_response(),
+        DatabaseStatus::Unusable => {
+            Problem::unavailable("The database is not usable. See the daemon's log.").into_response()
+        }
+    }
+}
+
+/// Get Prometheus metrics for this daemon and the cluster's jobs.
+#[utoipa::path(get, path = "/metrics", tag = "metrics", responses(
+    (status = 200, description = "Prometheus text format 0.0.4.", content_type = "text/plain", body = String),
+))]
+pub async fn metrics(State(api): State<Arc<ApiState>>) -> Result<Response, Problem> {
+    let cluster = api.metrics.cluster_state(&api.store, &api.host).await;
+    let host = api.vitals.state();
+    // Encoding many jobs takes milliseconds, so do it one scrape at a time and off the thread that runs heartbeats.
+    let guard = api.metrics.encoding.lock().await;
+    let text = tokio::task::spawn_blocking(move || crate::metrics::text(host.as_ref(), cluster.as_deref())).await;
+    drop(guard);
+    let text = text.map_err(|_| Problem::internal())?;
+    Ok(([(CONTENT_TYPE, crate::metrics::CONTENT_TYPE), (CACHE_CONTROL, "no-store")], text).into_response())
+}
+
+fn ok() -> Response {
+    ([(CONTENT_TYPE, "text/plain; charset=utf-8"), (CACHE_CONTROL, "no-store")], "ok\n").into_response()
+}

@@ -1,0 +1,108 @@
+//! Generates the OpenAPI document from the annotations on the handlers.
+
+use std::future::{Ready, ready};
+
+use axum::body::Bytes;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use utoipa::openapi::header::Header;
+use utoipa::openapi::path::{Operation, PathItem};
+use utoipa::openapi::schema::{Object, Type};
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
+use utoipa::openapi::{ContentBuilder, Ref, RefOr, Response as Described};
+use utoipa::{Modify, OpenApi};
+
+use crate::http::problem::ProblemBody;
+
+/// `tests/http/description.rs` checks that this list matches the routes.
+#[derive(OpenApi)]
+#[openapi(
+    info(title = "cronlatch", description = "Distributed locks, Prometheus metrics and health checks."),
+    paths(
+        super::locks::acquire,
+        super::locks::get,
+        super::locks::release,
+        super::locks::renew,
+        super::monitoring::healthz,
+        super::monitoring::readyz,
+        super::monitoring::metrics,
+        document,
+    ),
+    components(schemas(ProblemBody)),
+    security(("token" = [])),
+    modifiers(&CommonResponses),
+)]
+struct Document;
+
+/// Adds the responses and headers that many operations share.
+struct CommonResponses;
+
+/// Responses of every operation that requires authentication, that is, does not declare `security(())`.
+const AUTHENTICATED_RESPONSES: [(&str, &str); 3] = [
+    ("401", "The bearer token is missing or unknown."),
+    ("421", "The daemon listens on a loopback address and the `Host` header names another host."),
+    ("503", "The daemon is overloaded or the database is unreachable. The request may have taken effect; retry it."),
+];
+
+/// Responses of every operation that has a request body.
+const BODY_RESPONSES: [(&str, &str); 6] = [
+    ("400", "The body is not valid JSON."),
+    ("403", "The caller has read-only access, or the lock name is reserved."),
+    ("408", "The body did not arrive in time."),
+    ("413", "The body exceeds 64 KiB."),
+    ("415", "The content type is not `application/json`."),
+    ("422", "A value in the body or the path is invalid."),
+];
+
+impl Modify for CommonResponses {
+    fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
+        let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build();
+        document.components.get_or_insert_default().add_security_scheme("token", SecurityScheme::Http(bearer));
+        document.paths.paths.values_mut().flat_map(operations).for_each(add_common_responses);
+    }
+}
+
+fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
+    let PathItem { get, put, post, delete, patch, .. } = item;
+    [get, put, post, delete, patch].into_iter().flatten()
+}
+
+fn add_common_responses(operation: &mut Operation) {
+    let responses = &mut operation.responses.responses;
+    let authenticated = AUTHENTICATED_RESPONSES.iter().filter(|_| operation.security.is_none());
+    let with_body = BODY_RESPONSES.iter().filter(|_| operation.request_body.is_some());
+    for (status, description) in authenticated.chain(with_body) {
+        responses.entry((*status).to_owned()).or_insert_with(|| RefOr::T(Described::new(*description)));
+    }
+    for (status, response) in responses {
+        let RefOr::T(response) = response else { continue };
+        let mut header = |name: &str| {
+            let text = Header::new(Object::with_type(Type::String));
+            response.headers.insert(name.to_owned(), RefOr::T(text));
+        };
+        header("x-request-id");
+        match status.as_str() {
+            "401" => header("www-authenticate"),
+            "503" => header("retry-after"),
+            _ => {}
+        }
+        if status.starts_with(['4', '5']) && response.content.is_empty() {
+            let problem = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem"))).build();
+            response.content.insert("application/problem+json".to_owned(), RefOr::T(problem));
+        }
+    }
+}
+
+/// Get the OpenAPI description of this API.
+#[utoipa::path(get, path = "/openapi.json", operation_id = "describe", tag = "health", responses(
+    (status = 200, description = "This document.", body = serde_json::Value),
+))]
+pub fn document(needs_token: bool) -> impl Fn() -> Ready<Response> + Clone + Send + Sync + 'static {
+    let mut document = Document::openapi();
+    if !needs_token {
+        document.security.get_or_insert_default().push(SecurityRequirement::default());
+    }
+    // Serializing strings, numbers and collections cannot fail.
+    let text = Bytes::from(serde_json::to_vec(&document).unwrap_or_default());
+    move || ready(([(CONTENT_TYPE, "application/json")], text.clone()).into_response())
+}

@@ -1,0 +1,234 @@
+//! Authentication and authorization by bearer token, Unix peer credentials and the `Host` header.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::panic::RefUnwindSafe;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use axum::extract::{Request, State};
+use axum::http::header::{AUTHORIZATION, HOST};
+use axum::http::{HeaderMap, StatusCode};
+use axum::middleware::Next;
+use axum::response::Response;
+use parking_lot::Mutex;
+use rustix::process::{Uid, geteuid};
+use subtle::ConstantTimeEq;
+
+use super::problem::Problem;
+use crate::config::{HttpScope, HttpSettings, HttpTokens, Listen, UnfitTokenFile};
+use crate::events;
+
+const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The user name that the history records for clients that have no other name.
+pub const HTTP_USER: &str = "http";
+
+/// The client end of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Peer {
+    Tcp(SocketAddr),
+    /// A local process, with the user ID that the kernel reports (`SO_PEERCRED`, unix(7)).
+    Unix(Uid),
+}
+
+/// The access policy: which tokens and Unix users can read or write.
+#[derive(Debug)]
+pub struct Access {
+    listen: Listen,
+    /// Users who can write over the Unix socket.
+    writers: BTreeSet<u32>,
+    tokens: Option<TokenFile>,
+}
+
+/// The token file, reloaded when its modification time changes.
+#[derive(Debug)]
+struct TokenFile {
+    path: PathBuf,
+    loaded: Mutex<LoadedTokens>,
+}
+
+// `Access` and `Server` are unwind safe in the released API. A panic leaves the previous tokens in place.
+impl RefUnwindSafe for TokenFile {}
+
+#[derive(Debug)]
+struct LoadedTokens {
+    /// The last valid contents of the file.
+    tokens: Arc<HttpTokens>,
+    modified: Option<SystemTime>,
+    checked_at: Instant,
+}
+
+impl Access {
+    /// Reads the token file and resolves the users in `http.writers`. An error names the setting and the fix.
+    pub fn new(settings: &HttpSettings) -> Result<Self, String> {
+        let uid = |user: &String| match nix::unistd::User::from_name(user) {
+            Ok(Some(found)) => Ok(found.uid.as_raw()),
+            Ok(None) => {
+                Err(format!("http.writers: user {user:?} does not exist; create it or remove it from the list"))
+            }
+            Err(error) => Err(format!("http.writers: cannot look up user {user:?}: {error}")),
+        };
+        let mut writers = settings.writers.iter().map(uid).collect::<Result<BTreeSet<_>, _>>()?;
+        writers.extend([0, geteuid().as_raw()]);
+        let tokens = settings.token_file.clone().map(TokenFile::open).transpose()?;
+        Ok(Self { listen: settings.listen.clone(), writers, tokens })
+    }
+
+    /// Returns whether every client needs a token, which is the case on TCP with a token file.
+    pub fn needs_token(&self) -> bool {
+        self.tokens.is_some() && matches!(self.listen, Listen::Tcp(_))
+    }
+
+    fn scope(&self, headers: &HeaderMap, peer: Peer) -> Result<HttpScope, Problem> {
+        self.check_host(headers)?;
+        let peer_scope = self.peer_scope(peer);
+        match (&self.tokens, bearer_token(headers)) {
+            (Some(file), Some(token)) => file.scope_of(token).or(peer_scope).ok_or_else(unknown_token),
+            (Some(_), None) => peer_scope.ok_or_else(missing_token),
+            (None, _) => Ok(peer_scope.unwrap_or(HttpScope::Read)),
+        }
+    }
+
+    /// Returns whether a token file is configured. If so, all clients except Unix socket writers need a token.
+    pub fn has_token_file(&self) -> bool {
+        self.tokens.is_some()
+    }
+
+    /// Returns the scope of `token`, or `None` if it is not in the token file.
+    pub fn token_scope(&self, token: &str) -> Option<HttpScope> {
+        self.tokens.as_ref()?.scope_of(token)
+    }
+
+    /// Returns the scope that `peer` has without a token, if any.
+    pub fn peer_scope(&self, peer: Peer) -> Option<HttpScope> {
+        match peer {
+            Peer::Unix(uid) if self.writers.contains(&uid.as_raw()) => Some(HttpScope::Write),
+            _ => None,
+        }
+    }
+
+    /// Rejects a non-loopback `Host` header if the server listens on a loopback address. This prevents DNS rebinding,
+    /// where another site resolves its own name to this address.
+    pub fn check_host(&self, headers: &HeaderMap) -> Result<(), Problem> {
+        let Listen::Tcp(address) = &self.listen else { return Ok(()) };
+        if !address.ip().is_loopback() {
+            return Ok(());
+        }
+        let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+        if is_loopback_host(host) {
+            return Ok(());
+        }
+        let detail = format!("This Host header is not allowed. Configure your proxy to send `Host: {address}`.");
+        Err(Problem::new(StatusCode::MISDIRECTED_REQUEST, detail))
+    }
+}
+
+pub fn is_loopback_host(host: &str) -> bool {
+    let name = match host.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+        Some((address, port)) if port.is_empty() || port.starts_with(':') => address,
+        Some(_) => return false,
+        None => host.split(':').next().unwrap_or_default(),
+    };
+    let name = name.strip_suffix('.').unwrap_or(name);
+    name.eq_ignore_ascii_case("localhost")
+        || name.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+impl TokenFile {
+    fn open(path: PathBuf) -> Result<Self, String> {
+        let modified = modified_time(&path);
+        let tokens = HttpTokens::read(&path).map_err(|error| token_file_error(&path, &error))?;
+        let loaded = LoadedTokens { tokens: Arc::new(tokens), modified, checked_at: Instant::now() };
+        Ok(Self { path, loaded: Mutex::new(loaded) })
+    }
+
+    /// Compares `token` with every entry in constant time, so that timing does not reveal a matching prefix.
+    fn scope_of(&self, token: &str) -> Option<HttpScope> {
+        let known = self.tokens();
+        let is_same = |secret: &str| bool::from(secret.as_bytes().ct_eq(token.as_bytes()));
+        known.iter().filter(|known| is_same(&known.secret)).map(|known| known.scope).max()
+    }
+
+    fn tokens(&self) -> Arc<HttpTokens> {
+        let mut loaded = self.loaded.lock();
+        if loaded.checked_at.elapsed() >= TOKEN_FILE_CHECK_INTERVAL {
+            loaded.checked_at = Instant::now();
+            let modified = modified_time(&self.path);
+            if modified != loaded.modified {
+                loaded.modified = modified;
+                match HttpTokens::read(&self.path) {
+                    Ok(tokens) => loaded.tokens = Arc::new(tokens),
+                    // Keep the previous tokens so that a half-written file does not lock clients out.
+                    Err(error) => events::http_tokens_refused(&token_file_error(&self.path, &error)),
+                }
+            }
+        }
+        loaded.tokens.clone()
+    }
+}
+
+fn modified_time(path: &Path) -> Option<SystemTime> {
+    std::fs::metadata(path).and_then(|file| file.modified()).ok()
+}
+
+fn token_file_error(path: &Path, error: &UnfitTokenFile) -> String {
+    format!("http.token_file = {:?}: {error} {}", path.display().to_string(), error.remedy(path))
+}
+
+pub fn missing_token() -> Problem {
+    Problem::unauthorized("This request requires a token. Send the header `Authorization: Bearer TOKEN`.")
+}
+
+pub fn unknown_token() -> Problem {
+    Problem::unauthorized("This token is not listed in `[http] token_file`.")
+}
+
+pub fn request_peer(request: &Request) -> Result<Peer, Problem> {
+    let missing = || Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "Cannot identify the client. This is a bug.");
+    request.extensions().get::<Peer>().copied().ok_or_else(missing)
+}
+
+/// Middleware that requires read access for safe methods and write access for all others.
+pub async fn require_access(
+    State(access): State<Arc<Access>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    let peer = request_peer(&request)?;
+    let scope = access.scope(request.headers(), peer)?;
+    if scope < HttpScope::Write && !request.method().is_safe() {
+        return Err(Problem::forbidden(match (&access.tokens, peer) {
+            (Some(_), _) => "This token is read-only. Use a token from a `write TOKEN` line in `[http] token_file`.",
+            (None, Peer::Tcp(_)) => {
+                "TCP access is read-only without `[http] token_file`. Set it, or use a Unix socket."
+            }
+            (None, Peer::Unix(_)) => {
+                "This user has read-only access. Add the user to `[http] writers`, or set `[http] token_file`."
+            }
+        }));
+    }
+    Ok(next.run(request).await)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_loopback_names_and_addresses_are_accepted() {
+        for host in ["localhost", "LOCALHOST:8470", "localhost.", "127.0.0.1:1", "127.1.2.3", "[::1]:8470", "[::1]"] {
+            assert!(is_loopback_host(host), "{host}");
+        }
+        for host in ["", "evil.example", "localhost.evil.example:8470", "127.0.0.1.evil.example", "[::1]x", "10.0.0.1"]
+        {
+            assert!(!is_loopback_host(host), "{host}");
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Combines the snapshot with the local configuration into a filtered, paginated list of jobs. Does no I/O.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use super::snapshot::Snapshot;
+use crate::daemon::Plan;
+use crate::http::ui::fields::Fields;
+use crate::job::{Job, JobName};
+use crate::operator::did_you_mean;
+use crate::store::{PausedJob, RunRow};
+use crate::trigger::RunState;
+
+pub const JOBS_PER_PAGE: usize = 50;
+
+/// The most important fact about a job's current state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobStatus {
+    /// The last run did not succeed, or the job is overdue.
+    Failing,
+    Running,
+    Waiting,
+    Paused,
+    Succeeded,
+    /// The job has no result yet.
+    New,
+}
+
+impl JobStatus {
+    /// Each status with its query parameter value and its label.
+    pub const ALL: [(Self, &'static str, &'static str); 6] = [
+        (Self::Failing, "wrong", "failed or overdue"),
+        (Self::Running, "running", "running"),
+        (Self::Waiting, "waiting", "waiting"),
+        (Self::Paused, "paused", "paused"),
+        (Self::Succeeded, "well", "succeeded"),
+        (Self::New, "new", "no result yet"),
+    ];
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct JobFilter {
+    /// A case-insensitive substring of the job name.
+    pub name: String,
+    /// The status and its query parameter value.
+    pub status: Option<(JobStatus, &'static str)>,
+    /// Starts at 1.
+    pub page: usize,
+}
+
+impl JobFilter {
+    pub fn from_fields(fields: &Fields) -> Self {
+        let param = fields.get("state");
+        let status = JobStatus::ALL
+            .iter()
+            .find(|(_, value, _)| Some(*value) == param)
+            .map(|(status, param, _)| (*status, *param));
+        Self {
+            name: fields.get("job").unwrap_or_default().to_owned(),
+            status,
+            page: fields.parsed("page").unwrap_or(1).max(1),
+        }
+    }
+
+    pub fn is_active(&self) -> bool {
+        !self.name.is_empty() || self.status.is_some()
+    }
+}
+
+#[derive(Debug)]
+pub struct JobSummary<'a> {
+    pub name: &'a JobName,
+    /// The definition, if this host has the job.
+    pub job: Option<&'a Arc<Job>>,
+    /// The last finished run, or one per host for a job that runs on every host.
+    pub outcomes: Vec<&'a RunRow>,
+    /// The unfinished runs.
+    pub open: Vec<&'a RunRow>,
+    pub paused: Option<&'a PausedJob>,
+    /// Whether the job has not succeeded within `alert_if_no_success`.
+    pub is_overdue: bool,
+}
+
+impl JobSummary<'_> {
+    pub fn status(&self) -> JobStatus {
+        let is_open = |predicate: fn(RunState) -> bool| self.open.iter().any(|run| predicate(run.state));
+        if self.paused.is_some() {
+            return JobStatus::Paused;
+        }
+        if self.is_overdue || self.outcomes.iter().any(|run| run.state != RunState::Succeeded) {
+            return JobStatus::Failing;
+        }
+        if is_open(|state| matches!(state, RunState::Running | RunState::Claimed)) {
+            return JobStatus::Running;
+        }
+        if is_open(|state| state == RunState::Waiting) {
+            return JobStatus::Waiting;
+        }
+        if self.outcomes.is_empty() { JobStatus::New } else { JobStatus::Succeeded }
+    }
+
+    pub fn last_outcome(&self) -> Option<&RunRow> {
+        self.outcomes.iter().copied().max_by_key(|run| run.finished_at.unwrap_or(run.scheduled_at))
+    }
+}
+
+/// All jobs that are in the database or in this host's configuration.
+#[derive(Debug)]
+pub struct JobIndex<'a> {
+    plan: &'a Plan,
+    /// Sorted.
+    names: Vec<&'a JobName>,
+    outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
+    open: HashMap<&'a str, Vec<&'a RunRow>>,
+    paused: HashMap<&'a str, &'a PausedJob>,
+    overdue: HashSet<&'a str>,
+}
+
+impl<'a> JobIndex<'a> {
+    pub fn new(plan: &'a Plan, snapshot: Option<&'a Snapshot>) -> Self {
+        let in_database = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.names);
+        let mut names: Vec<&JobName> = in_database.chain(plan.names()).collect();
+        // Both inputs are nearly sorted, so the stable sort amounts to a merge.
+        names.sort();
+        names.dedup();
+        let outcomes = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.outcomes);
+        let situation = snapshot.map(|snapshot| &snapshot.situation);
+        let open = situation.into_iter().flat_map(|situation| &situation.open);
+        let paused = situation.into_iter().flat_map(|situation| &situation.paused);
+        let overdue = situation.into_iter().flat_map(|situation| situation.overdue());
+        Self {
+            plan,
+            names,
+            outcomes: group_by_job(outcomes),
+            open: group_by_job(open),
+            paused: paused.map(|paused| (paused.job.as_str(), paused)).collect(),
+            overdue: overdue.map(|silence| silence.job.as_str()).collect(),
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.names.len()
+    }
+
+    pub fn contains(&self, name: &JobName) -> bool {
+        self.names.binary_search(&name).is_ok()
+    }
+
+    /// The message for an unknown job, with the closest known name.
+    pub fn not_found(&self, input: &JobName) -> String {
+        let message = format!("No job named {:?} exists on any host or in the history", input.as_str());
+        with_suggestion(&message, input.as_str(), self.names.iter().map(|name| name.as_str()))
+    }
+
+    pub fn summary(&self, name: &'a JobName) -> JobSummary<'a> {
+        JobSummary {
+            name,
+            job: self.plan.find(name),
+            outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
+            open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
+            paused: self.paused.get(name.as_str()).copied(),
+            is_overdue: self.overdue.contains(name.as_str()),
+        }
+    }
+
+    /// Returns the requested page of matching jobs and the total number of matches.
+    pub fn page(&self, filter: &JobFilter) -> (Vec<JobSummary<'a>>, usize) {
+        let needle = filter.name.to_lowercase();
+        let has_name = |name: &&&'a JobName| needle.is_empty() || name.as_str().to_lowercase().contains(&needle);
+        let named = self.names.iter().filter(has_name).copied();
+        let skipped = (filter.page - 1).saturating_mul(JOBS_PER_PAGE);
+        let Some((status, _)) = filter.status else {
+            let named: Vec<_> = named.collect();
+            let page = named.iter().skip(skipped).take(JOBS_PER_PAGE).map(|name| self.summary(name));
+            return (page.collect(), named.len());
+        };
+        let mut found: Vec<_> = named.map(|name| self.summary(name)).filter(|job| job.status() == status).collect();
+        let total = found.len();
+        found.drain(..skipped.min(total));
+        found.truncate(JOBS_PER_PAGE);
+        (found, total)
+    }
+}
+
+pub fn group_by_job<'a>(runs: impl Iterator<Item = &'a RunRow>) -> HashMap<&'a str, Vec<&'a RunRow>> {
+    let mut group_by_job: HashMap<&str, Vec<&RunRow>> = HashMap::new();
+    runs.for_each(|run| group_by_job.entry(&run.job).or_default().push(run));
+    group_by_job
+}
+
+/// Ends a sentence about an unknown name with the closest known name, or with a period if none is close.
+pub fn with_suggestion<'a>(message: &str, input: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let suggestion = did_you_mean(input, known);
+    format!("{message}{}", if suggestion.is_empty() { "." } else { &suggestion })
+}

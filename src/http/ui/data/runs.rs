@@ -1,0 +1,79 @@
+//! Queries for the run list and for the details of one run.
+
+use chrono::TimeDelta;
+
+use crate::daemon::Plan;
+use crate::http::ui::fields::Fields;
+use crate::job::JobName;
+use crate::operator::entry::{Entry, ShownState, entries, shown_state};
+use crate::operator::history::{Found, find, newest};
+use crate::operator::told::Told;
+use crate::operator::why::{Evidence, Finding, Standing};
+use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
+use crate::trigger::RunId;
+
+pub const RUNS_PER_PAGE: u32 = 50;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct RunListQuery {
+    pub job: Option<JobName>,
+    pub state: Option<String>,
+    /// Selects the page of runs that are older than this one.
+    pub before: Option<RunId>,
+}
+
+impl RunListQuery {
+    pub fn from_fields(fields: &Fields) -> Self {
+        Self {
+            job: fields.get("job").and_then(|name| JobName::new(name).ok()),
+            state: fields.get("state").filter(|name| shown_state(name).is_ok()).map(str::to_owned),
+            before: fields.parsed("before").map(RunId::from_uuid),
+        }
+    }
+
+    pub async fn load(&self, store: &SharedStore) -> Result<Vec<Entry>, StoreError> {
+        let states: Vec<ShownState> = self.state.iter().filter_map(|name| shown_state(name).ok()).collect();
+        let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(RUNS_PER_PAGE) };
+        entries(store, &filter, &states).await
+    }
+}
+
+/// The runs that match an ID or an ID suffix.
+#[derive(Debug)]
+pub enum RunLookup {
+    None,
+    One(Box<RunDetails>),
+    Many(Vec<Entry>),
+}
+
+#[derive(Debug)]
+pub struct RunDetails {
+    pub row: RunRow,
+    pub context: Told,
+    /// All attempts for the same trigger, including this one.
+    pub attempts: Vec<Entry>,
+    /// The explanation of the trigger's outcome.
+    pub findings: Vec<Finding>,
+}
+
+pub async fn look_up_run(store: &SharedStore, id: &str, plan: &Plan) -> Result<RunLookup, StoreError> {
+    let row = match find(store, id).await? {
+        Found::None => return Ok(RunLookup::None),
+        Found::One(row) => *row,
+        Found::Many(rows) => {
+            return Ok(RunLookup::Many(rows.into_iter().map(|row| Entry::Run(Box::new(row))).collect()));
+        }
+    };
+    let context = Told::of(store, &row).await?;
+    let (mut attempts, mut findings) = (Vec::new(), Vec::new());
+    if let Ok(name) = JobName::new(row.job.as_str()) {
+        let at = row.scheduled_at;
+        let mut all = store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?;
+        all.retain(|other| other.row.target == row.target && other.row.origin == row.origin);
+        attempts = all.iter().map(|other| Entry::Run(Box::new(other.row.clone()))).collect();
+        let standing = Standing::gather(store, &name).await?;
+        let evidence = Evidence::gather(store, &name, at, all, standing).await?;
+        findings = evidence.findings(plan.find(&name).map(AsRef::as_ref));
+    }
+    Ok(RunLookup::One(Box::new(RunDetails { row, context, attempts, findings })))
+}

@@ -1,0 +1,206 @@
+//! Polls the database for one snapshot that all pages share, and only while a page needs it.
+
+use std::convert::Infallible;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout};
+
+use crate::clock::DatabaseClock;
+use crate::operator::held::Held;
+use crate::operator::history::newest;
+use crate::operator::{Jobs, Situation};
+use crate::store::{LockRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::trigger::RunState;
+
+/// The maximum age of a snapshot that is used for a page without refreshing it.
+const MAX_AGE: Duration = Duration::from_secs(1);
+
+/// The time between refreshes while there are subscribers.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long a page waits for a refresh before it uses the previous snapshot.
+const REFRESH_WAIT: Duration = Duration::from_millis(700);
+
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The job list takes longer to read the more jobs there are, so it is reused for this multiple of its query's
+/// duration.
+const JOBS_REUSE_FACTOR: u32 = 20;
+
+/// The maximum number and age of the blocked triggers in a snapshot.
+const MAX_BLOCKED: u32 = 100;
+const MAX_BLOCKED_AGE: TimeDelta = TimeDelta::hours(24);
+
+/// The state of the cluster at one time.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// The database time of the snapshot.
+    pub at: DateTime<Utc>,
+    pub version: u64,
+    pub situation: Situation,
+    /// The locks that are currently held.
+    pub locks: Vec<Held>,
+    /// The most recent skipped triggers, newest first.
+    pub blocked: Vec<RunRow>,
+    /// Can be older than the rest of the snapshot; see [`JOBS_REUSE_FACTOR`].
+    pub jobs: Arc<Jobs>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Outage {
+    /// The estimated database time of the first failed refresh.
+    pub since: DateTime<Utc>,
+    pub error: String,
+}
+
+/// The result of the refreshes so far.
+#[derive(Clone, Debug, Default)]
+pub struct SnapshotState {
+    /// The last snapshot that was read successfully.
+    pub snapshot: Option<Arc<Snapshot>>,
+    /// Set if the last refresh failed.
+    pub outage: Option<Outage>,
+    /// When the last refresh started.
+    started: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+pub struct SnapshotPoller {
+    latest: watch::Sender<SnapshotState>,
+    /// Notified when a page needs a new snapshot.
+    refresh_requested: Notify,
+    subscribers: AtomicUsize,
+    /// When an action last changed the database. Snapshots that started earlier are stale.
+    invalidated_at: Mutex<Option<Instant>>,
+}
+
+// `PageData` is unwind safe in the released API. The mutex guards a single value that is replaced as a whole.
+impl RefUnwindSafe for SnapshotPoller {}
+
+/// Keeps the poller refreshing periodically until it is dropped.
+#[derive(Debug)]
+pub struct Subscription(Arc<SnapshotPoller>);
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.0.subscribers.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl SnapshotPoller {
+    /// Returns a snapshot that is at most [`MAX_AGE`] old, or the previous one if the database does not respond in
+    /// time.
+    pub async fn fresh(&self) -> SnapshotState {
+        let mut latest = self.latest.subscribe();
+        let oldest_allowed = Instant::now().checked_sub(MAX_AGE).max(*self.invalidated_at.lock());
+        let is_fresh = |latest: &SnapshotState| latest.started.is_some() && latest.started >= oldest_allowed;
+        if !is_fresh(&latest.borrow()) {
+            self.refresh_requested.notify_one();
+            timeout(REFRESH_WAIT, latest.wait_for(is_fresh)).await.ok();
+        }
+        latest.borrow().clone()
+    }
+
+    pub fn invalidate(&self) {
+        *self.invalidated_at.lock() = Some(Instant::now());
+    }
+
+    pub fn subscribe(self: &Arc<Self>) -> (Subscription, watch::Receiver<SnapshotState>) {
+        self.subscribers.fetch_add(1, Ordering::Relaxed);
+        self.refresh_requested.notify_one();
+        (Subscription(self.clone()), self.latest.subscribe())
+    }
+
+    /// Refreshes the snapshot on demand. Cancel safe; pages then use the last snapshot.
+    pub async fn run(&self, store: &SharedStore, clock: &DatabaseClock) -> Infallible {
+        let (mut version, mut jobs) = (0, ThrottledJobs::default());
+        loop {
+            self.wait_for_demand().await;
+            let started = Instant::now();
+            version += 1;
+            let snapshot = timeout(REFRESH_TIMEOUT, Snapshot::read(store, clock, version, &mut jobs)).await;
+            let snapshot = match snapshot {
+                Ok(result) => result.map_err(|error| error.to_string()),
+                Err(_) => Err(format!("no response within {}s", REFRESH_TIMEOUT.as_secs())),
+            };
+            self.latest.send_modify(|latest| latest.record(snapshot, started, clock.now()));
+        }
+    }
+
+    async fn wait_for_demand(&self) {
+        let refresh_requested = self.refresh_requested.notified();
+        if self.subscribers.load(Ordering::Relaxed) == 0 {
+            return refresh_requested.await;
+        }
+        // The last subscriber may leave during this wait, which only causes one extra refresh.
+        timeout(POLL_INTERVAL, refresh_requested).await.unwrap_or_default();
+    }
+}
+
+impl SnapshotState {
+    /// Returns the version for [`QueryCache`](super::cache::QueryCache), or `None` during an outage.
+    pub fn version(&self) -> Option<u64> {
+        let version = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.version);
+        self.outage.is_none().then_some(version)
+    }
+
+    fn record(&mut self, snapshot: Result<Snapshot, String>, started: Instant, now: DateTime<Utc>) {
+        self.started = Some(started);
+        match snapshot {
+            Ok(snapshot) => {
+                self.snapshot = Some(Arc::new(snapshot));
+                self.outage = None;
+            }
+            Err(error) => {
+                let since = self.outage.as_ref().map_or(now, |outage| outage.since);
+                self.outage = Some(Outage { since, error });
+            }
+        }
+    }
+}
+
+impl Snapshot {
+    /// Returns the time of the oldest blocked trigger if the list was truncated, or `None` if it covers the whole day.
+    pub fn blocked_since(&self) -> Option<DateTime<Utc>> {
+        self.blocked.get(MAX_BLOCKED as usize - 1).map(|oldest| oldest.scheduled_at)
+    }
+
+    async fn read(
+        store: &SharedStore,
+        clock: &DatabaseClock,
+        version: u64,
+        jobs: &mut ThrottledJobs,
+    ) -> Result<Self, StoreError> {
+        let situation = Situation::read(store).await?;
+        let locks = store.locks().await?.into_iter().filter(LockRow::is_live).collect();
+        let locks = Held::of(store, locks).await?;
+        let since = Some(clock.now() - MAX_BLOCKED_AGE);
+        let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
+        let blocked = store.history(&blocked).await?;
+        let jobs = jobs.read(store).await?;
+        Ok(Self { at: clock.now(), version, situation, locks, blocked, jobs })
+    }
+}
+
+#[derive(Debug, Default)]
+struct ThrottledJobs {
+    cached: Arc<Jobs>,
+    next_read: Option<Instant>,
+}
+
+impl ThrottledJobs {
+    async fn read(&mut self, store: &SharedStore) -> Result<Arc<Jobs>, StoreError> {
+        let started = Instant::now();
+        if self.next_read.is_none_or(|next_read| next_read <= started) {
+            self.cached = Arc::new(Jobs::read(store).await?);
+            self.next_read = Some(Instant::now() + started.elapsed() * JOBS_REUSE_FACTOR);
+        }
+        Ok(self.cached.clone())
+    }
+}

@@ -1,0 +1,42 @@
+//! The URL-encoded fields of a query string or a submitted form.
+
+use std::str::FromStr;
+
+use axum::extract::Request;
+use axum::http::Uri;
+use url::form_urlencoded;
+
+use crate::http::body;
+use crate::http::problem::Problem;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Fields(Vec<(String, String)>);
+
+impl Fields {
+    pub fn from_query(uri: &Uri) -> Self {
+        Self::decode(uri.query().unwrap_or_default().as_bytes())
+    }
+
+    pub async fn from_form(request: Request) -> Result<Self, Problem> {
+        Ok(Self::decode(&body::form(request).await?))
+    }
+
+    pub fn decode(encoded: &[u8]) -> Self {
+        Self(form_urlencoded::parse(encoded).into_owned().collect())
+    }
+
+    /// Returns the trimmed value of a field, or `None` if it is missing or blank.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.0.iter().find(|(key, _)| key == name)?;
+        Some(value.trim()).filter(|value| !value.is_empty())
+    }
+
+    pub fn parsed<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.get(name)?.parse().ok()
+    }
+
+    /// Returns the fields whose names start with `prefix`, with the prefix removed.
+    pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+        self.0.iter().filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
+    }
+}

@@ -1,0 +1,145 @@
+//! The forms for actions, which are hidden from read-only viewers.
+//!
+//! Forms for irreversible actions are collapsed. Opening one explains the effect and asks for a reason.
+
+use maud::{Markup, html};
+
+use crate::http::ui::fields::Fields;
+use crate::http::ui::viewer::Viewer;
+use crate::job::{Accepts, Job, Parameter};
+use crate::store::{Holder, OpenStart, RunRow};
+
+/// Matches the limit in `operator::reason`.
+const MAX_REASON_CHARS: u32 = 500;
+
+/// The action's name, and the name and value of the field that identifies its target.
+type Action<'a> = (&'a str, (&'a str, &'a str));
+
+/// Renders a form that returns to the path `back` after the action.
+fn form(viewer: &Viewer, (action, (name, value)): Action<'_>, back: &str, content: Markup) -> Markup {
+    html! {
+        @if viewer.can_write() {
+            form .stack method="post" action={ "/actions/" (action) } {
+                @if let Some(token) = viewer.csrf_token { input type="hidden" name="form" value=(token); }
+                input type="hidden" name=(name) value=(value);
+                input type="hidden" name="back" value=(back);
+                (content)
+            }
+        }
+    }
+}
+
+/// Renders a form inside a `details` element. After a failed submission it is open and keeps the input.
+fn collapsible_form(
+    viewer: &Viewer,
+    name: &str,
+    action: Action<'_>,
+    back: &str,
+    content: impl FnOnce(Option<&Fields>) -> Markup,
+) -> Markup {
+    let submitted = viewer.rejected_fields(action.0, action.1);
+    html! {
+        @if viewer.can_write() {
+            details.act open[submitted.is_some()] { summary { (name) } (form(viewer, action, back, content(submitted))) }
+        }
+    }
+}
+
+fn reason_input(is_required: bool, submitted: Option<&Fields>) -> Markup {
+    let submitted = submitted.and_then(|submitted| submitted.get("reason"));
+    html! {
+        label {
+            span { "Reason" @if !is_required { small { " optional, recorded in the history" } } }
+            input type="text" name="reason" value=[submitted] maxlength=(MAX_REASON_CHARS) required[is_required];
+        }
+    }
+}
+
+pub fn trigger(viewer: &Viewer, name: &str, job: Option<&Job>, is_paused: bool, back: &str) -> Markup {
+    let parameters = job.map(|job| job.parameters.as_slice()).unwrap_or_default();
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            @for parameter in parameters { (parameter_input(parameter, submitted)) }
+            label {
+                span { "Host" small { " leave empty for any eligible host" } }
+                input type="text" name="host" value=[submitted.and_then(|submitted| submitted.get("host"))] maxlength="64";
+            }
+            (reason_input(false, submitted))
+            @if is_paused {
+                label.check {
+                    input type="checkbox" name="even_if_paused" value="yes" required;
+                    "Run even though the job is paused"
+                }
+            }
+            button.main { "Run now" }
+        }
+    };
+    collapsible_form(viewer, "Run now", ("trigger", ("job", name)), back, content)
+}
+
+fn parameter_input(parameter: &Parameter, submitted: Option<&Fields>) -> Markup {
+    let (name, default) = (format!("param.{}", parameter.name), parameter.default.as_deref());
+    let value = submitted.and_then(|submitted| submitted.get(&name)).or(default);
+    html! {
+        label {
+            (parameter.name)
+            @match &parameter.accepts {
+                Accepts::Values(values) => select name=(name) {
+                    @for choice in values { option selected[value == Some(choice)] { (choice) } }
+                },
+                _ => input type="text" name=(name) value=[value] required[default.is_none()];,
+            }
+            @if let Some(description) = &parameter.description { small { (description) } }
+        }
+    }
+}
+
+pub fn pause(viewer: &Viewer, job: &str, back: &str) -> Markup {
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            p.soft { "Runs in progress continue. Runs due during the pause are skipped." }
+            label {
+                span { "Until" small { " leave empty to pause until resumed" } }
+                input type="text" name="until" value=[submitted.and_then(|submitted| submitted.get("until"))]
+                    list="times" placeholder="8h, tomorrow 08:00" autocomplete="off";
+            }
+            datalist #times { @for time in ["1h", "8h", "24h", "7d", "tomorrow 08:00"] { option value=(time) {} } }
+            (reason_input(false, submitted))
+            button.main { "Pause" }
+        }
+    };
+    collapsible_form(viewer, "Pause", ("pause", ("job", job)), back, content)
+}
+
+pub fn resume(viewer: &Viewer, job: &str, back: &str) -> Markup {
+    form(viewer, ("resume", ("job", job)), back, html! { button { "Resume" } })
+}
+
+pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            p.soft { "The run receives SIGTERM, then SIGKILL if it does not exit. It is not retried." }
+            (reason_input(false, submitted))
+            button.grave { "Cancel this run" }
+        }
+    };
+    collapsible_form(viewer, "Cancel", ("cancel", ("run", &run.run.to_string())), back, content)
+}
+
+pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {
+    form(viewer, ("take-back", ("request", &open.request.to_string())), back, html! { button { "Cancel request" } })
+}
+
+pub fn release(viewer: &Viewer, holder: &Holder, back: &str) -> Markup {
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            p.soft {
+                "The holder loses the lock and is given time to stop before the lock can be acquired again."
+                @if holder.run.is_some() { " Its run is cancelled and is not retried." }
+            }
+            (reason_input(true, submitted))
+            button.grave { "Force release" }
+        }
+    };
+    collapsible_form(viewer, "Force release", ("release", ("lock", holder.resource.as_str())), back, content)
+}

@@ -1,0 +1,72 @@
+//! A table of run history entries.
+
+use chrono::{DateTime, Utc};
+use maud::{Markup, html};
+
+use super::components::{job_link, relative_time, run_reason, state_link};
+use crate::operator::entry::{Entry, missed_why};
+use crate::operator::fate::took;
+use crate::store::{MissedRow, RunRow};
+
+/// Whether the table has a column for the job name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobColumn {
+    Hidden,
+    Shown,
+}
+
+pub fn run_table<'a>(
+    entries: impl IntoIterator<Item = &'a Entry>,
+    job_column: JobColumn,
+    now: DateTime<Utc>,
+) -> Markup {
+    html! {
+        table.rows .history {
+            thead {
+                tr {
+                    th scope="col" { "State" }
+                    @if job_column == JobColumn::Shown { th scope="col" { "Job" } }
+                    th scope="col" { "Scheduled" }
+                    th scope="col" { "Duration" }
+                    th scope="col" { "Host" }
+                    th scope="col" { "Reason" }
+                }
+            }
+            tbody {
+                @for entry in entries {
+                    @match entry {
+                        Entry::Run(row) => (run_row(row, job_column, now)),
+                        Entry::Range(range) => (range_row(range, job_column, now)),
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn run_row(row: &RunRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
+    html! {
+        tr data-run=(row.run) {
+            td.first { (state_link(row)) }
+            @if job_column == JobColumn::Shown { td.name { (job_link(&row.job)) } }
+            td.at { (relative_time(row.scheduled_at, now)) }
+            td.took { @if let Some(duration) = took(row) { (duration) } }
+            td.host { @if let Some(host) = &row.host { (host) } }
+            td.why { (run_reason(row, now)) }
+        }
+    }
+}
+
+/// A row for a range of triggers that did not produce runs.
+fn range_row(range: &MissedRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
+    html! {
+        tr {
+            td.first { span.state data-state=(range.kind) { (range.kind) } }
+            @if job_column == JobColumn::Shown { td.name { (job_link(&range.job)) } }
+            td.at { (relative_time(range.to, now)) }
+            td.took {}
+            td.host { (range.target.as_str()) }
+            td.why { (missed_why(range)) }
+        }
+    }
+}

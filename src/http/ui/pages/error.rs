@@ -1,0 +1,33 @@
+//! The error page.
+
+use axum::extract::{Request, State};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use axum::middleware::Next;
+use axum::response::Response;
+use maud::html;
+
+use crate::fleet::HostName;
+use crate::http::problem::ProblemDetail;
+use crate::http::ui::auth::accepts_html;
+use crate::http::ui::html::layout::standalone_page;
+
+/// Middleware that renders a problem response as a page if the client accepts HTML.
+pub async fn render_error_page(State(host): State<HostName>, request: Request, next: Next) -> Response {
+    let wants_html = accepts_html(request.headers());
+    let mut response = next.run(request).await;
+    let Some(ProblemDetail(detail)) = response.extensions_mut().remove().filter(|_| wants_html) else {
+        return response;
+    };
+    let status = response.status();
+    let content = html! {
+        p { (detail) }
+        p { a href="/" { "Go to the overview" } }
+    };
+    let mut page = standalone_page(&host, status.canonical_reason().unwrap_or("Error"), status, content, None);
+    for (name, value) in response.headers() {
+        if ![CONTENT_TYPE, CONTENT_LENGTH].contains(name) {
+            page.headers_mut().insert(name, value.clone());
+        }
+    }
+    page
+}

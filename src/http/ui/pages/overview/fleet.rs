@@ -1,0 +1,125 @@
+//! The overview sections for hosts, held locks and paused jobs.
+
+use maud::{Markup, html};
+
+use super::view::Overview;
+use crate::fleet::{HostRow, Label};
+use crate::http::ui::html::components::{elapsed_time, job_link, pause_details, relative_time};
+use crate::http::ui::html::forms;
+use crate::http::ui::paths::run_path;
+use crate::operator::clock;
+use crate::operator::held::Held;
+
+const MAX_LOCKS: usize = 50;
+const MAX_PAUSED_JOBS: usize = 20;
+
+/// Lists live hosts and hosts that stopped sending heartbeats.
+pub fn hosts_section(view: &Overview<'_>) -> Markup {
+    let roll = &view.snapshot.situation.roll;
+    let mut live: Vec<_> = roll.live.iter().collect();
+    live.sort_by_key(|host| (&host.name, host.started_at));
+    html! {
+        section #hosts .part data-part aria-labelledby="hosts-title" {
+            h2 #hosts-title { "Hosts" }
+            ul.plain {
+                @for host in live { (live_host(view, host)) }
+                @for host in &roll.gone {
+                    li data-host=(host.name) {
+                        span.state data-state="dead" { "dead" } " " strong { (host.name) }
+                        p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.now)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
+    let drain = view.snapshot.situation.drains.iter().find(|drain| drain.host == host.name);
+    let labels: Vec<_> = host.labels.iter().map(Label::as_str).collect();
+    let is_in_sync = host.clock_offset_ms.is_some_and(|ms| ms.abs() < 1_000);
+    let (state, status) = match (drain, host.draining) {
+        (Some(_), _) => ("drained", "drained"),
+        (None, true) => ("drained", "stopping"),
+        (None, false) => ("alive", "alive"),
+    };
+    html! {
+        li data-host=(host.name) {
+            span.state data-state=(state) { (status) } " " strong { (host.name) }
+            @if !labels.is_empty() { " " span.soft { (labels.join(", ")) } }
+            p.soft {
+                "Up " (elapsed_time(host.started_at.min(view.now), view.now))
+                ", clock " span class=[(!is_in_sync).then_some("odd")] { (clock_offset(host.clock_offset_ms)) }
+                ", version " (host.version)
+            }
+            @if let Some(drain) = drain { p.soft { "Accepts no new runs: " (drain.in_words()) } }
+        }
+    }
+}
+
+/// Formats a clock offset, in milliseconds if it is under one second.
+fn clock_offset(ms: Option<i64>) -> String {
+    match ms {
+        Some(ms) if ms.abs() < 1_000 => format!("{ms:+} ms"),
+        other => clock(other),
+    }
+}
+
+/// The section is present but empty if no job is paused, so that live updates can fill it.
+pub fn paused_section(view: &Overview<'_>) -> Markup {
+    let paused = &view.snapshot.situation.paused;
+    html! {
+        section #paused data-part class=[(!paused.is_empty()).then_some("part")] aria-label=[(!paused.is_empty()).then_some("Paused jobs")] {
+            @if !paused.is_empty() {
+                h2 { "Paused" }
+                ul.plain {
+                    @for paused in paused.iter().take(MAX_PAUSED_JOBS) {
+                        li data-paused=(paused.job) {
+                            .line { (job_link(&paused.job)) (forms::resume(view.viewer, &paused.job, "/")) }
+                            p.soft { (pause_details(paused, view.now)) }
+                        }
+                    }
+                    @if paused.len() > MAX_PAUSED_JOBS { li { a href="/?state=paused#jobs" { (paused.len() - MAX_PAUSED_JOBS) " more" } } }
+                }
+            }
+        }
+    }
+}
+
+pub fn locks_section(view: &Overview<'_>) -> Markup {
+    let locks = &view.snapshot.locks;
+    html! {
+        section #locks .part data-part aria-labelledby="locks-title" {
+            h2 #locks-title { "Locks held" }
+            @if locks.is_empty() { p.soft { "No locks are held." } }
+            ul.plain { @for held in locks.iter().take(MAX_LOCKS) { (lock_item(view, held)) } }
+            @if locks.len() > MAX_LOCKS {
+                p.soft { (locks.len() - MAX_LOCKS) " more not shown. Run " code { "cronlatch locks" } " to list all locks." }
+            }
+        }
+    }
+}
+
+fn lock_item(view: &Overview<'_>, held: &Held) -> Markup {
+    let holder = &held.row.holder;
+    let what = held.what();
+    html! {
+        li data-lock=(holder.resource) {
+            .line { strong { (holder.resource) } small.soft.more { "token " (holder.token) } }
+            p.soft {
+                @match holder.run {
+                    Some(run) => { a href=(run_path(run)) { @if what.is_empty() { "a run" } @else { (what) } } },
+                    None => (what),
+                }
+                @if let Some(place) = held.place() { " on " (place) }
+                @if holder.owner.forced_by().is_some() {
+                    "; acquired " (relative_time(holder.acquired_at.min(view.now), view.now))
+                    ", free " (relative_time(holder.expires_at, view.now)) " at the latest"
+                } @else {
+                    " for " (elapsed_time(holder.acquired_at.min(view.now), view.now))
+                }
+            }
+            @if holder.owner.forced_by().is_none() { (forms::release(view.viewer, holder, "/")) }
+        }
+    }
+}

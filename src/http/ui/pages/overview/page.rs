@@ -1,0 +1,66 @@
+//! The handler that assembles the overview from its sections.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::Uri;
+use axum::response::Response;
+use maud::html;
+
+use super::fleet::{hosts_section, locks_section, paused_section};
+use super::jobs::jobs_section;
+use super::runs::{running_section, waiting_section};
+use super::view::{Overview, problems_section};
+use crate::clock::counted;
+use crate::http::ui::data::jobs::{JobFilter, JobIndex};
+use crate::http::ui::fields::Fields;
+use crate::http::ui::html::components::outage_banner;
+use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::live::Topic;
+use crate::http::ui::state::UiState;
+use crate::http::ui::viewer::Viewer;
+use crate::operator::verdict::Severity;
+
+pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
+    let latest = ui.data.poller.fresh().await;
+    let (now, plan) = (ui.clock.now(), ui.data.plan());
+    let filter = JobFilter::from_fields(&Fields::from_query(&uri));
+    let snapshot = latest.snapshot.as_deref();
+    let index = JobIndex::new(&plan, snapshot);
+    let jobs = jobs_section(&ui, &index, &filter, latest.version(), now).await;
+    let Some(snapshot) = snapshot else {
+        let title = "Waiting for the database";
+        return Page::new(&ui, &viewer, NavSection::Overview, title).live(Topic::All.stream_url(None)).render(html! {
+            (outage_banner(&latest, now))
+            (jobs)
+        });
+    };
+    let view = Overview { ui: &ui, viewer: &viewer, snapshot, now };
+    let findings = view.findings();
+    let (severity, title) = match findings.first() {
+        _ if latest.outage.is_some() => (Severity::Critical, "Database unreachable".to_owned()),
+        Some(worst) => (worst.severity, format!("{} found", counted(findings.len(), "problem"))),
+        None => (Severity::Ok, "No problems".to_owned()),
+    };
+    Page::new(&ui, &viewer, NavSection::Overview, &title)
+        .live(Topic::All.stream_url(Some(snapshot)))
+        .severity(Some(severity))
+        .render(html! {
+            (outage_banner(&latest, now))
+            p #summary .summary data-part { (view.summary(index.len())) }
+            (problems_section(&view, &findings))
+            .columns {
+                div {
+                    (running_section(&view))
+                    (waiting_section(&view))
+                    (jobs)
+                }
+                div {
+                    (hosts_section(&view))
+                    (locks_section(&view))
+                    (paused_section(&view))
+                }
+            }
+        })
+}

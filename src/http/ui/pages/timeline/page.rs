@@ -1,0 +1,154 @@
+//! The handler of the timeline page, with its navigation and filter form.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::{StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use maud::{Markup, html};
+
+use super::chart::timeline_chart;
+use super::summary::format_range;
+use super::table::holds_table;
+use crate::clock::counted;
+use crate::daemon::Plan;
+use crate::http::ui::data::jobs::with_suggestion;
+use crate::http::ui::data::timeline::model::TimelineModel;
+use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
+use crate::http::ui::fields::Fields;
+use crate::http::ui::html::components::outage_banner;
+use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::live::Topic;
+use crate::http::ui::state::UiState;
+use crate::http::ui::viewer::Viewer;
+use crate::lock::Resource;
+use crate::operator::when::people;
+
+const TITLE: &str = "Lock timeline";
+
+/// The preset spans that end now.
+const PRESETS: [&str; 5] = ["15m", "1h", "6h", "24h", "7d"];
+
+/// Shows the timeline, with live updates if the span ends now.
+pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
+    let (params, now) = (TimelineParams::from_fields(&Fields::from_query(&uri)), ui.clock.now());
+    let page = Page::new(&ui, &viewer, NavSection::Timeline, TITLE);
+    let request = match params.parse(ui.timezone, now) {
+        Ok(request) => request,
+        Err(message) => {
+            let content = html! { p.note.refused role="alert" { (message) } section.part { (range_form(&params)) } };
+            return (StatusCode::UNPROCESSABLE_ENTITY, page.render(content)).into_response();
+        }
+    };
+    let latest = ui.data.poller.fresh().await;
+    let snapshot = latest.snapshot.as_deref();
+    let page = if request.is_live { page.live(Topic::All.stream_url(snapshot)) } else { page };
+    let model = ui
+        .data
+        .timelines
+        .get_or_load(latest.version(), params.clone(), TimelineModel::load(&ui.store, request, now))
+        .await;
+    page.render(html! {
+        (outage_banner(&latest, now))
+        @match model.as_deref() {
+            Some(model) => (content(model, &ui.data.plan())),
+            None => section.part {
+                p { "The lock history query failed or timed out. Try a shorter time range or a single lock." }
+            },
+        }
+        section.part aria-label="Custom time range" { (range_form(&params)) }
+    })
+}
+
+fn content(model: &TimelineModel, plan: &Plan) -> Markup {
+    html! {
+        nav #times .times data-part aria-label="Time range" { (navigation(model)) }
+        section #picture .part data-part aria-label="Chart" {
+            @if model.locks.is_empty() {
+                p.soft { (empty_message(model, plan)) }
+            } @else {
+                (timeline_chart(model))
+            }
+            (truncation_notes(model))
+        }
+        @if !model.locks.is_empty() {
+            section #words .part data-part { h2 { "Details" } (holds_table(model)) }
+        }
+    }
+}
+
+/// Explains an empty chart. An unknown lock name is pointed out, because a typo would otherwise look like an idle lock.
+fn empty_message(model: &TimelineModel, plan: &Plan) -> String {
+    let Some(lock) = model.request.lock.as_ref().map(Resource::as_str) else {
+        return "No locks were held and no triggers were blocked in this time range.".to_owned();
+    };
+    let job_locks = plan.names().filter_map(|name| plan.find(name)).map(|job| job.resource.as_str());
+    let known: BTreeSet<&str> = model.known_names.iter().map(String::as_str).chain(job_locks).collect();
+    if known.contains(lock) {
+        return format!("Lock {lock} was not held and blocked no triggers in this time range.");
+    }
+    with_suggestion(&format!("No lock named {lock:?} has ever been held, and no job on this host uses it"), lock, known)
+}
+
+/// Renders the links for panning and zooming. When the chart has focus, the script follows them on key presses.
+fn navigation(model: &TimelineModel) -> Markup {
+    let (span, now, request) = (model.request.span, model.now, &model.request);
+    let steps = [
+        ("ArrowLeft", "← Earlier", Some(span.earlier())),
+        ("ArrowRight", "Later →", span.later(now)),
+        ("+", "Zoom in", span.zoom_in()),
+        ("-", "Zoom out", span.zoom_out(now)),
+    ];
+    html! {
+        ul {
+            @for length in PRESETS {
+                li { a href=(request.recent_url(length)) aria-current=[(request.length.as_deref() == Some(length)).then_some("true")] { (length) } }
+            }
+        }
+        ul {
+            @for (key, name, to) in steps {
+                li { @if let Some(to) = to { a href=(request.span_url(to, now)) data-key=(key) { (name) } } @else { span.soft { (name) } } }
+            }
+        }
+        @if let Some(lock) = &request.lock {
+            p { "Showing only " strong { (lock) } " · " a href=(request.lock_url(None, now)) { "Show all locks" } }
+        }
+        p.soft { (format_range(span.from, span.to)) }
+    }
+}
+
+fn truncation_notes(model: &TimelineModel) -> Markup {
+    let rest = model.total_locks.saturating_sub(model.locks.len());
+    html! {
+        @if let Some(cut_off) = model.cut_off {
+            p.soft {
+                "This time range has too many runs. Data before " (people(cut_off)) " is incomplete. "
+                "Choose a shorter range to see all of it."
+            }
+        }
+        @if rest > 0 {
+            p.soft {
+                "Not shown: " (counted(rest, "more lock")) " with less contention. "
+                @if let Some(more) = model.request.more_locks_url(model.now) { a href=(more) { "Show more" } }
+            }
+        }
+    }
+}
+
+fn range_form(params: &TimelineParams) -> Markup {
+    let fields = [
+        ("since", "From", &params.since, "24h, yesterday 08:00"),
+        ("until", "To", &params.until, "now"),
+        ("lock", "Lock", &params.lock, "all"),
+    ];
+    html! {
+        form.filter method="get" action=(TIMELINE_PATH) {
+            @for (name, label, value, example) in fields {
+                label { (label) input type="text" name=(name) value=(value) placeholder=(example); }
+            }
+            button { "Show" }
+        }
+    }
+}

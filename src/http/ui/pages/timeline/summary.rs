@@ -1,0 +1,119 @@
+//! Describes holds in text, for both the tooltips of the chart and the rows of the table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use crate::clock::{counted, human};
+use crate::contention::{Ended, HeldOffTrigger, Lane, LaneHold, fates, times, who};
+use crate::http::ui::data::timeline::layout::{Bar, BarContent, HoldGroup};
+use crate::http::ui::data::timeline::model::LockModel;
+use crate::http::ui::data::timeline::span::Span;
+use crate::operator::when::people;
+use crate::operator::why::in_words;
+
+/// A description of one hold or one group of holds.
+#[derive(Debug)]
+pub struct HoldSummary {
+    pub holds: HoldGroup,
+    /// Whether the lock is still held.
+    pub is_open: bool,
+    /// One phrase for each takeover, abnormal end or blocked job.
+    pub events: Vec<String>,
+}
+
+impl HoldSummary {
+    pub fn for_bar(bar: &Bar, lock: &LockModel, span: Span) -> Self {
+        match &bar.content {
+            BarContent::Hold(index) => Self::for_hold(&lock.lane.holds[*index], &lock.lane, span),
+            BarContent::Group(group) => Self::for_group(group, &lock.lane),
+        }
+    }
+
+    pub fn for_hold(hold: &LaneHold, lane: &Lane, span: Span) -> Self {
+        let mut events = hold_events(hold);
+        events.extend(describe_blocked(hold.held_off.iter().map(|index| &lane.held_off[*index])));
+        Self { holds: HoldGroup::single(hold, span), is_open: hold.to.is_none(), events }
+    }
+
+    fn for_group(group: &HoldGroup, lane: &Lane) -> Self {
+        let many = (group.count > 1)
+            .then(|| format!("{}, {} in total", counted(group.count, "short hold"), human(group.held)));
+        let notable = || group.notable.iter().map(|index| &lane.holds[*index]);
+        let events = notable().flat_map(hold_events).collect::<BTreeSet<_>>();
+        let blocked = describe_blocked(notable().flat_map(|hold| &hold.held_off).map(|index| &lane.held_off[*index]));
+        Self { holds: group.clone(), is_open: false, events: many.into_iter().chain(events).chain(blocked).collect() }
+    }
+
+    pub fn tooltip_lines(&self) -> Vec<String> {
+        let HoldGroup { count, host, what, from, to, held, .. } = &self.holds;
+        let who = match (what, host) {
+            (None, None) if *count > 1 => "several jobs on several hosts".to_owned(),
+            (what, host) => who(what.as_deref(), host.as_deref()),
+        };
+        let when = if self.is_open {
+            format!("since {}, {} so far", people(*from), human(*held))
+        } else {
+            format!("{}, {}", format_range(*from, *to), human((*to - *from).to_std().unwrap_or_default()))
+        };
+        [who, when].into_iter().chain(self.events.iter().cloned()).collect()
+    }
+}
+
+/// Formats a time range and omits the second date if it equals the first.
+pub fn format_range(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
+    let same_day = from.date_naive() == to.date_naive();
+    let until = if same_day { to.format("%H:%M:%SZ").to_string() } else { people(to) };
+    format!("{} to {until}", people(from))
+}
+
+pub fn percentage(part: Duration, total: Duration) -> String {
+    let percent = 100.0 * part.as_secs_f64() / total.as_secs_f64().max(0.001);
+    match percent {
+        _ if part.is_zero() => "0%".to_owned(),
+        ..1.0 => "under 1%".to_owned(),
+        _ => format!("{percent:.0}%"),
+    }
+}
+
+/// Describes a takeover at the start of a hold and an abnormal end.
+pub fn hold_events(hold: &LaneHold) -> Vec<String> {
+    let taken = hold.taken_from.as_ref().map(|from| match &from.host {
+        Some(host) => format!("taken over from {host} after its lease expired"),
+        None => "taken over after the previous owner's lease expired".to_owned(),
+    });
+    let ended = match &hold.ended {
+        Ended::Well => None,
+        Ended::Expired => Some("expired: not renewed in time".to_owned()),
+        Ended::Lost { reason } => Some(format!("run lost: {}", in_words(reason))),
+        Ended::TakenAway { why } if why.is_empty() => Some("force-released".to_owned()),
+        Ended::TakenAway { why } => Some(why.clone()),
+    };
+    taken.into_iter().chain(ended).collect()
+}
+
+/// Describes for each job how often it was blocked and with what outcome.
+pub fn describe_blocked<'a>(triggers: impl Iterator<Item = &'a HeldOffTrigger>) -> Vec<String> {
+    let mut jobs: BTreeMap<&str, Vec<&HeldOffTrigger>> = BTreeMap::new();
+    triggers.for_each(|trigger| jobs.entry(&trigger.job).or_default().push(trigger));
+    let line = |(job, triggers): (&str, Vec<&HeldOffTrigger>)| {
+        let longest = triggers.iter().map(|trigger| trigger.waited).max().filter(|waited| !waited.is_zero());
+        let waited = longest.map(|longest| format!(", longest wait {}", human(longest))).unwrap_or_default();
+        format!("blocked {job} {}: {}{waited}", times(triggers.len()), fates(triggers))
+    };
+    jobs.into_iter().map(line).collect()
+}
+
+/// Describes the triggers whose blocker is not among the lane's holds because it was short or ended earlier.
+pub fn describe_blocked_by_others(lane: &Lane) -> Vec<String> {
+    let covered: BTreeSet<usize> = lane.holds.iter().flat_map(|hold| hold.held_off.iter().copied()).collect();
+    let others =
+        || lane.held_off.iter().enumerate().filter(|(index, _)| !covered.contains(index)).map(|(_, trigger)| trigger);
+    let holders: BTreeSet<String> = others().map(|trigger| trigger.by.in_words()).collect();
+    let by = |holder: String| {
+        let lines = describe_blocked(others().filter(|trigger| trigger.by.in_words() == holder));
+        lines.into_iter().map(move |line| format!("{holder} {line}"))
+    };
+    holders.into_iter().flat_map(by).collect()
+}

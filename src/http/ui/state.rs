@@ -1,0 +1,82 @@
+//! The state of the web UI handlers.
+
+use std::sync::Arc;
+
+use chrono_tz::Tz;
+use tokio::sync::{Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::auth::Authenticator;
+use super::data::cache::QueryCache;
+use super::data::runs::{RunListQuery, RunLookup};
+use super::data::snapshot::SnapshotPoller;
+use super::data::timeline::model::TimelineModel;
+use super::data::timeline::query::TimelineParams;
+use super::flash::FlashStore;
+use crate::clock::DatabaseClock;
+use crate::daemon::{Daemon, FilesFit, Plan};
+use crate::fleet::HostName;
+use crate::job::JobName;
+use crate::operator::entry::Entry;
+use crate::run::Outputs;
+use crate::store::{RunRow, SharedStore};
+
+/// Further pages are served without live updates.
+const MAX_STREAMS: usize = 64;
+
+/// See [`App`](crate::http::App) for the fields.
+#[derive(Debug)]
+pub struct UiState {
+    pub auth: Authenticator,
+    pub flashes: FlashStore,
+    pub host: HostName,
+    pub timezone: Tz,
+    pub store: SharedStore,
+    pub clock: Arc<DatabaseClock>,
+    pub data: PageData,
+}
+
+/// The data behind the web UI: handles to the daemon and caches of database queries.
+#[derive(Debug)]
+pub struct PageData {
+    schedule: watch::Receiver<Arc<Plan>>,
+    /// The output of the runs that are active on this host.
+    pub(super) outputs: Outputs,
+    pub(super) config_is_valid: FilesFit,
+    pub(in crate::http) poller: Arc<SnapshotPoller>,
+    /// The newest runs of each job on one page of the job list.
+    pub(super) recent_runs: QueryCache<Vec<JobName>, Vec<RunRow>>,
+    pub(super) run_lists: QueryCache<RunListQuery, Vec<Entry>>,
+    /// Keyed by the run ID or ID suffix in the URL.
+    pub(super) runs: QueryCache<String, RunLookup>,
+    pub(super) timelines: QueryCache<TimelineParams, TimelineModel>,
+    /// One permit per open live-update stream.
+    pub(super) stream_permits: Arc<Semaphore>,
+    pub(super) stream_tasks: TaskTracker,
+    pub(in crate::http) close_streams: CancellationToken,
+}
+
+impl PageData {
+    /// Connects to `daemon` and starts with empty caches.
+    pub fn new(daemon: &Daemon) -> Self {
+        Self {
+            schedule: daemon.schedule(),
+            outputs: daemon.outputs(),
+            config_is_valid: daemon.files_fit(),
+            poller: Arc::default(),
+            recent_runs: QueryCache::cheap(),
+            run_lists: QueryCache::cheap(),
+            runs: QueryCache::cheap(),
+            timelines: QueryCache::expensive(),
+            stream_permits: Arc::new(Semaphore::new(MAX_STREAMS)),
+            stream_tasks: TaskTracker::new(),
+            close_streams: CancellationToken::new(),
+        }
+    }
+
+    /// Returns the jobs that this host currently has loaded.
+    pub(super) fn plan(&self) -> Arc<Plan> {
+        self.schedule.borrow().clone()
+    }
+}
