@@ -1,3 +1,5 @@
+//! A precise timer, for starting runs on time.
+
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
@@ -6,26 +8,23 @@ use tokio::io::unix::AsyncFd;
 use crate::clock::{BootInstant, Timer};
 use crate::shim;
 
-/// Wakes to the moment. The runtime's own timers come up to two milliseconds late: they count whole ones, and round up.
+/// Sleeps on a kernel timer. Tokio's timers round up to whole milliseconds and fire up to 2 ms late.
 ///
-/// `Alarm::default()` uses only the runtime's timers, which a test can pause.
+/// `Alarm::default()` uses only tokio's timers, which a test can pause.
 #[derive(Debug, Default)]
 pub(crate) struct Alarm {
-    /// `None` where the kernel had no descriptor left.
+    /// `None` if the kernel timer could not be created.
     timer: Option<AsyncFd<OwnedFd>>,
 }
 
 impl Alarm {
-    /// To be made in a runtime.
+    /// Must be called within a tokio runtime.
     pub fn new() -> Self {
         let timer = Timer::new().and_then(|timer| shim::register(timer.into()));
         Self { timer: timer.inspect_err(|error| tracing::debug!("Cannot create a kernel timer: {error}")).ok() }
     }
 
-    /// Waits so long, the time in which the machine sleeps included.
-    ///
-    /// # Cancel safety
-    /// Safe: the next wait has an end of its own.
+    /// Sleeps for `duration`, counting time in which the machine is suspended. Cancel safe.
     pub async fn sleep(&self, duration: Duration) {
         let at = BootInstant::now() + duration;
         if let Some(timer) = &self.timer
@@ -33,7 +32,7 @@ impl Alarm {
         {
             while !at.has_passed() {
                 match timer.readable().await {
-                    // An earlier wait may have left this behind.
+                    // The readiness may be left over from an earlier sleep, so check the time again.
                     Ok(mut ready) => ready.clear_ready(),
                     Err(_) => break,
                 }
@@ -48,14 +47,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_alarm_never_rings_early_and_rings_after_one_that_nobody_waited_for() {
+    async fn sleep_never_returns_early_and_works_after_a_cancelled_sleep() {
         let alarm = Alarm::new();
         for _ in 0..3 {
-            let begun = BootInstant::now();
+            let start = BootInstant::now();
             alarm.sleep(Duration::from_millis(3)).await;
-            assert!(BootInstant::now().since(begun) >= Duration::from_millis(3));
-            let given_up = tokio::time::timeout(Duration::from_millis(1), alarm.sleep(Duration::from_secs(600))).await;
-            assert!(given_up.is_err());
+            assert!(BootInstant::now().since(start) >= Duration::from_millis(3));
+            let cancelled = tokio::time::timeout(Duration::from_millis(1), alarm.sleep(Duration::from_secs(600))).await;
+            assert!(cancelled.is_err());
             alarm.sleep(Duration::ZERO).await;
         }
     }

@@ -1,63 +1,59 @@
+//! The description of a run that this host has claimed.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::environment::Marks;
+use super::RunIdentity;
 use crate::events::RunLabel;
 use crate::fleet::HostName;
-use crate::job::{Job, OutputNames, OutputTo, PingUrl};
+use crate::job::{Job, OutputNames, OutputTo};
 use crate::lease::Terms;
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::{Follower, RunKey};
 use crate::trigger::{Particulars, RunId, Trigger, TriggerKind};
 
-/// A run that this host has been granted.
+/// A run that this host has been granted. Serialized as part of the handover state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Assignment {
-    /// Its name.
+    /// The run ID.
     pub run: RunId,
-    /// Its job, as it was when the trigger came.
-    #[serde(with = "shared")]
+    /// The job definition at the time of the trigger.
+    #[serde(serialize_with = "serialize_job", deserialize_with = "deserialize_job")]
     pub job: Arc<Job>,
-    /// Its trigger.
+    /// The trigger that the run belongs to.
     pub trigger: Trigger,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// What made it.
+    /// What caused the run.
     pub kind: TriggerKind,
-    /// The owner made for it.
+    /// The lock owner generated for the run.
     pub owner: Owner,
-    /// Its lock.
+    /// The name of the lock.
     pub resource: Resource,
-    /// How many attempts up to this one were retries.
+    /// How many of the attempts up to and including this one were retries.
     pub retries: u32,
-    /// What whoever asked for it said besides.
+    /// The details of a manual trigger, such as its parameters.
     pub particulars: Particulars,
-    /// What is due after its success.
+    /// The downstream jobs to queue if the run succeeds.
     pub followers: Vec<Follower>,
 }
 
 impl Assignment {
-    /// The next attempt at the same trigger, under the same lease.
-    pub(super) fn again(&self, run: RunId, attempt: u32) -> Self {
+    /// Returns the next attempt for the same trigger, under the same lease.
+    pub(super) fn retry(&self, run: RunId, attempt: u32) -> Self {
         Self { run, attempt, kind: TriggerKind::Retry, retries: self.retries + 1, ..self.clone() }
     }
 
-    /// Where monitoring services are told of it.
-    pub(super) fn ping_url(&self) -> Option<&PingUrl> {
-        self.job.notices.as_ref()?.ping_url.as_ref()
-    }
-
-    /// What proves that the run is this host's.
+    /// Returns the key with which this host proves to the database that it owns the run.
     pub(super) fn key(&self, token: FencingToken) -> RunKey {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
     }
 
-    /// On what terms its lock is held.
-    pub(super) fn terms(&self) -> Terms {
+    pub(super) fn lease_terms(&self) -> Terms {
         Terms {
             resource: self.resource.clone(),
             owner: self.owner.clone(),
@@ -66,20 +62,20 @@ impl Assignment {
         }
     }
 
-    /// Before when nothing of it may run.
+    /// Returns the earliest time at which the job may start.
     pub(super) fn due_at(&self) -> DateTime<Utc> {
-        let is_of_schedule = self.kind == TriggerKind::Schedule;
-        self.trigger.scheduled_at + if is_of_schedule { self.job.start_delay } else { Duration::ZERO }
+        let is_scheduled = self.kind == TriggerKind::Schedule;
+        self.trigger.scheduled_at + if is_scheduled { self.job.start_delay } else { Duration::ZERO }
     }
 
-    /// How late a run of the schedule starts. A job that starts later than its instant is not late by
-    /// that, and what follows another run has no time of its own.
+    /// Returns how late the run started, not counting the job's start delay. A downstream run has no scheduled time of
+    /// its own, and therefore no lateness.
     pub(super) fn lateness(&self, started_at: DateTime<Utc>) -> Option<Duration> {
         let since = (started_at - self.trigger.scheduled_at).to_std().unwrap_or_default();
         (self.kind != TriggerKind::After).then(|| since.saturating_sub(self.job.start_delay))
     }
 
-    /// The file that its output goes to, if its job names one.
+    /// Returns the path of the run's output file, if the job writes to one.
     pub fn output_path(&self, host: &HostName) -> Option<PathBuf> {
         let OutputTo::File(file) = &self.job.output else { return None };
         let names = OutputNames {
@@ -92,9 +88,9 @@ impl Assignment {
         Some(file.path(&names))
     }
 
-    /// What tells the job which run it is. A run that is run again has its own instant once more.
-    pub(super) fn marks<'a>(&'a self, host: &'a HostName, token: FencingToken) -> Marks<'a> {
-        Marks {
+    /// Returns the values for the job's environment. A rerun sees the scheduled time of the original run.
+    pub(super) fn identity<'a>(&'a self, host: &'a HostName, token: FencingToken) -> RunIdentity<'a> {
+        RunIdentity {
             job: &self.job,
             run: self.run,
             scheduled_at: self.particulars.rerun_of.map_or(self.trigger.scheduled_at, |of| of.scheduled_at),
@@ -110,19 +106,10 @@ impl Assignment {
     }
 }
 
-/// A job that is shared is written as any other.
-mod shared {
-    use std::sync::Arc;
+fn serialize_job<S: Serializer>(job: &Arc<Job>, to: S) -> Result<S::Ok, S::Error> {
+    job.as_ref().serialize(to)
+}
 
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    use crate::job::Job;
-
-    pub(super) fn serialize<S: Serializer>(job: &Arc<Job>, to: S) -> Result<S::Ok, S::Error> {
-        job.as_ref().serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<Job>, D::Error> {
-        Job::deserialize(from).map(Arc::new)
-    }
+fn deserialize_job<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<Job>, D::Error> {
+    Job::deserialize(from).map(Arc::new)
 }

@@ -1,3 +1,5 @@
+//! Builds a job's spawn request and environment variables.
+
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
@@ -9,77 +11,70 @@ use crate::lock::{FencingToken, Resource};
 use crate::shim::{Program, SpawnRequest};
 use crate::trigger::{Particulars, RunId};
 
-/// How long a process may take to prepare itself: a name service or a file system that is away answers within
-/// this or not at all.
-pub(super) const START_WITHIN: Duration = Duration::from_secs(30);
+/// The time limit for setting up a process. A name service or file system that takes longer is considered unreachable.
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a job finds if it sets nothing itself, beside who it runs as: not the daemon's own environment, which
-/// differs by host and may hold secrets.
-const BASE: &[(&str, &str)] = &[
-    ("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
-    ("SHELL", "/bin/sh"),
-    ("LANG", "C.UTF-8"),
-];
-
-/// Variables that everything else overrides.
-pub(in crate::run) fn base_environment() -> Vec<(String, String)> {
-    BASE.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+/// Returns the default variables, which all other sources override. Jobs do not inherit the daemon's environment,
+/// because it differs between hosts and may contain secrets.
+pub(super) fn base_environment() -> Vec<(String, String)> {
+    let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+    let defaults = [("PATH", path), ("SHELL", "/bin/sh"), ("LANG", "C.UTF-8")];
+    defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 
-/// What tells a job which run it is.
+/// Identifies a run to its job, through the `CRONLATCH_*` variables.
 #[derive(Clone, Copy, Debug)]
-pub struct Marks<'a> {
-    /// The job.
+pub struct RunIdentity<'a> {
+    /// The job definition.
     pub job: &'a Job,
-    /// The run.
+    /// The run ID.
     pub run: RunId,
-    /// The instant that the job is told.
+    /// The scheduled time that the job sees.
     pub scheduled_at: DateTime<Utc>,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Where.
+    /// The host that runs the job.
     pub host: &'a HostName,
-    /// Its lock, and under which token it has it; `None` if it runs without.
+    /// The lock and its fencing token, or `None` if the job runs without a lock.
     pub lock: Option<(&'a Resource, FencingToken)>,
-    /// What whoever asked for it said.
+    /// The details of a manual trigger, such as its parameters.
     pub particulars: &'a Particulars,
 }
 
-/// What is started for a run, but for what is its lease's: it has no deadline.
-pub fn request(marks: &Marks<'_>) -> SpawnRequest {
-    let job = marks.job;
+/// Builds the request that starts a run's job. It has no deadline; a caller that holds a lease must set one.
+pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
+    let job = identity.job;
     SpawnRequest {
         program: Program::Execute(job.command.argv()),
         base_env: base_environment(),
-        env: environment(marks),
+        env: environment(identity),
         directory: job.directory.clone(),
         setup: job.process.clone(),
         deadline: BootInstant::NEVER,
         kill_grace: job.timing.kill_grace(),
-        start_within: START_WITHIN,
+        start_within: START_TIMEOUT,
     }
 }
 
-/// The job's own variables, and what tells the job which run it is, which nothing overrides.
-fn environment(marks: &Marks<'_>) -> Vec<(String, String)> {
-    let mut env: Vec<(String, String)> =
-        marks.job.env.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
+/// The `CRONLATCH_*` variables come after the job's own, so that nothing overrides them.
+fn environment(identity: &RunIdentity<'_>) -> Vec<(String, String)> {
+    let RunIdentity { job, run, scheduled_at, attempt, host, lock, particulars } = *identity;
+    let mut env: Vec<_> = job.env.clone().into_iter().collect();
     let mut set = |name: &str, value: String| env.push((name.to_owned(), value));
-    set("CRONLATCH_JOB", marks.job.name.as_str().to_owned());
-    set("CRONLATCH_RUN_ID", marks.run.to_string());
-    set("CRONLATCH_SCHEDULED_AT", marks.scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true));
-    if let Some(of) = marks.particulars.rerun_of {
-        set("CRONLATCH_RERUN_OF", of.run.to_string());
+    set("CRONLATCH_JOB", job.name.as_str().to_owned());
+    set("CRONLATCH_RUN_ID", run.to_string());
+    set("CRONLATCH_SCHEDULED_AT", scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true));
+    if let Some(original) = particulars.rerun_of {
+        set("CRONLATCH_RERUN_OF", original.run.to_string());
     }
-    set("CRONLATCH_ATTEMPT", marks.attempt.to_string());
-    set("CRONLATCH_HOST", marks.host.as_str().to_owned());
-    for parameter in &marks.job.parameters {
-        let given = marks.particulars.parameters.get(&parameter.name).or(parameter.default.as_ref());
-        if let Some(value) = given {
+    set("CRONLATCH_ATTEMPT", attempt.to_string());
+    set("CRONLATCH_HOST", host.as_str().to_owned());
+    for parameter in &job.parameters {
+        if let Some(value) = particulars.parameters.get(&parameter.name).or(parameter.default.as_ref()) {
             set(&parameter.variable(), value.clone());
         }
     }
-    if let Some((resource, token)) = marks.lock {
+    if let Some((resource, token)) = lock {
         set("CRONLATCH_LOCK", resource.as_str().to_owned());
         set("CRONLATCH_FENCING_TOKEN", token.to_string());
     }

@@ -1,61 +1,51 @@
-//! Floor 5: one run, from its grant to its end.
+//! Executes a run, from the grant of its lock to the release.
 //!
-//! The order that never changes: process group reaped -> heartbeat stopped and joined -> run row
-//! finished and lock released in one transaction.
+//! The daemon claims a run and passes the resulting [`Assignment`] to [`Runner::supervise`]. The run then goes through
+//! these files in `supervisor/`:
 //!
-//! - [`Runner::supervise`] is the walk, `attempt` one start of the process, `retrying` what comes after a failure; it
-//!   ends when the run's end is written or can't be.
-//! - [`Stop`] is what floor 6 tells all runs: go on, stop, be killed.
-//! - [`Stops`] is how one run is asked to stop: by a cancel, or by a newer trigger.
-//! - [`Outputs`] is what they write, for whoever looks on.
-//! - [`Errand`] is a command that somebody runs under a lock, outside of any schedule.
-//! - `tethered` is what a lease does to the processes that it guards, whether a run's or an errand's.
-//! - [`Handover`] is how runs pass to the next program of the daemon, and [`Carried`] is one on its way.
-//! - [`Alone`] is what this host runs without the database, and [`HostLocks`] what guards that.
-//! - [`Exhaustion`] says whether this machine could start processes lately.
-//! - [`Notifier`] tells people and services how jobs fare, beside the runs.
-//! - `record` writes what became of a run until it is written; `pump` reads its output and `output` says what becomes
-//!   of it, `environment` says what a job sees.
+//! 1. `lifecycle.rs` starts renewing the lease and drives all following steps.
+//! 2. `start.rs` waits for the scheduled time and spawns the job with the variables from `../environment.rs`.
+//! 3. `monitor.rs` waits until the job's last process has exited, and stops the job on a timeout, cancellation or
+//!    shutdown. Meanwhile `leased_tree.rs` enforces the lease deadline and `../output/` reads the output.
+//! 4. `result.rs` derives the run state from the exit status and the stop cause.
+//! 5. `retry.rs` claims the next attempt after a failure, which continues at step 2 under the same lease.
+//! 6. `lifecycle.rs` stops renewing the lease. `record.rs` then records the result and releases the lock in one
+//!    transaction.
+//! 7. `../notify/` sends pings and runs `on_failure` or `on_recovery` in the background.
+//!
+//! Mutual exclusion depends on this order: the lock is released only after all processes have exited and renewal has
+//! stopped. If it is unknown whether processes remain, the lock is left to expire instead.
+//!
+//! Three modules vary this path:
+//!
+//! - `handover/` detaches a run during step 3, so that the next daemon version can resume it ([`Handover`]).
+//! - `offline/` runs steps 2 to 4 while the database is unreachable and records the run later ([`OfflineRuns`]).
+//! - `adhoc/` runs commands that have no row in the run history ([`LockedCommand`]).
 
+mod adhoc;
 mod alarm;
-mod alone;
 mod assignment;
-mod attempt;
-mod carried;
-mod caught;
-mod ending;
+mod compat;
 mod environment;
-mod errand;
-mod exhaustion;
 mod handover;
-mod host_lock;
-mod notices;
+mod notify;
+mod offline;
 mod output;
-mod outputs;
-mod pump;
-mod record;
-mod retrying;
-mod running;
-mod stops;
-mod supervise;
-mod tethered;
-mod to_the_end;
-mod unlocked;
-mod writer;
+mod supervisor;
 
+pub use adhoc::{
+    CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, run_unlocked,
+    wait_for_success,
+};
 pub(crate) use alarm::Alarm;
-pub use alone::{Alone, BegunAlone};
 pub use assignment::Assignment;
-pub use carried::{Carried, CarriedRun};
-pub use environment::{Marks, request};
-pub use errand::{Command, Errand, ErrandEnd, ErrandNews, LockAfter, What};
-pub use exhaustion::Exhaustion;
-pub use handover::{Handover, Phase, Places, Round};
-pub use host_lock::{HostHold, HostLocked, HostLocks};
-pub use notices::{Notifier, Occasion, ping_once};
-pub use outputs::Outputs;
-pub use record::NO_ROOM;
-pub use stops::{StopTicket, Stops};
-pub use supervise::{Runner, Stop, Supervised};
-pub use to_the_end::to_the_end;
-pub use unlocked::run_unlocked;
+#[doc(hidden)]
+pub use compat::*;
+pub use environment::{RunIdentity, spawn_request};
+pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
+pub use notify::{NotificationEvent, Notifier, ping_once};
+pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
+pub use output::LiveOutputs;
+pub use supervisor::{
+    CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
+};

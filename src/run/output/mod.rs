@@ -1,33 +1,54 @@
-//! What becomes of the bytes that a job writes.
+//! Reads a job's output and forwards it to the log or to a file.
 //!
-//! - A *block* is some whole lines of one stream as they were read: at most 32 KiB. [`lines::Buffer`]
-//!   cuts them, in bounded memory; a line that is longer than 16 KiB is cut, between two characters.
-//! - The *tail* is the end of all blocks, for the row; it is kept wherever the output goes.
-//! - A *sink* takes the blocks: the log, line by line, or the process that writes the job's files.
+//! ```text
+//!  stdout, stderr --> reader --> lines --+--> tail       the last 8 KiB, kept for every destination
+//!                (task owned by pump)    +--> sink --+--> log_sink
+//!                                                    +--> file_sink --> file_writer (a separate process)
+//! ```
+//! Output moves in *blocks*: whole lines of one stream, at most 32 KiB. Memory use is bounded, and the daemon never
+//! waits for a sink. A job that writes faster than its sink accepts is first slowed down and then loses output, which
+//! is counted and logged as `run.output_dropped` once a second. Each sink documents its limits.
 //!
-//! Memory is bounded, and the daemon never waits; who writes faster than the sink takes it is first held
-//! up and then loses output, which is counted and told once a second (`run.output_dropped`):
-//!
-//! - the log holds a job up by two seconds at once and by a tenth of its time for good
-//!   ([`patience::Patience`]), whether it is slow or stands still. Then a second of output is dropped as
-//!   a whole, so that a log has few gaps instead of many. That bounds what a flood takes of the
-//!   processor, too. Another run's lines find room again at once, and events have their own.
-//! - the writer of files holds a job up as `>> file` would, as long as it takes anything within ten
-//!   seconds; then all is dropped until it takes something again.
-//!
-//! What is *not* promised: the order of lines of two streams that were written at the same moment.
+//! Lines that are written to the two streams at about the same time may be reordered.
 
-mod as_text;
-mod file;
+mod bytes_as_string;
+mod dropped;
+mod escape;
+mod file_sink;
+mod file_writer;
 mod lines;
-mod log;
-mod losses;
-mod patience;
-mod printable;
+mod log_sink;
+mod pump;
+mod reader;
 mod sink;
 mod tail;
 
-pub(super) use file::FileOutput;
-pub(super) use lines::Buffer;
-pub(super) use sink::{CarriedSink, Sink};
-pub(super) use tail::{LiveTail, Tail};
+use std::sync::Arc;
+
+use super::Assignment;
+use crate::events::RunLabel;
+use crate::lock::FencingToken;
+pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
+pub(super) use pump::Pump;
+pub(super) use reader::ReaderSnapshot;
+pub use tail::LiveOutputs;
+
+const STDOUT: &str = "stdout";
+const STDERR: &str = "stderr";
+
+/// The run that some output belongs to.
+#[derive(Clone, Debug)]
+pub(super) struct OutputSource {
+    assignment: Arc<Assignment>,
+    token: FencingToken,
+}
+
+impl OutputSource {
+    pub(super) fn new(assignment: &Arc<Assignment>, token: FencingToken) -> Self {
+        Self { assignment: assignment.clone(), token }
+    }
+
+    fn label(&self) -> RunLabel<'_> {
+        self.assignment.label(Some(self.token))
+    }
+}

@@ -1,0 +1,123 @@
+//! Supervises granted runs. `lifecycle.rs` is the entry point, and the parent module lists the steps in order.
+
+mod cancellation;
+mod leased_tree;
+mod lifecycle;
+mod monitor;
+mod record;
+mod result;
+mod retry;
+mod spawn_backoff;
+mod start;
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::output::FileWriter;
+use super::{Handover, HostLockGuard, HostLocks, LiveOutputs, Notifier, OfflineRuns};
+use crate::clock::{BootInstant, DatabaseClock};
+use crate::fleet::{HostName, InstanceId};
+use crate::lease::{KeeperHandle, Lease};
+use crate::lock::FencingToken;
+use crate::shim::Spawner;
+use crate::store::{Ending, SharedStore};
+pub use cancellation::{CancelListener, Cancellations};
+pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
+pub(super) use monitor::JobProcess;
+pub use record::NO_FREE_SLOT;
+pub(super) use result::{StopCause, log_result, result_without_process};
+pub use spawn_backoff::SpawnBackoff;
+
+/// The requeue reason for a run whose lease ends before the job can start.
+const LEASE_TOO_SHORT: &str = "too_little_time_left";
+
+/// The services and state that all runs of a daemon share.
+#[derive(Debug)]
+pub struct Runner {
+    /// This host's name.
+    pub host: HostName,
+    /// Identifies this start of the daemon.
+    pub instance: InstanceId,
+    /// The database.
+    pub store: SharedStore,
+    /// Renews leases.
+    pub keeper: KeeperHandle,
+    /// Starts processes.
+    pub spawner: Arc<Spawner>,
+    /// Sends notifications and pings.
+    pub notices: Notifier,
+    /// Delays new claims after a spawn has failed for lack of resources.
+    pub exhaustion: SpawnBackoff,
+    /// Delivers cancellations to the active runs.
+    pub stops: Cancellations,
+    /// The recent output of the active runs.
+    pub outputs: LiveOutputs,
+    /// The database's clock.
+    pub clock: Arc<DatabaseClock>,
+    /// The shutdown level, which the daemon sets and every run watches.
+    pub stop: watch::Receiver<StopLevel>,
+    /// Coordinates an upgrade to the next daemon version.
+    pub handover: Handover,
+    /// The file locks for jobs that may run offline.
+    pub host_locks: HostLocks,
+    /// The offline runs that are not fully recorded in the database yet.
+    pub alone: OfflineRuns,
+}
+
+/// How far the daemon's shutdown has progressed, in order of severity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StopLevel {
+    /// The daemon is not shutting down.
+    #[default]
+    No,
+    /// No new runs start. Running jobs continue.
+    Draining,
+    /// Jobs receive SIGTERM, and SIGKILL after `kill_grace`.
+    Terminate,
+    /// Jobs receive SIGKILL at once, and recording their results is tried only once.
+    Kill,
+}
+
+/// How this host's supervision of a run ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SupervisionOutcome {
+    /// The run has ended.
+    Ended,
+    /// The job was not started, and the run was requeued for any host.
+    GivenBack,
+    /// The run's state is unknown, for example because its shim vanished. The lock is left to expire.
+    Abandoned,
+    /// The run was detached for an upgrade. See [`Handover`].
+    LetGo,
+}
+
+/// The state shared by the first attempt and its retries, which all run under one lease.
+pub(super) struct RunContext {
+    pub(super) lease: Lease,
+    pub(super) token: FencingToken,
+    pub(super) held_since: BootInstant,
+    pub(super) start_ping_sent: bool,
+    /// Writes the output file of the latest attempt.
+    pub(super) writer: Option<FileWriter>,
+    /// Held if the job may run offline. Released when no process remains, without waiting for the database.
+    pub(super) host_lock: Option<HostLockGuard>,
+}
+
+pub(super) enum AttemptOutcome {
+    /// The attempt has a result, and none of its processes remain.
+    Ended(Ending),
+    /// Certainly nothing was executed, so the run can be requeued with this reason.
+    NotStarted(String),
+    /// The shim exited without reporting a result, or the supervising code panicked. Processes may remain.
+    Vanished,
+    /// The job is still running with its output paused, and must be detached for an upgrade.
+    Detach(Box<JobProcess>),
+}
+
+/// Panics if `CRONLATCH_TEST_PANIC` equals `place`, so that tests can check panic handling. Debug builds only.
+fn inject_panic(place: &str) {
+    if cfg!(debug_assertions) && std::env::var("CRONLATCH_TEST_PANIC").is_ok_and(|value| value == place) {
+        panic!("on purpose, {place}");
+    }
+}

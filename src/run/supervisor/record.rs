@@ -1,0 +1,187 @@
+//! Finishes or requeues a run in the database, which releases its lock. Failed writes are retried through an outage.
+
+use std::time::Duration;
+
+use super::{Runner, StopLevel, SupervisionOutcome, result_without_process};
+use crate::clock::{Backoff, BootInstant};
+use crate::events::{self, Evicted, RunLabel};
+use crate::lock::FencingToken;
+use crate::run::Assignment;
+use crate::store::{Ending, Finished, Follower, Grant, LockAtEnd, Recorded, StoreError};
+use crate::trigger::{RunId, RunState, SkipReason};
+
+const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+
+/// How often a write is tried once the daemon is terminating its jobs and waits only for their results.
+const TRIES_DURING_SHUTDOWN: u32 = 5;
+
+/// How long a write that the database refuses is retried. Revoked privileges may be restored, but the revocation may
+/// also be deliberate.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The requeue reason on a host whose run slots are all in use.
+pub const NO_FREE_SLOT: &str = "no_room";
+
+impl Runner {
+    /// Requeues a granted run that this host cannot start. `reason` is a short code such as [`NO_FREE_SLOT`].
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the run may not be requeued. Recovery then marks it as lost.
+    pub async fn decline(&self, assignment: &Assignment, grant: &Grant, reason: &str) {
+        self.requeue(assignment, grant.token, reason).await;
+    }
+
+    /// Returns a run to the queue. Its job must not have been started.
+    pub(super) async fn requeue(
+        &self,
+        assignment: &Assignment,
+        token: FencingToken,
+        reason: &str,
+    ) -> SupervisionOutcome {
+        let (key, label) = (assignment.key(token), assignment.label(Some(token)));
+        events::run_given_back(label, reason);
+        self.write_with_retries(label, || self.store.give_back(&key, reason)).await;
+        SupervisionOutcome::GivenBack
+    }
+
+    /// Skips a granted run because its host lock is held by a run that the database does not know to be active.
+    pub(super) async fn skip(&self, assignment: &Assignment, token: FencingToken) -> SupervisionOutcome {
+        let (key, reason) = (assignment.key(token), SkipReason::LockHeld);
+        events::run_skipped(assignment.label(None), reason);
+        let result = result_without_process(RunState::Skipped, reason.as_str().to_owned(), self.clock.now());
+        self.write_with_retries(assignment.label(Some(token)), || self.store.finish(&key, &result, &[])).await;
+        SupervisionOutcome::Ended
+    }
+
+    /// Records the result, releases the lock and queues the downstream jobs, all in one transaction.
+    pub(super) async fn record_result(
+        &self,
+        assignment: &Assignment,
+        token: FencingToken,
+        result: &Ending,
+        held_since: BootInstant,
+    ) -> Recorded {
+        let (key, label) = (assignment.key(token), assignment.label(Some(token)));
+        // Generate the run IDs now, because they sort by time, and only once, because the write may be repeated.
+        let with_id = |job: &Follower| Follower { run: RunId::generate(), ..job.clone() };
+        let downstream: Vec<_> = assignment.followers.iter().map(with_id).collect();
+        let written = self.write_with_retries(label, || self.store.finish(&key, result, &downstream)).await;
+        let Some((finished, maybe_repeated)) = written else { return Recorded::No };
+        log_release(label, result, &finished, maybe_repeated, BootInstant::now().since(held_since));
+        finished.recorded
+    }
+
+    /// Repeats `write` until it succeeds. Returns its value and whether an earlier try may also have committed. Logs
+    /// the error and returns `None` if [`WriteRetries`] gives up.
+    async fn write_with_retries<T, F>(&self, label: RunLabel<'_>, write: impl Fn() -> F) -> Option<(T, bool)>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let (mut stop, mut retries) = (self.stop.clone(), WriteRetries::new());
+        loop {
+            let error = match write().await {
+                Ok(value) => return Some((value, retries.maybe_committed)),
+                Err(error) => error,
+            };
+            let level = *stop.borrow_and_update();
+            if !retries.should_retry(&error, level) {
+                events::run_unrecorded(label, &error.to_string());
+                return None;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(retries.backoff.next_jittered()) => {}
+                _ = stop.wait_for(|level| *level == StopLevel::Kill) => {}
+            }
+        }
+    }
+}
+
+/// The retry policy for one database write. An outage is waited out indefinitely, unless the daemon is shutting down.
+pub(super) struct WriteRetries {
+    pub(super) backoff: Backoff,
+    /// Whether a try that got no answer may have committed.
+    pub(super) maybe_committed: bool,
+    shutdown_tries_left: u32,
+    refused_since: Option<BootInstant>,
+}
+
+impl WriteRetries {
+    pub(super) fn new() -> Self {
+        let shutdown_tries_left = TRIES_DURING_SHUTDOWN;
+        Self { backoff: WRITE_BACKOFF, maybe_committed: false, shutdown_tries_left, refused_since: None }
+    }
+
+    /// Counts a failed try and returns whether to try again.
+    pub(super) fn should_retry(&mut self, error: &StoreError, level: StopLevel) -> bool {
+        self.maybe_committed |= error.is_unknown();
+        self.shutdown_tries_left -= u32::from(level >= StopLevel::Terminate);
+        let refused_for = match error {
+            StoreError::Refused { .. } => {
+                let now = BootInstant::now();
+                now.since(*self.refused_since.get_or_insert(now))
+            }
+            _ => Duration::ZERO,
+        };
+        error.is_transient()
+            && level != StopLevel::Kill
+            && self.shutdown_tries_left > 0
+            && refused_for < REFUSAL_TIMEOUT
+    }
+}
+
+/// Logs the queued downstream runs and the state in which the lock was found. With `maybe_repeated`, that state may be
+/// the effect of an earlier try of the same write.
+fn log_release(label: RunLabel<'_>, result: &Ending, finished: &Finished, maybe_repeated: bool, held: Duration) {
+    let Finished { recorded, lock, followed } = finished;
+    for (job, run) in followed {
+        events::run_followed(label, job, *run);
+    }
+    if *recorded == Recorded::No {
+        events::run_second_result(label);
+    }
+    match lock {
+        LockAtEnd::Released => events::lock_released(label, held),
+        LockAtEnd::Forced(reason) => events::lock_forced(label, held, reason, Evicted::Ended),
+        LockAtEnd::ForcedBefore(reason) if maybe_repeated => events::lock_forced(label, held, reason, Evicted::Ended),
+        LockAtEnd::ForcedBefore(reason) => {
+            // If recovery marked the run as lost, it has already logged the forced release.
+            if *recorded != Recorded::AfterLoss {
+                events::lock_forced(label, held, reason, Evicted::OutlivedIt);
+            }
+            events::lock_outlived(label, "the lock was force-released");
+        }
+        // Already logged when the lease was lost.
+        _ if result.state == RunState::Lost => {}
+        LockAtEnd::Gone if maybe_repeated => {}
+        LockAtEnd::Expired => {
+            events::lock_outlived(label, "the lease had expired, but no other holder had taken the lock")
+        }
+        LockAtEnd::Gone => events::lock_outlived(label, "the lock had been taken over or released"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn timed_out() -> StoreError {
+        StoreError::TimedOut { operation: "finish a run", after: Duration::from_secs(5) }
+    }
+
+    #[test]
+    fn an_outage_is_retried_indefinitely_except_during_shutdown() {
+        let mut retries = WriteRetries::new();
+        assert!((0..1_000).all(|_| retries.should_retry(&timed_out(), StopLevel::Draining)));
+        assert!(retries.maybe_committed);
+        let tries_left = (0..10)
+            .filter(|_| retries.shutdown_tries_left > 0 && retries.should_retry(&timed_out(), StopLevel::Terminate));
+        assert_eq!(tries_left.count(), 4);
+        assert!(!WriteRetries::new().should_retry(&timed_out(), StopLevel::Kill));
+    }
+
+    #[test]
+    fn a_malformed_row_is_not_retried() {
+        let malformed = StoreError::Malformed { operation: "finish a run", what: "odd".to_owned() };
+        assert!(!WriteRetries::new().should_retry(&malformed, StopLevel::No));
+    }
+}

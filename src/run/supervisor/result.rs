@@ -1,0 +1,154 @@
+//! Derives a run's state and reason from how its job exited, and logs the result.
+
+use std::any::Any;
+use std::borrow::Cow;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use crate::events::{self, AfterLoss, RunEnded, RunLabel};
+use crate::job::SuccessCodes;
+use crate::shim::Exit;
+use crate::store::{Asked, Ending, Loss};
+use crate::trigger::RunState;
+
+/// Why a job was stopped before it exited by itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::run) enum StopCause {
+    Timeout,
+    LeaseNotRenewed,
+    LeaseLost(Loss),
+    Shutdown,
+    /// An operator cancelled the run, or a newer trigger replaced it.
+    Cancelled(Asked),
+    /// The supervising code panicked with this message.
+    Panicked(String),
+}
+
+impl StopCause {
+    /// Extracts the message of a caught panic. The panic hook has already logged it with its location.
+    pub(super) fn from_panic(panic: Box<dyn Any + Send>) -> Self {
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        Self::Panicked(formatted.or_else(|| panic.downcast_ref().copied()).unwrap_or("no message").to_owned())
+    }
+
+    /// Returns the reason to store in the run history.
+    pub(in crate::run) fn reason(&self) -> Cow<'static, str> {
+        Cow::Borrowed(match self {
+            Self::Timeout => "timeout",
+            Self::LeaseNotRenewed => "lease_not_renewed",
+            Self::LeaseLost(Loss::Expired) => "lease_expired",
+            Self::LeaseLost(Loss::TakenOver(owner)) => match owner.forced_by() {
+                Some(by) => return Cow::Owned(format!("its lock was released by force by {by}")),
+                None => "lease_taken_over",
+            },
+            Self::LeaseLost(Loss::Gone) => "lease_gone",
+            Self::Shutdown => "drained",
+            Self::Cancelled(Asked::Replaced { .. }) => "replaced",
+            Self::Cancelled(cause) => return Cow::Owned(cause.in_words()),
+            Self::Panicked(message) => return Cow::Owned(format!("the daemon panicked, which is a bug: {message}")),
+        })
+    }
+
+    pub(super) fn state(&self) -> RunState {
+        match self {
+            Self::Timeout | Self::Panicked(_) => RunState::Failed,
+            // A forced release also cancels the run. The state must not depend on which of the two is noticed first.
+            Self::LeaseLost(Loss::TakenOver(owner)) if owner.forced_by().is_some() => RunState::Cancelled,
+            Self::LeaseNotRenewed | Self::LeaseLost(_) => RunState::Lost,
+            Self::Shutdown | Self::Cancelled(_) => RunState::Cancelled,
+        }
+    }
+}
+
+/// Returns the run's state and reason. A job that exits cleanly after being stopped has not succeeded, because it may
+/// not have completed its work.
+pub(super) fn classify_exit(
+    exit: Exit,
+    stop: Option<&StopCause>,
+    success: &SuccessCodes,
+) -> (RunState, Option<String>) {
+    match (stop, exit) {
+        (Some(cause), _) => (cause.state(), Some(cause.reason().into_owned())),
+        (None, Exit::Code(code)) if success.has(code) => (RunState::Succeeded, None),
+        (None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Failed, None),
+    }
+}
+
+/// Builds the result of a run that has no exit status, because its job never started or its exit was not observed.
+pub(in crate::run) fn result_without_process(state: RunState, reason: String, finished_at: DateTime<Utc>) -> Ending {
+    Ending {
+        state,
+        exit_code: None,
+        signal: None,
+        reason: Some(reason),
+        started_at: None,
+        finished_at,
+        output_tail: None,
+        cpu: None,
+        memory_peak_kib: None,
+    }
+}
+
+pub(in crate::run) fn log_result(label: RunLabel<'_>, host: &str, result: &Ending, duration: Duration) {
+    let ended =
+        RunEnded { duration, exit_code: result.exit_code, signal: result.signal, reason: result.reason.as_deref() };
+    let reason = result.reason.as_deref().unwrap_or_default();
+    match result.state {
+        RunState::Succeeded => events::run_succeeded(label, &ended),
+        RunState::Cancelled => events::run_cancelled(label, &ended),
+        RunState::Lost => events::run_lost(label, host, None, reason, AfterLoss::Undecided),
+        _ if reason == StopCause::Timeout.reason() => events::run_timed_out(label, &ended),
+        _ => events::run_failed(label, &ended),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Cancel;
+
+    #[test]
+    fn a_clean_exit_after_a_stop_is_not_a_success() {
+        let zero = SuccessCodes::default();
+        let reason = |reason: &str| Some(reason.to_owned());
+        assert_eq!(classify_exit(Exit::Code(0), None, &zero), (RunState::Succeeded, None));
+        assert_eq!(
+            classify_exit(Exit::Code(0), Some(&StopCause::Shutdown), &zero),
+            (RunState::Cancelled, reason("drained"))
+        );
+        let cancel = Cancel { by: "anna".to_owned(), reason: reason("it hangs") };
+        let cancelled = StopCause::Cancelled(Asked::Cancelled(cancel));
+        let expected = reason("cancelled by anna: it hangs");
+        assert_eq!(classify_exit(Exit::Signal(15), Some(&cancelled), &zero), (RunState::Cancelled, expected));
+        assert_eq!(classify_exit(Exit::Signal(9), None, &zero), (RunState::Failed, None));
+        assert_eq!(
+            classify_exit(Exit::Signal(15), Some(&StopCause::Timeout), &zero),
+            (RunState::Failed, reason("timeout"))
+        );
+        let tombstone = Loss::TakenOver(crate::lock::Owner::forced("anna").public());
+        let forced = StopCause::LeaseLost(tombstone);
+        let expected = reason("its lock was released by force by anna");
+        assert_eq!(classify_exit(Exit::Signal(15), Some(&forced), &zero), (RunState::Cancelled, expected));
+        let lost = StopCause::LeaseLost(Loss::Expired);
+        assert_eq!(classify_exit(Exit::Signal(15), Some(&lost), &zero), (RunState::Lost, reason("lease_expired")));
+    }
+
+    #[test]
+    fn success_codes_decide_which_exits_succeed() {
+        let codes = SuccessCodes::new([0, 24].into()).expect("it is not empty");
+        assert_eq!(classify_exit(Exit::Code(24), None, &codes).0, RunState::Succeeded);
+        assert_eq!(classify_exit(Exit::Code(23), None, &codes).0, RunState::Failed);
+        let only_one = SuccessCodes::new([1].into()).expect("it is not empty");
+        assert_eq!(classify_exit(Exit::Code(0), None, &only_one).0, RunState::Failed);
+        assert_eq!(classify_exit(Exit::Signal(1), None, &only_one).0, RunState::Failed);
+    }
+
+    #[test]
+    fn the_message_of_a_panic_is_extracted() {
+        let panicked = |message: &str| StopCause::Panicked(message.to_owned());
+        assert_eq!(StopCause::from_panic(Box::new("formatted".to_owned())), panicked("formatted"));
+        assert_eq!(StopCause::from_panic(Box::new("literal")), panicked("literal"));
+        assert_eq!(StopCause::from_panic(Box::new(1)), panicked("no message"));
+    }
+}

@@ -1,0 +1,186 @@
+//! Starts one attempt: waits until it is due and spawns the job.
+
+use std::os::fd::AsFd;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use futures_util::FutureExt;
+use tokio::sync::watch;
+
+use super::{
+    AttemptOutcome, CancelListener, JobProcess, LEASE_TOO_SHORT, RunContext, Runner, StopCause, StopLevel,
+    inject_panic, limit_to_lease, result_without_process,
+};
+use crate::clock::BootInstant;
+use crate::events;
+use crate::lease::{Deadline, LeaseState};
+use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
+use crate::run::{Alarm, Assignment, spawn_request};
+use crate::shim::SpawnError;
+use crate::store::Asked;
+use crate::trigger::RunState;
+
+/// The database refuses a claim that arrives more than this long before the scheduled time.
+const MAX_EARLY_CLAIM: Duration = Duration::from_secs(1);
+
+impl Runner {
+    /// Starts the job and monitors it until it exits. Does not wait for the output file to be completed.
+    pub(in crate::run) async fn run_attempt(
+        &self,
+        assignment: &Arc<Assignment>,
+        context: &mut RunContext,
+        cancel: &mut CancelListener,
+    ) -> AttemptOutcome {
+        match AssertUnwindSafe(self.prepare(assignment, context, cancel)).catch_unwind().await {
+            Ok(Ok(file)) => self.spawn_and_monitor(assignment, context, cancel, file).await,
+            Ok(Err(interrupted)) => interrupted,
+            Err(panic) => self.stopped_before_start(&StopCause::from_panic(panic)),
+        }
+    }
+
+    /// Starts the file writer and waits until the run is due. Returns the attempt's outcome if it is interrupted.
+    async fn prepare(
+        &self,
+        assignment: &Arc<Assignment>,
+        context: &mut RunContext,
+        cancel: &mut CancelListener,
+    ) -> Result<Option<FileOutput>, AttemptOutcome> {
+        let start_writer = async {
+            // The previous attempt may have left a writer.
+            finish_writing(&mut context.writer).await;
+            FileWriter::start(&self.spawner, &self.host, OutputSource::new(assignment, context.token)).await
+        };
+        let (file, writer) = tokio::select! {
+            biased;
+            outcome = self.interrupted(context.lease.watch(), cancel) => return Err(outcome),
+            writer = start_writer => writer.unzip(),
+        };
+        context.writer = writer;
+        tokio::select! {
+            biased;
+            outcome = self.interrupted(context.lease.watch(), cancel) => return Err(outcome),
+            () = self.wait_until_due(assignment) => {}
+        }
+        inject_panic("before the start");
+        Ok(file)
+    }
+
+    /// Waits for the scheduled time of a run that was claimed early. Cancel safe.
+    async fn wait_until_due(&self, assignment: &Assignment) {
+        // Bounds the wait if a clock steps back: one allowance for the early claim, one for a host clock that lags.
+        let latest = BootInstant::now() + 2 * MAX_EARLY_CLAIM;
+        let mut alarm = None;
+        loop {
+            let due = self.earliest_start(assignment).min(latest);
+            if due.has_passed() {
+                return;
+            }
+            alarm.get_or_insert_with(Alarm::new).sleep(due.remaining()).await;
+        }
+    }
+
+    /// Returns when the job may start, which is now unless the run was claimed early.
+    ///
+    /// The run must also be due by the host's clock, which may lag by a few milliseconds, so that a midnight job sees
+    /// the new date. A host clock that is further behind is ignored.
+    pub(in crate::run) fn earliest_start(&self, assignment: &Assignment) -> BootInstant {
+        let remaining = |now: DateTime<Utc>| (assignment.due_at() - now).to_std().unwrap_or_default();
+        let by_host = Some(remaining(Utc::now())).filter(|wait| *wait < MAX_EARLY_CLAIM).unwrap_or_default();
+        let wait = remaining(self.clock.now()).max(by_host).min(MAX_EARLY_CLAIM);
+        BootInstant::now() + wait
+    }
+
+    /// Waits for a shutdown, a cancellation or the end of the lease, and returns the resulting outcome of an attempt
+    /// that has not started yet. Cancel safe.
+    pub(super) async fn interrupted(
+        &self,
+        mut lease: watch::Receiver<LeaseState>,
+        cancel: &mut CancelListener,
+    ) -> AttemptOutcome {
+        let mut stop = self.stop.clone();
+        let lease_ended = async {
+            loop {
+                let state = lease.borrow_and_update().clone();
+                match state {
+                    LeaseState::Lost(loss, _) => return self.stopped_before_start(&StopCause::LeaseLost(loss)),
+                    LeaseState::Held(deadline) => tokio::select! {
+                        () = deadline.term_at.reached() => return AttemptOutcome::NotStarted(LEASE_TOO_SHORT.into()),
+                        // If the lease renewer has exited, the last deadline still applies.
+                        Ok(()) = lease.changed() => {}
+                    },
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            // A closed channel means that the daemon is gone, which also counts as a shutdown.
+            _ = stop.wait_for(|level| *level != StopLevel::No) => AttemptOutcome::NotStarted("draining".to_owned()),
+            cause = cancel.cancelled() => self.stopped_before_start(&StopCause::Cancelled(cause)),
+            outcome = lease_ended => outcome,
+        }
+    }
+
+    fn stopped_before_start(&self, cause: &StopCause) -> AttemptOutcome {
+        AttemptOutcome::Ended(result_without_process(cause.state(), cause.reason().into_owned(), self.clock.now()))
+    }
+
+    async fn spawn_and_monitor(
+        &self,
+        assignment: &Arc<Assignment>,
+        context: &mut RunContext,
+        cancel: &mut CancelListener,
+        file: Option<FileOutput>,
+    ) -> AttemptOutcome {
+        let deadline = context.lease.watch().borrow().deadline();
+        let started_at = self.clock.now();
+        let request = spawn_request(&assignment.identity(&self.host, context.token));
+        let request = limit_to_lease(request, deadline, assignment.job.on_lease_lost);
+        let host_lock = context.host_lock.as_ref().map(AsFd::as_fd);
+        let mut child =
+            match self.spawner.spawn_keeping(&request, host_lock, self.spawn_aborted(deadline, cancel)).await {
+                Ok(child) => child,
+                Err(error) => return self.spawn_failed(&error, cancel.cause()),
+            };
+        self.exhaustion.record_success();
+        let lateness = assignment.lateness(started_at);
+        events::run_started(assignment.label(Some(context.token)), lateness, assignment.kind.as_str(), child.pid());
+        inject_panic("at the start");
+        // Retries do not repeat the start ping.
+        if !context.start_ping_sent {
+            context.start_ping_sent = self.notices.ping_start(&assignment.job);
+        }
+        let source = OutputSource::new(assignment, context.token);
+        let pump = child.take_output().map(|output| Pump::start(output, source, file));
+        let process = JobProcess { child, pump, started_at, started: BootInstant::now(), start_recorded: false };
+        self.monitor(assignment, context, cancel, process).await
+    }
+
+    /// Completes when a pending spawn must be given up: at the lease's kill time, when the daemon terminates its jobs,
+    /// or on a cancellation.
+    async fn spawn_aborted(&self, deadline: Deadline, cancel: &mut CancelListener) {
+        let mut stop = self.stop.clone();
+        tokio::select! {
+            () = deadline.kill_at.reached() => {}
+            // A closed channel means that the daemon is gone.
+            _ = stop.wait_for(|level| *level >= StopLevel::Terminate) => {}
+            _ = cancel.cancelled() => {}
+        }
+    }
+
+    fn spawn_failed(&self, error: &SpawnError, cancelled: Option<Asked>) -> AttemptOutcome {
+        match (error, cancelled) {
+            (SpawnError::Vanished, _) => AttemptOutcome::Vanished,
+            (_, Some(cause)) => self.stopped_before_start(&StopCause::Cancelled(cause)),
+            (SpawnError::TooLate, None) => AttemptOutcome::NotStarted(LEASE_TOO_SHORT.to_owned()),
+            (SpawnError::Exhausted(_), None) => {
+                self.exhaustion.record_failure();
+                AttemptOutcome::NotStarted(error.to_string())
+            }
+            (SpawnError::Job(_) | SpawnError::NoProgram(_) | SpawnError::Hung(_), None) => {
+                AttemptOutcome::Ended(result_without_process(RunState::Failed, error.to_string(), self.clock.now()))
+            }
+        }
+    }
+}
