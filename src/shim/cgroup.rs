@@ -1,6 +1,7 @@
-//! Cgroups, where the service manager has delegated one (`Delegate=yes`, `systemd.resource-control(5)`): a group for
-//! the processes of each run, which the kernel kills whole, however they fork and whoever they have become
-//! (`cgroup.kill`, Linux 5.14). It is a second means: the end of a tree is known by its reaper in any case.
+//! Gives each shim a cgroup for its runs, if the service manager has delegated one (`Delegate=yes`).
+//!
+//! `cgroup.kill` (Linux 5.14) kills all members at once, however fast they fork and whichever user they have become. It
+//! is only an additional way to kill: the end of a process tree is always detected by reaping.
 
 use std::fs;
 use std::io;
@@ -10,59 +11,60 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, Mode, OFlags};
 use rustix::process::Pid;
 
-/// By which a manager says that what is below is somebody else's; the first needs no privilege to be read.
-const MARKS: [&str; 2] = ["user.delegate", "trusted.delegate"];
+/// The extended attributes that mark a delegated cgroup. The first can be read without privileges.
+const DELEGATE_XATTRS: [&str; 2] = ["user.delegate", "trusted.delegate"];
 
 /// The cgroup of this process, if it is delegated.
 #[derive(Debug)]
-pub(super) struct Delegated(OwnedFd);
+pub(super) struct DelegatedCgroup(OwnedFd);
 
 /// The cgroup of one shim's run.
 #[derive(Debug)]
-pub(super) struct RunGroup {
+pub(super) struct RunCgroup {
     parent: OwnedFd,
     name: String,
-    itself: OwnedFd,
-    /// Whether it was killed. Some kernels kill whatever is born in such a group later (seen on 6.12), so it is not
-    /// used again.
+    directory: OwnedFd,
+    /// Some kernels (seen on 6.12) kill any process that is later created in a killed cgroup, so it is not reused.
     was_killed: bool,
 }
 
-impl Delegated {
-    /// `None` where there is none, or the kernel can't kill a group.
+impl DelegatedCgroup {
+    /// Returns `None` if the cgroup is not delegated or the kernel lacks `cgroup.kill`.
     pub(super) fn find() -> Option<Self> {
         let own = fs::read_to_string("/proc/self/cgroup").ok()?;
         let mounts = fs::read_to_string("/proc/self/mountinfo").ok()?;
-        let path = path_of(&own, &mounts)?;
-        is_delegated(&path).then(|| open(&path).ok().map(Self)).flatten()
+        let path = own_cgroup_path(&own, &mounts)?;
+        if !is_delegated(&path) {
+            return None;
+        }
+        rustix::fs::open(&path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty()).ok().map(Self)
     }
 
-    /// Makes the group of a shim.
-    pub(super) fn make(&self, shim: Pid) -> io::Result<RunGroup> {
-        let name = name_of(shim);
+    pub(super) fn create(&self, shim: Pid) -> io::Result<RunCgroup> {
+        let name = cgroup_name(shim);
         match rustix::fs::mkdirat(&self.0, &name, Mode::from_raw_mode(0o755)) {
-            // Of an earlier process of this number, which had no time to remove it.
+            // An earlier shim with this PID may have died before removing it.
             Ok(()) | Err(rustix::io::Errno::EXIST) => {}
             Err(error) => return Err(error.into()),
         }
         self.open(name)
     }
 
-    /// Kills what a dead shim has left, and removes its group once that is gone.
-    pub(super) fn clear(&self, shim: Pid) {
-        // Without it there is no group, or no right to it: the tree is killed by walking it, too.
-        if let Ok(mut group) = self.open(name_of(shim)) {
+    /// Kills the processes that a dead shim left behind, and removes its cgroup if that is empty.
+    pub(super) fn kill_and_remove(&self, shim: Pid) {
+        // If the cgroup is missing or inaccessible, walking the tree still kills the processes.
+        if let Ok(mut group) = self.open(cgroup_name(shim)) {
             group.kill();
         }
     }
 
-    fn open(&self, name: String) -> io::Result<RunGroup> {
-        let itself = rustix::fs::openat(&self.0, &name, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(RunGroup { parent: self.0.try_clone()?, name, itself, was_killed: false })
+    fn open(&self, name: String) -> io::Result<RunCgroup> {
+        let directory = rustix::fs::openat(&self.0, &name, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
+        Ok(RunCgroup { parent: self.0.try_clone()?, name, directory, was_killed: false })
     }
 }
 
-impl RunGroup {
+impl RunCgroup {
     /// Kills every process of the group.
     ///
     /// The kernel kills them one after another, so the group is frozen first. Otherwise a process could see another one
@@ -70,50 +72,50 @@ impl RunGroup {
     pub(super) fn kill(&mut self) {
         self.was_killed = true;
         for (file, value) in [("cgroup.freeze", b"1"), ("cgroup.kill", b"1"), ("cgroup.freeze", b"0")] {
-            let file = rustix::fs::openat(&self.itself, file, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
+            let file = rustix::fs::openat(&self.directory, file, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
             // If this fails, walking the tree kills the processes.
             file.and_then(|file| rustix::io::write(file, value)).ok();
         }
     }
 
-    /// Whether another run can have it.
-    pub(super) fn is_fresh(&self) -> bool {
+    pub(super) fn is_reusable(&self) -> bool {
         !self.was_killed
     }
 }
 
-impl AsFd for RunGroup {
+impl AsFd for RunCgroup {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.itself.as_fd()
+        self.directory.as_fd()
     }
 }
 
-impl Drop for RunGroup {
-    /// Not while processes are in it: then it stays for the next shim of this number, or for the manager.
+impl Drop for RunCgroup {
+    /// Removal fails while the cgroup has members. It is then left to the next shim with this PID, or to the service
+    /// manager.
     fn drop(&mut self) {
         rustix::fs::unlinkat(&self.parent, &self.name, AtFlags::REMOVEDIR).ok();
     }
 }
 
-/// Whether a group is ours to divide, and can be killed.
-pub(super) fn is_delegated(path: &Path) -> bool {
-    let is_marked = MARKS.iter().any(|mark| {
+/// Returns whether a daemon in the cgroup at `group` can give each run a cgroup, or `None` if the path does not exist.
+pub fn is_cgroup_delegated(group: &Path) -> Option<bool> {
+    group.exists().then(|| is_delegated(group))
+}
+
+fn is_delegated(path: &Path) -> bool {
+    let is_marked = DELEGATE_XATTRS.iter().any(|name| {
         let mut value = [0; 2];
-        matches!(rustix::fs::getxattr(path, *mark, &mut value), Ok(1) if value[0] == b'1')
+        matches!(rustix::fs::getxattr(path, *name, &mut value), Ok(1) if value[0] == b'1')
     });
     is_marked && path.join("cgroup.kill").exists()
 }
 
-fn name_of(shim: Pid) -> String {
+fn cgroup_name(shim: Pid) -> String {
     format!("shim-{}", shim.as_raw_nonzero())
 }
 
-fn open(path: &Path) -> io::Result<OwnedFd> {
-    Ok(rustix::fs::open(path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?)
-}
-
-/// Where the group of the unified hierarchy is (`cgroups(7)`, `proc_pid_mountinfo(5)`).
-fn path_of(own: &str, mounts: &str) -> Option<PathBuf> {
+/// Locates this process's cgroup in the unified hierarchy (`cgroups(7)`, `proc_pid_mountinfo(5)`).
+fn own_cgroup_path(own: &str, mounts: &str) -> Option<PathBuf> {
     let group = own.lines().find_map(|line| line.strip_prefix("0::"))?;
     mounts.lines().find_map(|line| {
         let (before, after) = line.split_once(" - ")?;
@@ -130,14 +132,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_group_is_found_below_its_mount() {
+    fn the_cgroup_is_found_below_its_mount_point() {
         let own = "2:cpu:/odd\n0::/system.slice/cronlatch.service\n";
         let mounts = "30 23 0:27 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n\
                       31 23 0:28 / /sys/fs/cgroup rw,nosuid shared:9 - cgroup2 cgroup2 rw,nsdelegate\n";
-        let found = path_of(own, mounts).unwrap();
+        let found = own_cgroup_path(own, mounts).unwrap();
         assert_eq!(found, Path::new("/sys/fs/cgroup/system.slice/cronlatch.service"));
         let inside = mounts.replace("0:28 / ", "0:28 /system.slice ");
-        assert_eq!(path_of(own, &inside).unwrap(), Path::new("/sys/fs/cgroup/cronlatch.service"));
-        assert_eq!(path_of("2:cpu:/odd\n", mounts), None);
+        assert_eq!(own_cgroup_path(own, &inside).unwrap(), Path::new("/sys/fs/cgroup/cronlatch.service"));
+        assert_eq!(own_cgroup_path("2:cpu:/odd\n", mounts), None);
     }
 }

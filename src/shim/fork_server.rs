@@ -1,60 +1,103 @@
-//! The fork server: a process with one thread, executed once at the daemon's start, that forks shims. It is
-//! small, so that a fork costs little, and knows nothing of runs: a shim hears over its own channel what it is to
-//! do.
+//! The fork server: a single-threaded process that forks shims for the daemon.
 //!
-//! It is the subreaper of its shims: one that ends in any other way than seeing its tree to the end leaves
-//! that tree to the fork server, which kills it. When the daemon is gone it stays until all shims are.
+//! It is small, so forking it is cheap. It knows nothing about runs, because each shim gets its requests over its own
+//! channel. It is also the subreaper of the shims: if one dies before its process tree, the fork server inherits the
+//! tree and kills it. After the daemon has exited, the fork server stays until the last shim has.
 
 use std::collections::HashSet;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::process::ExitCode;
 
 use nix::sys::signalfd::SignalFd;
-use rustix::event::{PollFd, PollFlags, poll};
-use rustix::fs::Timespec;
+use rustix::event::{PollFd, PollFlags};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
-use super::cgroup::Delegated;
-use super::executable::Session;
-use super::fork::fork;
-use super::guard;
-use super::killing::Killing;
+use super::cgroup::DelegatedCgroup;
 use super::socket::{self, Received};
+use super::supervisor;
+use super::sys::{self, signals};
+use super::tree::{self, KillLoop};
 use super::wire::{Exit, NotStarted, Report, encode};
-use super::{signals, tree};
 
-/// What the daemon sends with a shim's end of its channel.
-pub(super) const FORK: &[u8] = b"fork 1";
+/// The first argument of a process that is to run as a fork server.
+const FORK_SERVER_ARGUMENT: &str = "fork-server-of-a-daemon";
+
+/// The optional second argument, which selects [`Session::Callers`].
+const IN_SESSION_ARGUMENT: &str = "in-session";
+
+/// The daemon's request for a new shim. It carries the shim's end of the channel.
+pub(super) const FORK_REQUEST: &[u8] = b"fork 1";
+
+/// The session in which shims run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Session {
+    /// Each shim creates its own, without a terminal.
+    Own,
+    /// The session of the spawner's process, so that jobs can share its terminal.
+    Callers,
+}
+
+impl Session {
+    /// Returns the command-line arguments of a fork server.
+    pub(super) fn arguments(self) -> &'static [&'static str] {
+        match self {
+            Self::Own => &[FORK_SERVER_ARGUMENT],
+            Self::Callers => &[FORK_SERVER_ARGUMENT, IN_SESSION_ARGUMENT],
+        }
+    }
+}
 
 struct ForkServer {
     /// `None` once the daemon is gone.
     socket: Option<OwnedFd>,
-    /// Where its shims are.
     session: Session,
-    children: SignalFd,
+    sigchld: SignalFd,
     shims: HashSet<Pid>,
-    delegated: Option<Delegated>,
-    /// Shims that may have left processes, which are ours to kill.
-    orphans_of: Vec<Pid>,
-    /// While there may be any.
-    killing: Option<Killing>,
+    delegated: Option<DelegatedCgroup>,
+    /// Shims that died and may have left processes to kill.
+    dead_shims: Vec<Pid>,
+    /// Present while such processes may exist.
+    kill_loop: Option<KillLoop>,
 }
 
-/// The whole life of the fork server. `socket` leads to the daemon.
-pub(super) fn main(socket: OwnedFd, session: Session) -> io::Result<()> {
-    // An error means that the kernel has no name for it.
+/// Runs the fork server if this process was executed as one, and returns its exit code.
+///
+/// Call this first in `main`, before starting any thread or opening any descriptor. The fork server must be
+/// single-threaded, and it closes every descriptor except the standard streams.
+pub fn run_fork_server_if_requested() -> Option<ExitCode> {
+    let has_argument = |index, expected: &str| std::env::args_os().nth(index).is_some_and(|found| found == expected);
+    if !has_argument(1, FORK_SERVER_ARGUMENT) {
+        return None;
+    }
+    let session = if has_argument(2, IN_SESSION_ARGUMENT) { Session::Callers } else { Session::Own };
+    sys::close_inherited_descriptors();
+    let result = take_socket().and_then(|socket| run(socket, session));
+    // There is nowhere to report an error. The daemon notices the exit.
+    Some(if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Moves the daemon's socket away from standard input, where jobs would inherit it.
+fn take_socket() -> io::Result<OwnedFd> {
+    let socket = rustix::io::fcntl_dupfd_cloexec(rustix::stdio::stdin(), 3)?;
+    rustix::stdio::dup2_stdin(std::fs::File::options().read(true).write(true).open("/dev/null")?)?;
+    Ok(socket)
+}
+
+fn run(socket: OwnedFd, session: Session) -> io::Result<()> {
+    // The name is only informational.
     rustix::thread::set_name(c"cronlatch-fork").ok();
-    let children = signals::block_all_but_children()?;
+    let sigchld = signals::block_all_and_watch_children()?;
     signals::reset()?;
     rustix::process::set_child_subreaper(Some(getpid()))?;
     let mut server = ForkServer {
         socket: Some(socket),
         session,
-        children,
+        sigchld,
         shims: HashSet::new(),
-        delegated: Delegated::find(),
-        orphans_of: Vec::new(),
-        killing: None,
+        delegated: DelegatedCgroup::find(),
+        dead_shims: Vec::new(),
+        kill_loop: None,
     };
     server.serve()
 }
@@ -63,110 +106,106 @@ impl ForkServer {
     fn serve(&mut self) -> io::Result<()> {
         loop {
             self.wait()?;
-            signals::drain(&self.children);
-            let is_alone = self.reap()?;
+            signals::drain(&self.sigchld);
+            let no_children_left = self.reap()?;
             self.kill_orphans();
-            self.hear_daemon()?;
-            // It may have asked for one more before it went.
-            if self.socket.is_none() && is_alone && self.shims.is_empty() {
+            self.handle_requests()?;
+            // The daemon may have requested another shim just before it exited.
+            if self.socket.is_none() && no_children_left && self.shims.is_empty() {
                 return Ok(());
             }
         }
     }
 
     fn wait(&self) -> io::Result<()> {
-        let mut sources = vec![PollFd::new(&self.children, PollFlags::IN)];
+        let mut sources = vec![PollFd::new(&self.sigchld, PollFlags::IN)];
         sources.extend(self.socket.iter().map(|socket| PollFd::new(socket, PollFlags::IN)));
-        // They stand still while the machine sleeps, and so do orphans.
-        let timeout = self.killing.as_ref().map(|killing| killing.again_at().remaining());
-        let timeout = timeout.map(|timeout| Timespec {
-            tv_sec: timeout.as_secs().try_into().unwrap_or(1),
-            tv_nsec: timeout.subsec_nanos().into(),
-        });
-        match poll(&mut sources, timeout.as_ref()) {
-            Ok(_) | Err(rustix::io::Errno::INTR) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        // This timeout does not advance during suspend, but the orphans do not run then either.
+        let timeout = self.kill_loop.as_ref().map(|kill_loop| kill_loop.next_pass_at().remaining());
+        socket::wait_any(&mut sources, timeout.and_then(|timeout| timeout.try_into().ok()))
     }
 
-    /// Reaps who has ended; whether no child is left.
+    /// Reaps the children that have exited. Returns true if none is left.
     fn reap(&mut self) -> io::Result<bool> {
-        let reaping = tree::reap()?;
-        for ended in &reaping.ended {
+        let reaped = tree::reap()?;
+        for ended in &reaped.ended {
             if self.shims.remove(&ended.pid) && ended.exit != Exit::Code(0) {
-                self.orphans_of.push(ended.pid);
-                self.killing.get_or_insert_with(Killing::new);
+                self.dead_shims.push(ended.pid);
+                self.kill_loop.get_or_insert_with(KillLoop::new);
             }
         }
-        if let (Some(killing), false) = (&mut self.killing, reaping.ended.is_empty()) {
-            killing.somebody_ended();
+        if let (Some(kill_loop), false) = (&mut self.kill_loop, reaped.ended.is_empty()) {
+            kill_loop.on_process_exit();
         }
-        self.let_go_on(&reaping.stopped);
-        if self.killing.is_some() && (reaping.is_alone || tree::is_alone_but_for(&self.shims)) {
-            self.clear_groups();
-            self.orphans_of.clear();
-            self.killing = None;
+        self.resume_shims(&reaped.stopped);
+        if self.kill_loop.is_some() && (reaped.no_children_left || tree::has_no_children_except(&self.shims)) {
+            self.kill_orphaned_cgroups();
+            self.dead_shims.clear();
+            self.kill_loop = None;
         }
-        Ok(reaping.is_alone)
+        Ok(reaped.no_children_left)
     }
 
     fn kill_orphans(&mut self) {
-        if self.killing.as_ref().is_some_and(|killing| killing.again_at().has_passed()) {
-            self.clear_groups();
-            if let Some(killing) = &mut self.killing {
-                killing.walk(&self.shims);
+        if self.kill_loop.as_ref().is_some_and(|kill_loop| kill_loop.next_pass_at().has_passed()) {
+            self.kill_orphaned_cgroups();
+            if let Some(kill_loop) = &mut self.kill_loop {
+                kill_loop.kill_all_except(&self.shims);
             }
         }
     }
 
-    fn clear_groups(&self) {
+    fn kill_orphaned_cgroups(&self) {
         if let Some(delegated) = &self.delegated {
-            self.orphans_of.iter().for_each(|shim| delegated.clear(*shim));
+            self.dead_shims.iter().for_each(|shim| delegated.kill_and_remove(*shim));
         }
     }
 
-    /// A stopped shim sees neither orders nor its deadline, nor the end of its job.
-    fn let_go_on(&self, stopped: &[Pid]) {
+    /// A stopped shim would miss control messages, its deadline and the exit of its job.
+    fn resume_shims(&self, stopped: &[Pid]) {
         for shim in stopped.iter().filter(|pid| self.shims.contains(pid)) {
-            // Our own child, not reaped yet: the number is its own.
+            // The PID cannot have been reused, because this child has not been reaped.
             kill_process(*shim, Signal::CONT).ok();
         }
     }
 
-    fn hear_daemon(&mut self) -> io::Result<()> {
+    fn handle_requests(&mut self) -> io::Result<()> {
         while let Some(socket) = &self.socket {
             match socket::receive(socket)? {
                 Received::Nothing => return Ok(()),
                 Received::Closed => self.socket = None,
-                Received::Message(message, descriptors) if message == FORK => self.fork(descriptors),
-                // Of another version: its channel closes, which the daemon takes for a start that never was.
+                Received::Message(message, descriptors) if message == FORK_REQUEST => self.fork(descriptors),
+                // A request from another version. Dropping it closes the channel, so the daemon knows that nothing was
+                // started.
                 Received::Message(..) => {}
             }
         }
         Ok(())
     }
 
-    /// Forks a shim. Its channel is closed here in any case, or nobody would ever see its end.
+    /// Forks a shim. This process always closes its copy of the channel, or the daemon would never see it close.
     fn fork(&mut self, descriptors: Vec<OwnedFd>) {
         let Some(channel) = descriptors.into_iter().next() else { return };
         let mut channel = Some(channel);
-        // Nor does a shim keep what is the fork server's.
+        // The shim closes its copy of the fork server's socket.
         let socket = &mut self.socket;
         let (delegated, session) = (self.delegated.as_ref(), self.session);
-        let forked = fork(None, || {
+        let forked = sys::fork(None, || {
             *socket = None;
-            guard::main(channel.take().expect("the channel is taken only once"), delegated, session)
+            let channel = channel.take().expect("the channel is taken only once");
+            // A non-zero exit code makes the shim's reaper kill any remaining job processes.
+            i32::from(supervisor::serve(channel, delegated, session).is_err())
         });
         match forked {
             Ok(pid) => {
                 self.shims.insert(pid);
-                // Numbers come again: what an earlier shim of this one has left must not cost this one its runs.
-                self.orphans_of.retain(|gone| *gone != pid);
+                // PIDs are reused. Cleaning up after an earlier shim with this PID would kill the new shim's cgroup.
+                self.dead_shims.retain(|dead| *dead != pid);
             }
             Err(error) => {
-                let why = Report::NotStarted(NotStarted::exhausted("start a process", &error));
-                // A daemon that doesn't hear it sees the channel close without a shim.
-                channel.map(|channel| socket::send(channel, &encode(&why), &[]).ok());
+                let report = Report::NotStarted(NotStarted::exhausted("start a process", &error));
+                // If this fails, the daemon sees the channel close without a shim.
+                channel.map(|channel| socket::send(channel, &encode(&report), &[]).ok());
             }
         }
     }

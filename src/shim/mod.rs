@@ -1,82 +1,76 @@
-//! Floor 4: the processes between daemon and job. No SQL; the only place that starts processes, and the
-//! only one with `unsafe`: for that alone `memory` is here.
+//! Starts, supervises and kills job processes. No other layer starts processes, and all unsafe code is in `sys`.
 //!
 //! ```text
-//! daemon ----- fork server            one thread, executed once at the daemon's start, reaper of shims
+//! daemon ----- fork server        single-threaded; executed when the daemon starts; forks and reaps shims
 //!    |              |
-//!    +-- channel -- shim              one a run at a time, one thread, reaper of the job's tree
+//!    +-- channel -- shim          single-threaded; supervises one run at a time; reaps the job's process tree
 //!                   |
-//!                   job's process     prepares itself (user, limits, directory, ..), then executes the program
-//!                   +-- its tree
+//!                   main process  sets its user, limits and directory, then executes the job's program
+//!                   +-- descendants
 //! ```
 //!
-//! [`Spawner::spawn`] takes a [`SpawnRequest`] with an absolute deadline and gives a [`Child`]: what happens to
-//! it, its output, [`Child::move_deadline`], [`Child::terminate`], [`Child::kill`].
+//! [`Spawner::spawn`] takes a [`SpawnRequest`] with an absolute deadline and returns a [`Child`], which provides the
+//! job's output and events, [`Child::move_deadline`], [`Child::terminate`] and [`Child::kill`].
 //!
-//! It guarantees that
-//! - a run has ended only when no process of its tree is left, sessions of their own and double forks
-//!   included ([`ChildEvent::Ended`]);
-//! - the tree is gone before its deadline, TERM `kill_grace` earlier, also when the daemon is killed or stopped, the
-//!   machine sleeps, or the fork server dies: the shim acts by itself. When its channel closes it ends the tree;
-//! - a script that is stopped does not run its next command: the tree is suspended while it is signalled;
-//! - processes that outlive the main process get the job's `linger` time to finish, unless the run is stopped first;
-//! - a shim that was killed leaves its tree to the fork server, which kills it, or, if that was killed too, to the daemon;
-//! - what was not executed is said so, with the cause; user names, directories, files of the job's user are touched
-//!   in its own process, which may hang there without harm.
+//! # Guarantees
+//! - A run ends ([`ChildEvent::Ended`]) only when no process of its tree is left, even one that double-forked or
+//!   created a session.
+//! - The tree gets TERM `kill_grace` before its deadline and KILL at the deadline. The shim does this by itself, even
+//!   if the daemon is killed or stopped, the machine is suspended or the fork server dies. It also stops the tree when
+//!   its channel closes.
+//! - A script that is stopped does not run its next command, because the tree is suspended while it is signalled.
+//! - Processes that outlive the main process get the job's `linger` time to finish, unless the run is stopped first.
+//! - If a shim is killed, the fork server kills its tree. If the fork server was killed too, the daemon does.
+//! - A failure to execute the program is reported with its cause. User lookups and access to the user's files happen in
+//!   the job's own process, where a hang blocks nothing else.
 //!
-//! A program that is executed [as called](Program::AsCalled) has the streams, the environment and, within the caller's
-//! session, the terminal of whoever asked for it; all else holds for it as for a job.
+//! The same holds for [`Program::AsCalled`], which has its caller's streams, environment and, if it runs in the
+//! caller's session, terminal.
 //!
-//! It does *not* cover: processes in uninterruptible sleep (their tree has not ended until they have), a machine that
-//! is frozen, set-user-id children of an unprivileged daemon, work that a job hands to another daemon (docker, at,
-//! systemd-run), and a daemon, its fork server and its shims that are all killed at once, but where a cgroup holds their jobs.
+//! # Not covered
+//! - Processes in uninterruptible sleep. The run does not end until they do.
+//! - A frozen machine, or set-user-ID children of an unprivileged daemon.
+//! - Work that a job passes to another daemon, such as Docker, `at` or `systemd-run`.
+//! - Killing the daemon, its fork server and its shims all at once, unless the jobs are in a cgroup.
 
-mod cgroup;
-mod child;
-mod connections;
-mod descriptors;
-mod executable;
-mod fork;
+// One module per process: `spawner` runs in the daemon, `supervisor` in a shim, `launch` in a job before `execve`.
 mod fork_server;
-mod guard;
-mod heeded;
-mod kernel;
-mod killing;
 mod launch;
-mod link;
-mod memory;
-mod passwd;
-mod pool;
-mod procfs;
-mod reader;
-mod reaper;
-mod server;
-mod service;
-mod share;
-mod shims;
-mod signals;
-mod socket;
 mod spawner;
-mod start;
-mod successor;
-mod suspended;
-mod tree;
-mod wire;
+mod supervisor;
 mod writer;
 
-pub use child::{CarriedChild, Child, ChildEvent, Output};
-pub use connections::CallersStreams;
-pub use descriptors::{Descriptors, Number};
-pub use executable::{Executable, enter};
-pub use heeded::Signals;
-pub use kernel::{is_cgroup_delegated, is_clock_synchronised};
-pub use launch::{Variable, VariableFrom, environment_of};
-pub(crate) use link::register;
-pub use memory::give_memory_back;
+// Shared by those processes.
+mod cgroup;
+mod executable;
+mod passwd;
+mod socket;
+mod sys;
+mod tree;
+mod wire;
+
+// Process handling that does not involve a shim.
+mod command_reader;
+mod daemon_process;
+mod handover;
+mod signals;
+
+mod compat;
+
+pub use cgroup::is_cgroup_delegated;
+pub use command_reader::CommandReader;
+#[doc(hidden)]
+pub use compat::*;
+pub use daemon_process::{DaemonProcess, ProcessRole};
+pub use executable::Executable;
+pub use fork_server::run_fork_server_if_requested;
+pub use handover::{DescriptorNumber, Descriptors, InheritedState, Successor, take_inherited_state};
+pub use launch::{Variable, VariableSource, environment_of};
 pub use passwd::{User, current_user};
-pub use reader::Reader;
-pub use service::{Part, Service};
-pub use spawner::{CarriedSpawner, SpawnError, Spawner};
-pub use successor::{Legacy, Successor, inherited};
+pub use signals::Signals;
+pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};
+pub(crate) use sys::register;
+pub use sys::{is_clock_synchronised, trim_heap};
 pub(crate) use wire::STOP_REQUESTED;
-pub use wire::{Called, Ended, Exit, OwnStop, Program, SpawnRequest, Survivors, VERSION as WIRE_VERSION, read_again};
+pub use wire::{Ended, Exit, Program, ShimStopCause, SpawnRequest, Survivors, VerbatimCommand};
+pub use wire::{VERSION as WIRE_VERSION, reencode_message};

@@ -1,33 +1,36 @@
+//! Finds the current user without the name service.
+
 use std::path::PathBuf;
 
 use rustix::process::getuid;
 use serde::{Deserialize, Serialize};
 
-/// Who the daemon runs as, and with it every job that names nobody else. Looked up once: what asks the
-/// name service for each run pays for it with a third of the runs a second (measured).
+/// The user that the daemon runs as, and so does every job that names no other. It is looked up once, because querying
+/// the name service for each run reduced runs per second by a third.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
-    /// Its login name.
+    /// The login name.
     pub name: String,
-    /// Its home directory.
+    /// The home directory.
     pub home: PathBuf,
 }
 
-/// The user of this process, from `/etc/passwd` (`passwd(5)`), else from `USER` and `HOME`; root is `root` always.
+/// Returns the user of this process from `/etc/passwd`, or else from `USER` and `HOME`.
 pub fn current_user() -> User {
     let uid = getuid();
     let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     find(&passwd, &uid.as_raw().to_string()).unwrap_or_else(|| User {
-        name: unlisted(uid.as_raw(), std::env::var("USER").ok()),
+        name: fallback_name(uid.as_raw(), std::env::var("USER").ok()),
         home: std::env::var_os("HOME").map_or_else(|| PathBuf::from("/"), PathBuf::from),
     })
 }
 
-/// The name of a user who is not listed. What an environment calls root is no reason to run that one's jobs as root.
-fn unlisted(uid: u32, called: Option<String>) -> String {
-    match (uid, called) {
+/// Names a user who is not in `/etc/passwd`. UID 0 is always `root`: otherwise setting `USER` to another name would
+/// make that user's jobs run as root.
+fn fallback_name(uid: u32, from_env: Option<String>) -> String {
+    match (uid, from_env) {
         (0, _) => "root".to_owned(),
-        (_, Some(called)) => called,
+        (_, Some(from_env)) => from_env,
         (uid, None) => uid.to_string(),
     }
 }
@@ -46,14 +49,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn root_is_nobody_else_whatever_the_environment_says() {
-        assert_eq!(unlisted(0, Some("anna".to_owned())), "root");
-        assert_eq!(unlisted(7, Some("anna".to_owned())), "anna");
-        assert_eq!(unlisted(7, None), "7");
+    fn uid_0_is_root_regardless_of_the_environment() {
+        assert_eq!(fallback_name(0, Some("anna".to_owned())), "root");
+        assert_eq!(fallback_name(7, Some("anna".to_owned())), "anna");
+        assert_eq!(fallback_name(7, None), "7");
     }
 
     #[test]
-    fn a_user_is_found_by_number() {
+    fn a_user_is_found_by_uid() {
         let passwd = "root:x:0:0:root:/root:/bin/bash\n# odd line\nwww:x:33:33:www:/var/www:/usr/sbin/nologin\n";
         let www = User { name: "www".to_owned(), home: PathBuf::from("/var/www") };
         assert_eq!(find(passwd, "33"), Some(www));

@@ -1,54 +1,51 @@
-//! Messages over unix sockets that keep their borders (`SOCK_SEQPACKET`, `unix(7)`): one is sent whole or
-//! not at all, so no end ever waits in the middle of one.
+//! Sends messages and descriptors over `SOCK_SEQPACKET` sockets (`unix(7)`). A message is sent whole or not at all, so
+//! neither end ever waits in the middle of one.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{
     AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, SocketFlags, SocketType, recvmsg, sendmsg, socketpair,
 };
 
-/// The longest message. Most spawns fit; the buffer for one is a part of each process's stack.
-pub(super) const LONGEST: usize = 8 * 1024;
+/// Most spawn requests are shorter. The receive buffer is on the stack.
+pub(super) const MAX_MESSAGE_LEN: usize = 8 * 1024;
 
-/// The most descriptors of one message.
-const MOST_DESCRIPTORS: usize = 8;
+const MAX_DESCRIPTORS: usize = 8;
 
-/// What came over a socket.
 #[derive(Debug)]
 pub(super) enum Received {
-    /// A message and the descriptors that came with it.
     Message(Vec<u8>, Vec<OwnedFd>),
-    /// Nothing, on a socket that doesn't block.
+    /// No message is waiting.
     Nothing,
-    /// The other end is closed.
     Closed,
 }
 
-/// Two ends that don't block, closed on exec.
+/// Creates a pair of non-blocking, close-on-exec sockets.
 pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     Ok(socketpair(AddressFamily::UNIX, SocketType::SEQPACKET, flags, None)?)
 }
 
-/// Sends one message with descriptors. Like all sends here it raises no `SIGPIPE`.
+/// Sends one message with descriptors, without raising `SIGPIPE`.
 pub(super) fn send(socket: impl AsFd, message: &[u8], descriptors: &[BorrowedFd<'_>]) -> io::Result<()> {
-    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_DESCRIPTORS))];
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     if !descriptors.is_empty() {
         let fits = ancillary.push(SendAncillaryMessage::ScmRights(descriptors));
-        assert!(fits, "a message can carry at most {MOST_DESCRIPTORS} file descriptors");
+        assert!(fits, "a message can carry at most {MAX_DESCRIPTORS} file descriptors");
     }
     rustix::io::retry_on_intr(|| sendmsg(&socket, &[IoSlice::new(message)], &mut ancillary, SendFlags::NOSIGNAL))?;
     Ok(())
 }
 
-/// Takes one message.
+/// Receives one message without blocking.
 pub(super) fn receive(socket: impl AsFd) -> io::Result<Received> {
-    let mut bytes = [0; LONGEST];
-    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MOST_DESCRIPTORS))];
+    let mut bytes = [0; MAX_MESSAGE_LEN];
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut ancillary = RecvAncillaryBuffer::new(&mut space);
     let received = rustix::io::retry_on_intr(|| {
         recvmsg(&socket, &mut [IoSliceMut::new(&mut bytes)], &mut ancillary, RecvFlags::CMSG_CLOEXEC)
@@ -56,7 +53,8 @@ pub(super) fn receive(socket: impl AsFd) -> io::Result<Received> {
     let received = match received {
         Ok(received) => received,
         Err(rustix::io::Errno::AGAIN) => return Ok(Received::Nothing),
-        // The other end was closed with something unread. That is told first, once; what it said before is still there.
+        // The peer closed its end with unread messages. The kernel reports this once, before the messages that the peer
+        // had sent.
         Err(rustix::io::Errno::CONNRESET) => return receive(socket),
         Err(error) => return Err(error.into()),
     };
@@ -75,22 +73,46 @@ pub(super) fn receive(socket: impl AsFd) -> io::Result<Received> {
     Ok(Received::Message(bytes[..received.bytes].to_vec(), descriptors))
 }
 
+/// Returns whether a failed send means that the other end is closed.
+pub(super) fn is_disconnected(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
+}
+
+/// Blocks until a source is ready or the timeout expires. A signal ends the wait early.
+pub(super) fn wait_any(sources: &mut [PollFd<'_>], timeout: Option<Timespec>) -> io::Result<()> {
+    match poll(sources, timeout.as_ref()) {
+        Ok(_) | Err(rustix::io::Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Like [`receive`], but blocks until a message arrives. Returns `None` if the other end is closed.
+pub(super) fn receive_blocking(socket: &OwnedFd) -> io::Result<Option<(Vec<u8>, Vec<OwnedFd>)>> {
+    loop {
+        match receive(socket)? {
+            Received::Message(message, descriptors) => return Ok(Some((message, descriptors))),
+            Received::Nothing => wait_any(&mut [PollFd::new(socket, PollFlags::IN)], None)?,
+            Received::Closed => return Ok(None),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_last_words_of_who_left_something_unread_are_heard() {
+    fn messages_survive_a_connection_reset() {
         let (ours, theirs) = pair().unwrap();
         send(&ours, b"one more order", &[]).unwrap();
         send(&theirs, b"it is over", &[]).unwrap();
         drop(theirs);
-        assert!(matches!(receive(&ours).unwrap(), Received::Message(said, _) if said == b"it is over"));
+        assert!(matches!(receive(&ours).unwrap(), Received::Message(message, _) if message == b"it is over"));
         assert!(matches!(receive(&ours).unwrap(), Received::Closed));
     }
 
     #[test]
-    fn messages_keep_their_borders_and_carry_descriptors() {
+    fn messages_keep_their_boundaries_and_carry_descriptors() {
         let (ours, theirs) = pair().unwrap();
         assert!(matches!(receive(&theirs).unwrap(), Received::Nothing));
         send(&ours, b"one", &[]).unwrap();

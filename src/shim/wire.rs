@@ -1,5 +1,7 @@
-//! What daemon, fork server and shims say to one another. Every message carries the version of its
-//! meaning: after an upgrade the two ends may be of different versions.
+//! The messages between the daemon and its shims.
+//!
+//! Each message carries a version, because the two ends can be different releases after an upgrade. Field and variant
+//! names are part of the format.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Seek, Write};
@@ -8,41 +10,56 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rustix::io::Errno;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::passwd::User;
-use super::socket::LONGEST;
+use super::socket::MAX_MESSAGE_LEN;
 use crate::clock::BootInstant;
 use crate::job::{Job, OutputKeep, ProcessSetup};
 
-/// The version of all messages below: a program that speaks another one can't take over shims at work.
+/// The version of the shim messages. A daemon with another version cannot adopt running shims.
 pub const VERSION: u8 = 1;
 
 /// A signal number that is not delivered (`kill(2)`). It tells a shim that the terminal has already sent the job a
 /// signal such as INT, so leftover processes are not waited for.
 pub(crate) const STOP_REQUESTED: i32 = 0;
 
-/// What to start.
+/// The unversioned messages between a shim and a main process that has not yet executed its program. If setup fails,
+/// the process sends an encoded [`NotStarted`] instead.
+pub(super) mod setup {
+    /// The process calls `execve` next. Without this message, it has executed nothing.
+    pub const EXECUTING: &[u8] = b"executing";
+    /// Setup is complete, but a control message may be pending, so the process waits for [`GO`].
+    pub const READY: &[u8] = b"ready";
+    /// The shim's permission to execute the program.
+    pub const GO: &[u8] = b"go";
+    /// The fast launcher executed nothing, and the shim should fork instead.
+    pub const RETRY: &[u8] = b"again";
+    /// The exit code of a process that executed nothing.
+    pub const NOT_EXECUTED: i32 = 127;
+}
+
+/// A request to start a process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SpawnRequest {
-    /// What is executed.
+    /// What the process does.
     pub program: Program,
-    /// Variables that everything else overrides.
+    /// Default variables, which all other sources override.
     pub base_env: Vec<(String, String)>,
     /// Variables that override the user's (`HOME`, `USER`, `LOGNAME`, `SHELL`) and those of `env_file`.
     pub env: Vec<(String, String)>,
-    /// Where it starts; `None` for the home directory of its user, or `/` if that cannot be entered.
+    /// The working directory. `None` selects the user's home directory, or `/` if that cannot be entered.
     pub directory: Option<PathBuf>,
-    /// User, group, limits and the like.
+    /// The user, group, resource limits and other process attributes.
     pub setup: ProcessSetup,
-    /// When its tree is dead unless the deadline is moved: it gets TERM `kill_grace` earlier. A request
-    /// whose deadline has passed starts nothing.
+    /// When the process tree is killed, unless the deadline is moved. It gets TERM `kill_grace` earlier. If the
+    /// deadline has already passed, nothing is started.
     pub deadline: BootInstant,
     /// The time from TERM to KILL.
     pub kill_grace: Duration,
-    /// How long the preparation may take, before the program is executed: the name service and the
-    /// file systems of its user's files may hang.
+    /// The time limit for setup before the program is executed. The name service or a file system can hang.
     pub start_within: Duration,
 }
 
@@ -51,7 +68,7 @@ impl SpawnRequest {
     /// [`Job::LINGER_VARIABLE`] in the program's environment.
     pub(super) fn linger(&self) -> Duration {
         let millis = match &self.program {
-            Program::AsCalled(called) => called.env.iter().find_map(|variable| {
+            Program::AsCalled(command) => command.env.iter().find_map(|variable| {
                 str::from_utf8(variable).ok()?.strip_prefix(Job::LINGER_VARIABLE)?.strip_prefix('=')
             }),
             _ => self.env.iter().find(|(name, _)| name == Job::LINGER_VARIABLE).map(|(_, value)| value.as_str()),
@@ -61,47 +78,47 @@ impl SpawnRequest {
     }
 }
 
-/// What a shim is handed.
+/// A request together with the context that a shim needs to start it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Handed {
+pub(super) struct SpawnMessage {
     pub(super) request: SpawnRequest,
-    /// Who the daemon runs as.
-    pub(super) daemon: User,
-    /// Whether a descriptor comes before the streams, to be kept until nothing of the tree is left.
-    #[serde(default)]
-    pub(super) keeps: bool,
+    #[serde(rename = "daemon")]
+    pub(super) daemon_user: User,
+    /// Whether the streams are preceded by a descriptor that the shim keeps open until the process tree is gone.
+    #[serde(default, rename = "keeps")]
+    pub(super) has_kept_descriptor: bool,
     /// Whether the output pipes were created for this job alone. If so, their two read ends come before the streams.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) private_pipes: bool,
 }
 
-/// What a process is made for.
+/// What a spawned process does.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Program {
-    /// To execute a program, searched for in `PATH` if its name has no `/`. Not empty.
+    /// Executes this non-empty argument list. A program name without `/` is searched for in `PATH`.
     Execute(Vec<String>),
-    /// To execute a program in the place of whoever asked for it.
-    AsCalled(Box<Called>),
-    /// To write its standard input to files.
+    /// Executes a command exactly as the caller would have.
+    AsCalled(Box<VerbatimCommand>),
+    /// Copies its standard input to this file, with rotation.
     WriteFiles(PathBuf, OutputKeep),
 }
 
-/// A program as its caller would execute it: all bytes as they are, nothing added and nothing left out.
+/// A command whose arguments and environment are passed on byte for byte.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Called {
-    /// Searched for in the `PATH` of `env`. Not empty.
+pub struct VerbatimCommand {
+    /// The non-empty argument list. The program is searched for in the `PATH` of `env`.
     pub argv: Vec<Vec<u8>>,
-    /// Its whole environment, each `NAME=VALUE`.
+    /// The complete environment, as `NAME=VALUE` entries.
     pub env: Vec<Vec<u8>>,
-    /// The signals that it starts with ignored.
+    /// The signals that are ignored when the program starts.
     pub ignored: Vec<i32>,
-    /// The process group that it joins, so that the caller's terminal is its own; `None` for a session of its own. Only
-    /// with a spawner that was [started in the caller's session](super::Spawner::start_in_session).
+    /// The process group to join in order to share the caller's terminal, or `None` for a new session. Joining requires
+    /// [`Spawner::start_in_session`](super::Spawner::start_in_session).
     pub group: Option<i32>,
 }
 
-impl Called {
-    /// A program with the environment of this process, in a session of its own.
+impl VerbatimCommand {
+    /// Creates a command that has this process's environment and runs in a new session.
     pub fn with_own_environment(argv: impl IntoIterator<Item = OsString>) -> Self {
         let variable = |(name, value): (OsString, OsString)| [name.into_vec(), value.into_vec()].join(b"=".as_slice());
         Self {
@@ -120,75 +137,68 @@ impl Called {
     }
 }
 
-/// What the daemon tells a shim.
+/// A message from the daemon to a shim.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum ToShim {
     /// Starts this request or, if it is `None`, the one in the first descriptor. The next descriptors are those that
-    /// [`Handed`] announces, then standard output, standard error and, optionally, standard input.
-    Spawn(Option<Box<Handed>>),
-    /// About what was started.
-    Order(Order),
+    /// [`SpawnMessage`] announces, then standard output, standard error and, optionally, standard input.
+    Spawn(Option<Box<SpawnMessage>>),
+    #[serde(rename = "Order")]
+    Control(Control),
 }
 
-/// What the daemon tells a shim about its run.
+/// A control message for the shim's current run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Order {
-    /// The lease was renewed.
+pub(super) enum Control {
+    /// Moves the deadline, because the lease was renewed.
     Deadline(BootInstant),
-    /// TERM now, KILL then, or at the deadline.
+    /// Sends TERM now, and KILL at this time or at the deadline, whichever is earlier.
     Terminate(BootInstant),
-    /// KILL now.
+    /// Sends KILL now.
     Kill,
-    /// This signal, to the job's own process alone.
+    /// Sends this signal to the main process only.
     Signal(i32),
 }
 
-/// What a shim tells the daemon.
+/// A message from a shim to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Report {
-    /// The shim is there; a descriptor of its process comes along. Said once; a channel that closes without it had
-    /// none.
-    Ready {
-        /// Its number.
-        pid: i32,
-    },
-    /// The program is executed.
-    Started {
-        /// The job's own process.
-        pid: i32,
-    },
-    /// Nothing was executed. The last report.
+    /// The first message of a new shim, which carries its pidfd. If the channel closes without it, no shim ran.
+    Ready { pid: i32 },
+    /// The main process has executed its program.
+    Started { pid: i32 },
+    /// Nothing was executed. This is the last report of the run.
     NotStarted(NotStarted),
     /// Processes outlived the main process and its linger time. They are sent TERM.
     LeftBehind(Survivors),
-    /// Killed processes don't die; they are waited for.
+    /// Processes have survived KILL. The shim keeps waiting for them.
     Unkillable(Survivors),
     /// The main process exited before any stop, so a later stop affected only leftover processes. Sent right before
     /// `Ended`, so that a daemon need not remember it across an upgrade. Older daemons ignore it.
     ExitedBeforeStop,
-    /// No process of the tree is left. The last report.
+    /// No process of the tree is left. This is the last report of the run.
     Ended(Ended),
 }
 
 /// How a job's processes ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
-    /// How its own process ended.
+    /// How the main process ended.
     pub exit: Exit,
-    /// Why its shim, on its own, told it to end: the daemon was gone or stopped.
-    pub by_itself: Option<OwnStop>,
-    /// The processor time of all processes of its tree, in user and system mode.
+    /// Why the shim stopped the job without a request from the daemon, if it did.
+    pub by_itself: Option<ShimStopCause>,
+    /// The user and system CPU time of the whole process tree.
     pub cpu: Duration,
-    /// The most memory that one of them had resident, in KiB.
+    /// The peak resident memory of its largest process, in KiB.
     pub memory_peak_kib: u64,
 }
 
-/// Why a shim stopped a job without being told.
+/// Why a shim stopped a job without a request from the daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OwnStop {
+pub enum ShimStopCause {
     /// The deadline was not moved in time.
     Deadline,
-    /// The daemon is gone.
+    /// The channel to the daemon was closed.
     DaemonGone,
 }
 
@@ -197,75 +207,64 @@ pub enum OwnStop {
 pub enum Exit {
     /// It exited with this code.
     Code(i32),
-    /// This signal ended it.
+    /// It was terminated by this signal.
     Signal(i32),
 }
 
-/// Processes that are there when they should not be.
+/// Processes that are still running although they should have exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survivors {
-    /// How many.
+    /// The number of processes.
     pub count: usize,
-    /// What the first of them are called.
+    /// The names of the first few.
     pub names: Vec<String>,
 }
 
 /// Why nothing was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotStarted {
-    /// What kind of cause it is.
-    pub cause: Cause,
-    /// What could not be done and why, with the path or the name.
-    pub message: String,
+pub(super) struct NotStarted {
+    pub(super) cause: Cause,
+    /// The operation that failed and the reason, with the path or name involved.
+    pub(super) message: String,
 }
 
-/// Kinds of causes, by what may help.
+/// Classifies a failed start. See [`SpawnError`](super::SpawnError) for the meaning of each variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Cause {
-    /// Something of the job is missing or not allowed: trying again won't help.
+pub(super) enum Cause {
     Job,
-    /// The same: there is no such program.
     NoProgram,
-    /// The machine has no process, descriptor or memory left: another host, or later, may do.
     Exhausted,
-    /// The deadline has passed, or it was told to end, before it could be started.
     TooLate,
-    /// Its preparation hangs.
     Hung,
 }
 
 impl NotStarted {
-    /// A message that is fit to be sent, however long the path or the name is that it holds.
+    /// Truncates `message`, which can contain a path of any length, so that the report can be sent.
     pub(super) fn new(cause: Cause, mut message: String) -> Self {
-        if message.len() > LONGEST / 4 {
-            message.truncate(message.floor_char_boundary(LONGEST / 4));
+        if message.len() > MAX_MESSAGE_LEN / 4 {
+            message.truncate(message.floor_char_boundary(MAX_MESSAGE_LEN / 4));
             message.push_str("...");
         }
         Self { cause, message }
     }
 
-    /// The deadline has passed.
     pub(super) fn too_late() -> Self {
         Self { cause: Cause::TooLate, message: "the lease ended before the process could be started".to_owned() }
     }
 
-    /// The machine has nothing left for it.
-    pub(super) fn exhausted(what: &str, error: &io::Error) -> Self {
-        Self { cause: Cause::Exhausted, message: format!("cannot {what}: {}", in_words(error)) }
+    pub(super) fn exhausted(action: &str, error: &io::Error) -> Self {
+        Self { cause: Cause::Exhausted, message: format!("cannot {action}: {}", describe_error(error)) }
     }
 }
 
-/// An error of a start, with the remedy where it is not for the machine to mend.
-pub(super) fn in_words(error: &io::Error) -> String {
-    match error.raw_os_error().map(rustix::io::Errno::from_raw_os_error) {
-        Some(rustix::io::Errno::MFILE) => {
-            format!(
-                "{error}; the daemon reached its open file limit, so raise `LimitNOFILE` in its systemd unit or \
-                 `ulimit -n`"
-            )
-        }
-        _ => error.to_string(),
+/// Formats a start error, adding the fix if the cause is the daemon's own limit.
+pub(super) fn describe_error(error: &io::Error) -> String {
+    if Errno::from_io_error(error) != Some(Errno::MFILE) {
+        return error.to_string();
     }
+    format!(
+        "{error}; the daemon reached its open file limit, so raise `LimitNOFILE` in its systemd unit or `ulimit -n`"
+    )
 }
 
 #[derive(Serialize, Deserialize)]
@@ -274,13 +273,11 @@ struct Versioned<T> {
     message: T,
 }
 
-/// A message as bytes.
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
     let versioned = Versioned { version: VERSION, message };
     serde_json::to_vec(&versioned).expect("shim messages serialize to JSON")
 }
 
-/// The way back.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     let versioned: Versioned<T> = serde_json::from_slice(bytes)?;
     if versioned.version != VERSION {
@@ -290,33 +287,31 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     Ok(versioned.message)
 }
 
-/// What a shim, a daemon and whoever opens a long request read in these bytes, each written again; `None`: it takes
-/// them for none of its own.
-pub fn read_again(bytes: &[u8]) -> [Option<Vec<u8>>; 3] {
-    let again = |message: io::Result<Vec<u8>>| message.ok();
-    [
-        again(decode::<ToShim>(bytes).map(|message| encode(&message))),
-        again(decode::<Report>(bytes).map(|message| encode(&message))),
-        again(decode::<Handed>(bytes).map(|message| encode(&message))),
-    ]
+/// Decodes `bytes` as a message to a shim, a report and an oversized request, in this order, and encodes each result
+/// again. An entry is `None` if decoding failed. For fuzzing and compatibility tests.
+pub fn reencode_message(bytes: &[u8]) -> [Option<Vec<u8>>; 3] {
+    fn reencode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<Vec<u8>> {
+        decode::<T>(bytes).ok().map(|message| encode(&message))
+    }
+    [reencode::<ToShim>(bytes), reencode::<Report>(bytes), reencode::<SpawnMessage>(bytes)]
 }
 
-/// A spawn as one message, or as a message and a descriptor that comes before all others: environments may be longer
-/// than any socket takes at once.
-pub(super) fn spawn(handed: Handed) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
-    let message = encode(&ToShim::Spawn(Some(Box::new(handed.clone()))));
-    if message.len() <= LONGEST {
+/// Encodes a spawn message. An environment can exceed the message size limit; the request is then written to a memfd,
+/// which must be sent as the first descriptor.
+pub(super) fn encode_spawn(spawn: SpawnMessage) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
+    let message = encode(&ToShim::Spawn(Some(Box::new(spawn.clone()))));
+    if message.len() <= MAX_MESSAGE_LEN {
         return Ok((message, None));
     }
-    let memory = rustix::fs::memfd_create("spawn-request", rustix::fs::MemfdFlags::CLOEXEC)?;
-    let mut file = std::fs::File::from(memory);
-    file.write_all(&encode(&handed))?;
+    let memfd = rustix::fs::memfd_create("spawn-request", rustix::fs::MemfdFlags::CLOEXEC)?;
+    let mut file = std::fs::File::from(memfd);
+    file.write_all(&encode(&spawn))?;
     Ok((encode(&ToShim::Spawn(None)), Some(file.into())))
 }
 
-/// What such a descriptor holds.
-pub(super) fn read(memory: OwnedFd) -> io::Result<Handed> {
-    let mut file = std::fs::File::from(memory);
+/// Reads a request from the memfd that [`encode_spawn`] created.
+pub(super) fn read_spawn(memfd: OwnedFd) -> io::Result<SpawnMessage> {
+    let mut file = std::fs::File::from(memfd);
     let mut bytes = Vec::new();
     file.rewind()?;
     file.read_to_end(&mut bytes)?;
@@ -329,23 +324,23 @@ mod tests {
 
     #[test]
     fn a_message_of_another_version_is_refused() {
-        let order = Order::Kill;
-        assert_eq!(decode::<Order>(&encode(&order)).unwrap(), order);
-        assert!(decode::<Order>(br#"{"version":2,"message":"Kill"}"#).is_err());
+        let control = Control::Kill;
+        assert_eq!(decode::<Control>(&encode(&control)).unwrap(), control);
+        assert!(decode::<Control>(br#"{"version":2,"message":"Kill"}"#).is_err());
     }
 
     #[test]
-    fn too_many_open_files_are_the_daemons_own_limit() {
-        let why = |errno: rustix::io::Errno| NotStarted::exhausted("fork", &errno.into()).message;
+    fn emfile_mentions_the_open_file_limit() {
+        let message = |errno: Errno| NotStarted::exhausted("fork", &errno.into()).message;
         assert!(
-            why(rustix::io::Errno::MFILE)
+            message(Errno::MFILE)
                 .contains("(os error 24); the daemon reached its open file limit, so raise `LimitNOFILE`")
         );
-        assert!(why(rustix::io::Errno::NFILE).ends_with("(os error 23)"));
+        assert!(message(Errno::NFILE).ends_with("(os error 23)"));
     }
 
     #[test]
-    fn a_request_of_any_length_comes_through() {
+    fn an_oversized_request_is_sent_through_a_memfd() {
         let long = "x".repeat(1 << 20);
         let request = SpawnRequest {
             program: Program::Execute(vec!["/bin/true".to_owned(), long.clone()]),
@@ -357,12 +352,17 @@ mod tests {
             kill_grace: Duration::from_secs(1),
             start_within: Duration::from_secs(1),
         };
-        let daemon = User { name: "root".to_owned(), home: "/root".into() };
-        let (message, memory) =
-            spawn(Handed { request: request.clone(), daemon, keeps: false, private_pipes: false }).unwrap();
+        let daemon_user = User { name: "root".to_owned(), home: "/root".into() };
+        let (message, memfd) = encode_spawn(SpawnMessage {
+            request: request.clone(),
+            daemon_user,
+            has_kept_descriptor: false,
+            private_pipes: false,
+        })
+        .unwrap();
         assert!(matches!(decode(&message).unwrap(), ToShim::Spawn(None)));
-        let back = read(memory.unwrap()).unwrap().request;
-        assert_eq!(back.env, request.env);
-        assert_eq!(back.deadline, request.deadline);
+        let decoded = read_spawn(memfd.unwrap()).unwrap().request;
+        assert_eq!(decoded.env, request.env);
+        assert_eq!(decoded.deadline, request.deadline);
     }
 }

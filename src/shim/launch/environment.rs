@@ -1,87 +1,76 @@
+//! Builds a job's environment and parses its `env_file`.
+
 use std::ffi::CString;
-use std::path::Path;
 
 use super::account::Account;
-use super::{Failed, OrFailed, refused};
+use super::{Context, SetupError, setup_error};
 use crate::shim::wire::SpawnRequest;
 
-/// A variable of a process that is to be.
+/// An environment variable that a job would get.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// Its value.
+    /// The value.
     pub value: String,
-    /// What set it last.
-    pub from: VariableFrom,
+    /// The source that set it last.
+    pub from: VariableSource,
 }
 
-/// What sets a variable, each over those before it.
+/// A source of environment variables. Later variants override earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VariableFrom {
-    /// What every process has.
+pub enum VariableSource {
+    /// The defaults in [`SpawnRequest::base_env`].
     Base,
-    /// Who it runs as.
+    /// The account that the job runs as.
     User,
-    /// Its `env_file`.
+    /// The job's `env_file`.
     EnvFile,
-    /// The request.
+    /// [`SpawnRequest::env`].
     Request,
 }
 
-/// The whole environment, later ones over earlier ones: the base, who the job runs as, its `env_file`,
-/// what the request sets.
-pub(super) fn merge(request: &SpawnRequest, account: &Account) -> Result<Vec<CString>, Failed> {
-    let strings: Vec<_> =
-        variables(request, account)?.iter().map(|one| format!("{}={}", one.name, one.value)).collect();
-    c_strings(&strings)
+/// Returns the environment as `NAME=VALUE` strings for `execve`.
+pub(super) fn build(request: &SpawnRequest, account: &Account) -> Result<Vec<CString>, SetupError> {
+    let entry = |variable: &Variable| format!("{}={}", variable.name, variable.value);
+    c_strings(&variables(request, account)?.iter().map(entry).collect::<Vec<_>>())
 }
 
-/// The same, with where each comes from.
-pub(super) fn variables(request: &SpawnRequest, account: &Account) -> Result<Vec<Variable>, Failed> {
-    let of = |(name, value): &(String, String)| Variable::new(name, value.clone(), VariableFrom::Base);
-    let mut env: Vec<_> = request.base_env.iter().map(of).collect();
-    let text = |path: &Path| path.to_string_lossy().into_owned();
-    let own = [("HOME", text(&account.home)), ("USER", account.name.clone()), ("LOGNAME", account.name.clone())];
-    own.into_iter().for_each(|(name, value)| set(&mut env, Variable::new(name, value, VariableFrom::User)));
+/// Merges all sources of variables, in the order of [`VariableSource`].
+pub(super) fn variables(request: &SpawnRequest, account: &Account) -> Result<Vec<Variable>, SetupError> {
+    let base = |(name, value)| Variable { name, value, from: VariableSource::Base };
+    let mut env: Vec<_> = request.base_env.iter().cloned().map(base).collect();
+    let mut set = |name: &str, value: &str, from| {
+        env.retain(|known| known.name != name);
+        env.push(Variable { name: name.to_owned(), value: value.to_owned(), from });
+    };
+    set("HOME", &account.home.to_string_lossy(), VariableSource::User);
+    set("USER", &account.name, VariableSource::User);
+    set("LOGNAME", &account.name, VariableSource::User);
     if let Some(path) = &request.setup.env_file {
-        let file = std::fs::read_to_string(path).or_failed_with(|| format!("read env_file {path:?}"))?;
-        for (name, value) in
-            parse(&file).map_err(|(line, why)| refused(format!("read env_file {path:?}, line {line}"), why))?
-        {
-            set(&mut env, Variable::new(&name, value, VariableFrom::EnvFile));
+        let file = std::fs::read_to_string(path).with_context(|| format!("read env_file {path:?}"))?;
+        let invalid = |(line, reason)| setup_error(format!("read env_file {path:?}, line {line}"), reason);
+        for (name, value) in parse(&file).map_err(invalid)? {
+            set(&name, &value, VariableSource::EnvFile);
         }
     }
     for (name, value) in &request.env {
-        set(&mut env, Variable::new(name, value.clone(), VariableFrom::Request));
+        set(name, value, VariableSource::Request);
     }
     Ok(env)
 }
 
-impl Variable {
-    fn new(name: &str, value: String, from: VariableFrom) -> Self {
-        Self { name: name.to_owned(), value, from }
-    }
-}
-
-fn set(env: &mut Vec<Variable>, variable: Variable) {
-    env.retain(|known| known.name != variable.name);
-    env.push(variable);
-}
-
-/// Lines of `NAME=VALUE`, as `systemd.exec(5)` has them in simple cases: empty lines and lines that start
-/// with `#` are left out, as is `export` before a name; a value in single or double quotes is what stands
-/// between them. Nothing is expanded. An error is the line's number, from 1, and what is wrong.
+/// Parses `NAME=VALUE` lines, a subset of the format in `systemd.exec(5)`. Blank lines, comments, a leading `export`
+/// and quotes around a value are ignored. Nothing is expanded. An error holds the 1-based line number and a message.
 fn parse(text: &str) -> Result<Vec<(String, String)>, (usize, &'static str)> {
     let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line.trim()));
-    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';'])).map(variable).collect()
+    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';'])).map(parse_line).collect()
 }
 
-fn variable((number, line): (usize, &str)) -> Result<(String, String), (usize, &'static str)> {
+fn parse_line((number, line): (usize, &str)) -> Result<(String, String), (usize, &'static str)> {
     let line = line.strip_prefix("export ").map_or(line, str::trim_start);
     let (name, value) = line.split_once('=').ok_or((number, "expected NAME=VALUE"))?;
-    let is_name = |name: &str| !name.is_empty() && !name.contains(char::is_whitespace);
-    if !is_name(name) {
+    if name.is_empty() || name.contains(char::is_whitespace) {
         return Err((number, "the variable name is empty or contains whitespace"));
     }
     if value.contains('\0') {
@@ -92,12 +81,11 @@ fn variable((number, line): (usize, &str)) -> Result<(String, String), (usize, &
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Texts as the kernel takes them.
-pub(super) fn c_strings<T: AsRef<[u8]>>(texts: &[T]) -> Result<Vec<CString>, Failed> {
+pub(super) fn c_strings<T: AsRef<[u8]>>(texts: &[T]) -> Result<Vec<CString>, SetupError> {
     let c_string = |text: &T| CString::new(text.as_ref());
-    let refused =
-        |_| refused("execute the command".to_owned(), "an argument or environment variable contains a NUL byte");
-    texts.iter().map(c_string).collect::<Result<_, _>>().map_err(refused)
+    let nul_error =
+        |_| setup_error("execute the command".to_owned(), "an argument or environment variable contains a NUL byte");
+    texts.iter().map(c_string).collect::<Result<_, _>>().map_err(nul_error)
 }
 
 #[cfg(test)]
@@ -105,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_env_file_is_read_as_its_author_expects() {
+    fn an_env_file_supports_comments_export_and_quotes() {
         let text = "# a comment\n\nA=1\n export B = x\n";
         assert_eq!(parse(text), Err((4, "the variable name is empty or contains whitespace")));
         let text = "A=1\nexport B=\"two words\"\n; also a comment\nC='$HOME'\nD=\nE=a=b\r\nF=\"\n";

@@ -1,53 +1,52 @@
-//! Niceness and limits (`setpriority(2)`, `setrlimit(2)`).
+//! Sets the nice value and resource limits (`setpriority(2)`, `setrlimit(2)`).
 
 use rustix::process::{Resource, Rlimit, getrlimit, setpriority_process, setrlimit};
 
-use super::{Failed, OrFailed};
+use super::{Context, SetupError};
 use crate::job::Limits;
 
-/// So much more time of the processor has a process that heeds no SIGXCPU, until it is killed.
-const KILLED_AFTER_SECONDS: u64 = 5;
+/// The CPU time between SIGXCPU and KILL.
+const CPU_GRACE_SECONDS: u64 = 5;
 
-/// Sets the niceness; 0 leaves the daemon's.
-pub(super) fn nice(nice: i8) -> Result<(), Failed> {
+/// A value of 0 keeps the daemon's nice value.
+pub(super) fn set_nice(nice: i8) -> Result<(), SetupError> {
     if nice == 0 {
         return Ok(());
     }
-    setpriority_process(None, nice.into()).or_failed_with(|| format!("set `nice = {nice}`"))
+    setpriority_process(None, nice.into()).with_context(|| format!("set `nice = {nice}`"))
 }
 
-/// Sets all limits but that of memory, which what follows still needs.
-pub(super) fn set(limits: &Limits) -> Result<(), Failed> {
-    // Nobody is killed for what the rest of a second is worth.
+/// The memory limit is set later, because the steps in between still need memory.
+pub(super) fn set_all_except_memory(limits: &Limits) -> Result<(), SetupError> {
+    // Round up, so that a process is never killed before its limit.
     let cpu_seconds = limits.cpu_time.map(|time| time.as_secs() + u64::from(time.subsec_nanos() > 0));
-    cpu(cpu_seconds)?;
-    one(Resource::Nofile, "open_files", limits.open_files)?;
-    one(Resource::Nproc, "processes", limits.processes)
+    set_cpu(cpu_seconds)?;
+    set_both(Resource::Nofile, "open_files", limits.open_files)?;
+    set_both(Resource::Nproc, "processes", limits.processes)
 }
 
-/// Sets the limit of memory.
-pub(super) fn set_memory(limits: &Limits) -> Result<(), Failed> {
-    one(Resource::As, "memory", limits.memory)
+pub(super) fn set_memory(limits: &Limits) -> Result<(), SetupError> {
+    set_both(Resource::As, "memory", limits.memory)
 }
 
-/// The limit of processor time: SIGXCPU, which names the cause, comes first, and KILL for who goes on after it.
-fn cpu(most: Option<u64>) -> Result<(), Failed> {
-    let Some(most) = most else { return Ok(()) };
-    // A limit of the daemon's own that lies between the two stays.
-    let most_of_all = getrlimit(Resource::Cpu).maximum.filter(|bound| *bound >= most).unwrap_or(u64::MAX);
-    let killed_at = most.saturating_add(KILLED_AFTER_SECONDS).min(most_of_all);
-    limit(Resource::Cpu, "cpu_time", Rlimit { current: Some(most), maximum: Some(killed_at) })
+/// The soft limit sends SIGXCPU, which identifies the cause. The hard limit kills a process that continues.
+fn set_cpu(value: Option<u64>) -> Result<(), SetupError> {
+    let Some(value) = value else { return Ok(()) };
+    // Keep the daemon's own hard limit if it lies between the two.
+    let daemon_limit = getrlimit(Resource::Cpu).maximum.filter(|bound| *bound >= value).unwrap_or(u64::MAX);
+    let hard = value.saturating_add(CPU_GRACE_SECONDS).min(daemon_limit);
+    apply(Resource::Cpu, "cpu_time", Rlimit { current: Some(value), maximum: Some(hard) })
 }
 
-fn one(resource: Resource, name: &str, most: Option<u64>) -> Result<(), Failed> {
-    let Some(most) = most else { return Ok(()) };
-    limit(resource, name, Rlimit { current: Some(most), maximum: Some(most) })
+fn set_both(resource: Resource, name: &str, value: Option<u64>) -> Result<(), SetupError> {
+    let Some(value) = value else { return Ok(()) };
+    apply(resource, name, Rlimit { current: Some(value), maximum: Some(value) })
 }
 
-fn limit(resource: Resource, name: &str, limit: Rlimit) -> Result<(), Failed> {
-    setrlimit(resource, limit).or_failed_with(|| {
-        let most = limit.current.unwrap_or(u64::MAX);
-        let now = getrlimit(resource).maximum.map_or_else(|| "unlimited".to_owned(), |now| now.to_string());
-        format!("set `limits.{name} = {most}` (the daemon's hard limit is {now})")
+fn apply(resource: Resource, name: &str, limit: Rlimit) -> Result<(), SetupError> {
+    setrlimit(resource, limit).with_context(|| {
+        let value = limit.current.unwrap_or(u64::MAX);
+        let hard = getrlimit(resource).maximum.map_or_else(|| "unlimited".to_owned(), |hard| hard.to_string());
+        format!("set `limits.{name} = {value}` (the daemon's hard limit is {hard})")
     })
 }

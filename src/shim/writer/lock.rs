@@ -1,55 +1,55 @@
+//! Coordinates the writers of one file with `flock(2)`.
+
 use std::fs::File;
 use std::time::{Duration, Instant};
 
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-/// How long another writer's lock is waited for: it holds it for a write, or for a few renames. One that
-/// is stopped in there must not stop this one.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// A writer holds the lock only for one write or a few renames. If it is stopped meanwhile, it must not block the
+/// others.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How often it is tried for.
-const TRY_AGAIN: Duration = Duration::from_millis(1);
+const RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What writers of one file hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Hold {
-    /// While they write; any number of them at once.
-    ToWrite,
-    /// While they rotate it.
-    ToRotate,
+pub(super) enum LockMode {
+    /// Held for writing, by any number of writers.
+    Shared,
+    /// Held for rotation.
+    Exclusive,
 }
 
-/// A lock on an open file, freed when it is dropped.
+/// A lock on an open file, released on drop.
 #[derive(Debug)]
-pub(super) struct Locked<'a>(&'a File);
+pub(super) struct FileLock<'a>(&'a File);
 
-impl<'a> Locked<'a> {
-    /// `None`: another writer doesn't free it, or the file system has no locks.
-    pub(super) fn try_for(file: &'a File, hold: Hold) -> Option<Self> {
-        let operation = match hold {
-            Hold::ToWrite => FlockOperation::NonBlockingLockShared,
-            Hold::ToRotate => FlockOperation::NonBlockingLockExclusive,
+impl<'a> FileLock<'a> {
+    /// Returns `None` after the timeout, or if the file system does not support locks.
+    pub(super) fn acquire(file: &'a File, mode: LockMode) -> Option<Self> {
+        let operation = match mode {
+            LockMode::Shared => FlockOperation::NonBlockingLockShared,
+            LockMode::Exclusive => FlockOperation::NonBlockingLockExclusive,
         };
-        let until = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + LOCK_TIMEOUT;
         loop {
             match flock(file, operation) {
                 Ok(()) => return Some(Self(file)),
-                Err(Errno::WOULDBLOCK | Errno::INTR) if Instant::now() < until => pause(),
+                Err(Errno::WOULDBLOCK | Errno::INTR) if Instant::now() < deadline => pause(),
                 Err(_) => return None,
             }
         }
     }
 }
 
-impl Drop for Locked<'_> {
+impl Drop for FileLock<'_> {
     fn drop(&mut self) {
-        // Closing the file frees it in any case.
+        // If this fails, closing the file releases the lock.
         flock(self.0, FlockOperation::Unlock).ok();
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the writer is a process of its own, without a runtime")]
 fn pause() {
-    std::thread::sleep(TRY_AGAIN);
+    std::thread::sleep(RETRY_INTERVAL);
 }

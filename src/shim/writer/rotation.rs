@@ -1,3 +1,5 @@
+//! Renames and prunes rotated output files.
+
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -6,53 +8,49 @@ use std::{fs, io};
 
 use crate::job::OutputKeep;
 
-/// Rotated files beyond this number are not looked for: `log.2027` and `log.20270131` are not ours.
-const HIGHEST: u32 = 999;
+/// Files with a higher suffix, such as `log.2027` or `log.20270131`, were not created by rotation.
+const MAX_SUFFIX: u32 = 999;
 
-/// How much of `bytes` goes into a file that has `size` bytes of at most `most`: whole lines, if any. 0:
-/// nothing, it is to be rotated first.
-pub(super) fn fitting(bytes: &[u8], size: u64, most: u64) -> usize {
-    let room = usize::try_from(most.saturating_sub(size)).unwrap_or(usize::MAX);
-    if bytes.len() <= room {
+/// Returns how many of `bytes` to append to a file of `size` bytes, ending at a line break if possible. Zero means that
+/// the file must be rotated first.
+pub(super) fn writable_len(bytes: &[u8], size: u64, limit: u64) -> usize {
+    let available = usize::try_from(limit.saturating_sub(size)).unwrap_or(usize::MAX);
+    if bytes.len() <= available {
         return bytes.len();
     }
-    match bytes[..room].iter().rposition(|byte| *byte == b'\n') {
+    match bytes[..available].iter().rposition(|byte| *byte == b'\n') {
         Some(at) => at + 1,
-        // A line that fits into no file goes on in the next one.
-        None if size == 0 => room.max(1),
+        // A line that is longer than a whole file continues in the next file.
+        None if size == 0 => available.max(1),
         None => 0,
     }
 }
 
-/// Renames a file to `FILE.1`, its predecessors to the next numbers, and removes the last of them.
-///
-/// # Errors
-/// When the directory can't be changed. What has been renamed until then stays so.
-pub(super) fn shift(path: &Path, files: u32) -> io::Result<()> {
+/// Renames the file to `FILE.1` and its predecessors to the next higher numbers, overwriting the oldest. After an
+/// error, completed renames are not undone.
+pub(super) fn rotate_files(path: &Path, files: u32) -> io::Result<()> {
     if files == 0 {
         return fs::remove_file(path);
     }
-    let is_free = |number: &u32| fs::symlink_metadata(numbered(path, *number)).is_err();
-    let free = (1..files).find(is_free).unwrap_or(files);
+    let is_unused = |number: &u32| fs::symlink_metadata(numbered(path, *number)).is_err();
+    let free = (1..files).find(is_unused).unwrap_or(files);
     for number in (1..free).rev() {
         fs::rename(numbered(path, number), numbered(path, number + 1))?;
     }
     fs::rename(path, numbered(path, 1))
 }
 
-/// Removes rotated files beyond the count, and those that were written too long ago.
-///
-/// # Errors
-/// The first file that can't be removed, or the directory that can't be read; the others are removed.
+/// Removes the rotated files that exceed the count or age limit. If one cannot be removed, the others still are, and
+/// the first error is returned.
 pub(super) fn prune(path: &Path, keep: &OutputKeep, now: SystemTime) -> io::Result<()> {
-    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
+    let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
     let mut result = Ok(());
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let Some(number) = number_of(&entry.file_name(), name) else { continue };
-        let is_surplus = number > keep.files || is_older(&entry, keep, now);
+        let Some(number) = rotation_number(&entry.file_name(), name) else { continue };
+        let is_surplus = number > keep.files || is_expired(&entry, keep, now);
         if is_surplus && let Err(error) = fs::remove_file(entry.path()) {
-            // Another writer may be about the same.
+            // Another writer may be pruning at the same time.
             let is_gone = error.kind() == io::ErrorKind::NotFound;
             result = if is_gone { result } else { result.and(Err(error)) };
         }
@@ -60,17 +58,17 @@ pub(super) fn prune(path: &Path, keep: &OutputKeep, now: SystemTime) -> io::Resu
     result
 }
 
-fn is_older(entry: &fs::DirEntry, keep: &OutputKeep, now: SystemTime) -> bool {
+fn is_expired(entry: &fs::DirEntry, keep: &OutputKeep, now: SystemTime) -> bool {
     let written = entry.metadata().and_then(|metadata| metadata.modified());
     let age = written.ok().and_then(|written| now.duration_since(written).ok());
-    keep.age.zip(age).is_some_and(|(most, age)| age > most)
+    keep.age.zip(age).is_some_and(|(limit, age)| age > limit)
 }
 
-/// The number that a file of the directory has as a rotated one.
-fn number_of(entry: &OsStr, name: &OsStr) -> Option<u32> {
+/// Returns `N` if `entry` is the rotated file `name.N`.
+fn rotation_number(entry: &OsStr, name: &OsStr) -> Option<u32> {
     let rest = entry.as_bytes().strip_prefix(name.as_bytes())?.strip_prefix(b".")?;
     let digits = str::from_utf8(rest).ok().filter(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))?;
-    let number = digits.parse().ok().filter(|number| (1..=HIGHEST).contains(number))?;
+    let number = digits.parse().ok().filter(|number| (1..=MAX_SUFFIX).contains(number))?;
     (!digits.starts_with('0')).then_some(number)
 }
 
@@ -85,21 +83,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_takes_whole_lines_up_to_its_size() {
+    fn whole_lines_are_written_up_to_the_size_limit() {
         let lines = b"one\ntwo\nthree\n";
-        assert_eq!(fitting(lines, 0, 100), 14);
-        assert_eq!(fitting(lines, 86, 100), 14);
-        assert_eq!(fitting(lines, 87, 100), 8);
-        assert_eq!(fitting(lines, 93, 100), 4);
-        assert_eq!(fitting(lines, 97, 100), 0, "it is rotated first");
-        assert_eq!(fitting(lines, 500, 100), 0, "it was made by somebody else");
-        assert_eq!(fitting(b"long line\n", 0, 4), 4, "where a line end is not possible");
-        assert_eq!(fitting(b"long", 0, 0), 1, "it goes on in any case");
+        assert_eq!(writable_len(lines, 0, 100), 14);
+        assert_eq!(writable_len(lines, 86, 100), 14);
+        assert_eq!(writable_len(lines, 87, 100), 8);
+        assert_eq!(writable_len(lines, 93, 100), 4);
+        assert_eq!(writable_len(lines, 97, 100), 0, "it is rotated first");
+        assert_eq!(writable_len(lines, 500, 100), 0, "another program wrote the file");
+        assert_eq!(writable_len(b"long line\n", 0, 4), 4, "the line is longer than a file");
+        assert_eq!(writable_len(b"long", 0, 0), 1, "writing always makes progress");
     }
 
     #[test]
-    fn only_numbers_make_a_rotated_file() {
-        let number = |entry: &str| number_of(entry.as_ref(), "a.log".as_ref());
+    fn only_a_plain_numeric_suffix_marks_a_rotated_file() {
+        let number = |entry: &str| rotation_number(entry.as_ref(), "a.log".as_ref());
         assert_eq!((number("a.log.1"), number("a.log.42")), (Some(1), Some(42)));
         for other in ["a.log", "a.log.", "a.log.0", "a.log.01", "a.log.1.gz", "a.log.2027", "a.log.+1", "b.log.1"] {
             assert_eq!(number(other), None, "{other}");

@@ -1,0 +1,297 @@
+//! The daemon's side: starts jobs through the fork server and controls them through their shims.
+//!
+//! [`Spawner`] takes an idle shim from the pool or requests a new one, sends it the request and waits for the start. A
+//! start is retried only if no shim can have received it, so a job is never executed twice.
+
+mod channel;
+mod child;
+mod handshake;
+mod monitor;
+mod pool;
+mod reaper;
+mod registry;
+mod streams;
+
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::pin::Pin;
+use std::sync::Arc;
+
+use rustix::process::Pid;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::fork_server::{FORK_REQUEST, Session};
+use super::wire::{self, Cause, NotStarted, SpawnRequest};
+use super::{DescriptorNumber, Descriptors, Executable, User, current_user, socket};
+use channel::ShimChannel;
+use child::ShimHandle;
+pub use child::{Child, ChildEvent, ChildSnapshot, Output};
+use handshake::{FORK_SERVER_UNRESPONSIVE, cancel_start, wait_for_start};
+use monitor::{ForkServerMonitor, MonitorTask, ServerSocket};
+use pool::ShimPool;
+use reaper::{Reaper, ReaperSnapshot};
+use registry::ShimRegistry;
+pub use streams::CallersStreams;
+use streams::{PreparedSpawn, Streams};
+
+/// Limits the retries of one start. If the fork server dies every time, the cause is not transient.
+const MAX_ATTEMPTS: u32 = 3;
+
+/// Why a process was not started.
+#[derive(Debug, thiserror::Error)]
+pub enum SpawnError {
+    /// Something that the job needs is missing or not permitted. Retrying will not help.
+    #[error("{0}")]
+    Job(String),
+    /// The program does not exist. Retrying will not help.
+    #[error("{0}")]
+    NoProgram(String),
+    /// The host or the daemon is out of processes, descriptors or memory. Another host, or a later attempt, may
+    /// succeed.
+    #[error("this host cannot start processes right now: {0}")]
+    Exhausted(String),
+    /// The deadline passed, or the start was cancelled, before anything was executed.
+    #[error("the lease ended before the process could be started")]
+    TooLate,
+    /// Setup hung in the name service or a file system and was aborted. Nothing was executed.
+    #[error("{0}")]
+    Hung(String),
+    /// The shim died or was killed, so the program may have been executed. Any remaining processes are being killed.
+    #[error("the shim process that supervised the command died; the command may have partly run")]
+    Vanished,
+}
+
+/// Starts jobs through a fork server, which is restarted if it dies. The fork server exits once the spawner has been
+/// dropped and all shims have exited.
+#[derive(Debug)]
+pub struct Spawner {
+    server: ForkServerMonitor,
+    pool: ShimPool,
+    shims: ShimRegistry,
+    user: User,
+    /// `None` unless this process is a subreaper.
+    reaper_state: Option<watch::Receiver<ReaperSnapshot>>,
+}
+
+// Part of the released API. A panic cannot leave the collections behind its mutexes inconsistent.
+impl std::panic::UnwindSafe for Spawner {}
+impl std::panic::RefUnwindSafe for Spawner {}
+
+/// The state that a [`Spawner`] passes on during an upgrade.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SpawnerSnapshot {
+    #[serde(rename = "kin")]
+    reaper_state: ReaperSnapshot,
+    /// The PID and pidfd of each live shim.
+    shims: Vec<(i32, DescriptorNumber)>,
+}
+
+impl Spawner {
+    /// Starts the fork server. Must be called inside a runtime.
+    pub fn start(executable: Executable) -> io::Result<Self> {
+        Self::start_with(executable, Session::Own, None)
+    }
+
+    /// Like [`Self::start`], but makes this process a subreaper, so that it can kill jobs whose shim and fork server
+    /// were both killed. Children that it starts by other means may be killed too. Requires a multi-threaded runtime.
+    pub fn start_as_reaper(executable: Executable) -> io::Result<Self> {
+        Self::start_with(executable, Session::Own, Some(Reaper::new()?))
+    }
+
+    /// Like [`Self::start_as_reaper`], but shims stay in this process's session, so that a
+    /// [`Program::AsCalled`](super::Program::AsCalled) can share its terminal.
+    pub fn start_in_session(executable: Executable) -> io::Result<Self> {
+        Self::start_with(executable, Session::Callers, Some(Reaper::new()?))
+    }
+
+    /// Like [`Self::start_as_reaper`], after an upgrade. The old fork servers stay until their shims have exited, and
+    /// new runs use a new one. Also fails if a descriptor is missing from `from`.
+    pub fn resume(executable: Executable, snapshot: &SpawnerSnapshot, from: &mut Descriptors) -> io::Result<Self> {
+        let shims = ShimRegistry::default();
+        for (pid, number) in &snapshot.shims {
+            if let Some(pid) = Pid::from_raw(*pid) {
+                shims.add(pid, Arc::new(from.take(*number)?));
+            }
+        }
+        Self::start_with(executable, Session::Own, Some(Reaper::resume(shims, &snapshot.reaper_state)?))
+    }
+
+    /// Returns the state for [`Self::resume`]. Call it only when no start is in progress.
+    pub fn snapshot(&self, to: &mut Descriptors) -> io::Result<SpawnerSnapshot> {
+        let reaper_state = self.reaper_state.as_ref().map(|state| state.borrow().clone()).unwrap_or_default();
+        let pidfds = self.shims.duplicate_pidfds()?.into_iter();
+        let shims = pidfds.map(|(pid, pidfd)| (pid.as_raw_pid(), to.keep(pidfd))).collect();
+        Ok(SpawnerSnapshot { reaper_state, shims })
+    }
+
+    /// Adopts a child that was running before the upgrade.
+    ///
+    /// # Errors
+    /// Fails if its channel is missing or cannot be registered. The shim then stops the job by itself.
+    pub fn adopt(&self, snapshot: &ChildSnapshot, from: &mut Descriptors) -> io::Result<Child> {
+        let channel = from.take(snapshot.channel)?;
+        let pids = Pid::from_raw(snapshot.pid).zip(Pid::from_raw(snapshot.shim));
+        let (pid, shim) = pids.ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
+        let channel = ShimChannel::inherited(channel, shim, self.shims.clone())?;
+        let shim = ShimHandle { channel: Some(channel), server: None, pool: self.pool.clone() };
+        Ok(Child { shim, pid, output: None, input: None, exited_before_stop: false })
+    }
+
+    fn start_with(executable: Executable, session: Session, reaper: Option<Reaper>) -> io::Result<Self> {
+        let pool = ShimPool::default();
+        let shims = reaper.as_ref().map(|reaper| reaper.shims.clone()).unwrap_or_default();
+        let reaper_state = reaper.as_ref().map(Reaper::subscribe);
+        let server = MonitorTask { executable, session, pool: pool.clone(), shims: shims.clone(), reaper }.start()?;
+        Ok(Self { server, pool, shims, user: current_user(), reaper_state })
+    }
+
+    /// Waits until the task that restarts the fork server has exited, which is a bug. No job can be started after that.
+    /// Cancel safe.
+    pub async fn exited(&self) {
+        self.server.exited().await;
+    }
+
+    /// Starts a process under a shim. The start is cancelled if `cancel` completes first; a process that had already
+    /// started by then is returned, and is being killed.
+    ///
+    /// # Errors
+    /// Nothing was executed, except after [`SpawnError::Vanished`].
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, any process that was started is killed.
+    pub async fn spawn(&self, request: &SpawnRequest, cancel: impl Future<Output = ()>) -> Result<Child, SpawnError> {
+        self.spawn_with_retries(request, Streams::Pipes { kept: None }, cancel).await
+    }
+
+    /// Like [`Self::spawn`], but the shim keeps a copy of `kept` open until the process tree is gone, even if this
+    /// process dies. A file lock on it therefore lasts as long as the job.
+    pub async fn spawn_keeping(
+        &self,
+        request: &SpawnRequest,
+        kept: Option<BorrowedFd<'_>>,
+        cancel: impl Future<Output = ()>,
+    ) -> Result<Child, SpawnError> {
+        self.spawn_with_retries(request, Streams::Pipes { kept }, cancel).await
+    }
+
+    /// Like [`Self::spawn`], but uses `streams`, if given, instead of pipes.
+    pub async fn spawn_with_streams(
+        &self,
+        request: &SpawnRequest,
+        streams: Option<&CallersStreams>,
+        cancel: impl Future<Output = ()>,
+    ) -> Result<Child, SpawnError> {
+        let streams = streams.map_or(Streams::Pipes { kept: None }, Streams::Callers);
+        self.spawn_with_retries(request, streams, cancel).await
+    }
+
+    async fn spawn_with_retries(
+        &self,
+        request: &SpawnRequest,
+        streams: Streams<'_>,
+        cancel: impl Future<Output = ()>,
+    ) -> Result<Child, SpawnError> {
+        let mut cancel = std::pin::pin!(cancel);
+        for attempt in 1..=MAX_ATTEMPTS {
+            match self.try_spawn(request, streams, cancel.as_mut()).await? {
+                Some(child) => return Ok(child),
+                // Other idle shims may have died too.
+                None if attempt < MAX_ATTEMPTS => self.pool.clear(),
+                None => {}
+            }
+        }
+        Err(SpawnError::Exhausted("cannot fork a shim process".to_owned()))
+    }
+
+    /// Returns `None` if no shim received the request, for example because the fork server died before it forked.
+    async fn try_spawn(
+        &self,
+        request: &SpawnRequest,
+        streams: Streams<'_>,
+        mut cancel: Pin<&mut impl Future<Output = ()>>,
+    ) -> Result<Option<Child>, SpawnError> {
+        let prepared = PreparedSpawn::new(request, &self.user, streams).map_err(exhausted)?;
+        let mut shim = tokio::select! {
+            biased;
+            shim = self.acquire_shim() => shim.map_err(exhausted)?,
+            () = &mut cancel => return Err(SpawnError::Exhausted(FORK_SERVER_UNRESPONSIVE.to_owned())),
+        };
+        let Some(channel) = &mut shim.channel else { return Ok(None) };
+        if !channel.send_spawn(&prepared.message, &prepared.descriptors).map_err(exhausted)? {
+            // A fork server that cannot fork reports the reason before it closes the channel.
+            return match wait_for_start(channel).await {
+                Err(error @ SpawnError::Exhausted(_)) => Err(error),
+                _ => Ok(None),
+            };
+        }
+        drop(prepared.descriptors);
+        let started = tokio::select! {
+            biased;
+            started = wait_for_start(channel) => started,
+            () = cancel => cancel_start(channel).await.map(Some),
+        };
+        match started {
+            Ok(Some(pid)) => {
+                let pid = Pid::from_raw(pid).ok_or(SpawnError::Vanished)?;
+                Ok(Some(Child { shim, pid, output: prepared.output, input: prepared.input, exited_before_stop: false }))
+            }
+            Ok(None) => {
+                shim.channel = None;
+                Ok(None)
+            }
+            Err(not_started) => {
+                shim.return_to_pool();
+                Err(not_started)
+            }
+        }
+    }
+
+    /// Returns an idle shim, or requests a new one from the current fork server.
+    async fn acquire_shim(&self) -> io::Result<ShimHandle> {
+        let pool = self.pool.clone();
+        loop {
+            let Some(server) = self.server.socket().await else {
+                return Err(io::Error::other("the fork server has exited"));
+            };
+            if let Some(channel) = pool.take(&server) {
+                return Ok(ShimHandle { channel: Some(channel), server: Some(server), pool });
+            }
+            let (ours, theirs) = socket::pair()?;
+            if request_shim(&server, &theirs).await? {
+                let channel = ShimChannel::new(ours, self.shims.clone())?;
+                return Ok(ShimHandle { channel: Some(channel), server: Some(server), pool });
+            }
+            self.server.wait_for_replacement(&server).await;
+        }
+    }
+}
+
+/// Sends a shim's end of its channel to the fork server. Returns false if the fork server is gone.
+async fn request_shim(server: &ServerSocket, channel: &OwnedFd) -> io::Result<bool> {
+    loop {
+        let mut ready = server.writable().await?;
+        match socket::send(ready.get_inner(), FORK_REQUEST, &[channel.as_fd()]) {
+            Ok(()) => return Ok(true),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => ready.clear_ready(),
+            Err(error) if socket::is_disconnected(&error) => return Ok(false),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+fn exhausted(error: io::Error) -> SpawnError {
+    SpawnError::Exhausted(wire::describe_error(&error))
+}
+
+impl From<NotStarted> for SpawnError {
+    fn from(failure: NotStarted) -> Self {
+        match failure.cause {
+            Cause::Job => Self::Job(failure.message),
+            Cause::NoProgram => Self::NoProgram(failure.message),
+            Cause::Exhausted => Self::Exhausted(failure.message),
+            Cause::TooLate => Self::TooLate,
+            Cause::Hung => Self::Hung(failure.message),
+        }
+    }
+}

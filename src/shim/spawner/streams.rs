@@ -1,0 +1,92 @@
+//! Sets up the standard streams of a new child, and the spawn message that carries them.
+
+use std::io;
+use std::os::fd::{BorrowedFd, OwnedFd};
+
+use tokio::net::unix::pipe;
+
+use super::child::Output;
+use crate::shim::User;
+use crate::shim::wire::{self, Program, SpawnMessage, SpawnRequest};
+
+/// Copies of this process's standard streams, for a program that runs in its place.
+#[derive(Debug)]
+pub struct CallersStreams {
+    /// `None` selects the standard input that the request configures.
+    stdin: Option<OwnedFd>,
+    stdout: OwnedFd,
+    stderr: OwnedFd,
+}
+
+impl CallersStreams {
+    /// Duplicates all three standard streams.
+    pub fn own() -> io::Result<Self> {
+        Ok(Self { stdin: Some(duplicate(rustix::stdio::stdin())?), ..Self::own_outputs()? })
+    }
+
+    /// Duplicates standard output and standard error only.
+    pub fn own_outputs() -> io::Result<Self> {
+        use rustix::stdio::{stderr, stdout};
+        Ok(Self { stdin: None, stdout: duplicate(stdout())?, stderr: duplicate(stderr())? })
+    }
+}
+
+fn duplicate(stream: BorrowedFd<'_>) -> io::Result<OwnedFd> {
+    Ok(rustix::io::fcntl_dupfd_cloexec(stream, 3)?)
+}
+
+/// The standard streams of a new child.
+#[derive(Clone, Copy)]
+pub(super) enum Streams<'a> {
+    /// New pipes to this process. The shim also keeps a copy of `kept` open.
+    Pipes { kept: Option<BorrowedFd<'a>> },
+    /// The caller's own streams.
+    Callers(&'a CallersStreams),
+}
+
+/// An encoded spawn message, and the daemon's ends of the child's pipes.
+pub(super) struct PreparedSpawn {
+    pub(super) message: Vec<u8>,
+    /// Sent with the message, in the order that the shim expects.
+    pub(super) descriptors: Vec<OwnedFd>,
+    /// `None` if the child uses the caller's streams.
+    pub(super) output: Option<Output>,
+    pub(super) input: Option<pipe::Sender>,
+}
+
+impl PreparedSpawn {
+    pub(super) fn new(request: &SpawnRequest, user: &User, streams: Streams<'_>) -> io::Result<Self> {
+        let is_writer = matches!(request.program, Program::WriteFiles(..));
+        let private_pipes = matches!(streams, Streams::Pipes { .. }) && !is_writer;
+        let has_kept_descriptor = matches!(streams, Streams::Pipes { kept: Some(_) });
+        let spawn =
+            SpawnMessage { request: request.clone(), daemon_user: user.clone(), has_kept_descriptor, private_pipes };
+        let (message, memfd) = wire::encode_spawn(spawn)?;
+        let mut descriptors = Vec::from_iter(memfd);
+        let kept = match streams {
+            Streams::Pipes { kept } => kept,
+            Streams::Callers(CallersStreams { stdin, stdout, stderr }) => {
+                for stream in [stdout, stderr].into_iter().chain(stdin) {
+                    descriptors.push(stream.try_clone()?);
+                }
+                return Ok(Self { message, descriptors, output: None, input: None });
+            }
+        };
+        descriptors.extend(kept.map(|kept| kept.try_clone_to_owned()).transpose()?);
+        let (stdout, stdout_writer) = io::pipe()?;
+        let (stderr, stderr_writer) = io::pipe()?;
+        if private_pipes {
+            descriptors.extend([stdout.try_clone()?.into(), stderr.try_clone()?.into()]);
+        }
+        descriptors.extend([stdout_writer.into(), stderr_writer.into()]);
+        let mut input = None;
+        if is_writer {
+            let (reader, writer) = io::pipe()?;
+            descriptors.push(reader.into());
+            input = Some(pipe::Sender::from_owned_fd(writer.into())?);
+        }
+        let stdout = pipe::Receiver::from_owned_fd(stdout.into())?;
+        let stderr = pipe::Receiver::from_owned_fd(stderr.into())?;
+        Ok(Self { message, descriptors, output: Some(Output { stdout, stderr }), input })
+    }
+}
