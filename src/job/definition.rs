@@ -1,76 +1,77 @@
+//! The definition of a job.
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use super::schedule::Schedule;
+use super::schedule::{Schedule, join_list};
 use super::{
-    JobName, Notices, OnLeaseLost, OutputTo, Parameter, Placement, ProcessSetup, Retries, RunOn, SuccessCodes,
-    WhenUnreachable,
+    CatchUp, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement, ProcessSetup,
+    Retries, RunOn, SuccessCodes, WhenUnreachable,
 };
 use crate::fleet::HostName;
 use crate::lock::{LeaseTiming, Resource};
 
-/// A job as it is meant: validated, defaults merged, nothing left to interpret.
+/// A validated job definition with all defaults applied.
 ///
-/// It is serialised for a run under way, when its daemon is upgraded: all of it but the schedule, of which only the zone
-/// is kept.
+/// The definition of a running job is serialized during a daemon upgrade. Only the time zone of its schedule is kept.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Job {
-    /// Its name, unique in the schedule.
+    /// The name, which is unique in the configuration.
     pub name: JobName,
-    /// What it is for, in its author's words.
+    /// The description from the configuration.
     pub description: Option<String>,
-    /// Whether it ticks at all.
+    /// Whether the job is scheduled at all.
     pub enabled: bool,
-    /// When it ticks; never by itself, if it runs by hand or after other jobs.
-    #[serde(with = "super::schedule::zone_alone")]
+    /// When the job runs. Manual and downstream jobs have a schedule without any times.
+    #[serde(serialize_with = "serialize_zone", deserialize_with = "deserialize_zone")]
     pub schedule: Schedule,
-    /// How long after its instant a run starts; see [`start_delay`](super::start_delay). The instant
-    /// stays the trigger's name.
+    /// The delay between the scheduled time and the start; see [`start_delay`](super::start_delay). The trigger is
+    /// still identified by its scheduled time.
     pub start_delay: Duration,
-    /// The jobs after whose success it runs, when all of them succeeded for the same instant.
+    /// The upstream jobs. This job runs when all of them have succeeded for the same scheduled time.
     pub after: Vec<JobName>,
-    /// Where it may run.
+    /// The hosts that may run the job.
     pub placement: Placement,
-    /// What it runs.
+    /// The command to run.
     pub command: Command,
-    /// What it locks while it runs; jobs that name the same lock exclude one another.
+    /// The lock held during a run. Jobs with the same lock exclude one another.
     pub resource: Resource,
-    /// How its lease is timed.
+    /// The timing of the lock's lease.
     pub timing: LeaseTiming,
-    /// What becomes of a trigger whose lock is held.
+    /// What to do when the lock is already held.
     pub overlap: Overlap,
-    /// How long one run may take; `None` for ever.
+    /// The time limit of one run, if any.
     pub timeout: Option<Duration>,
     /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default.
     pub env: BTreeMap<String, String>,
-    /// What it may be given when it is started by hand.
+    /// The parameters that a manual trigger can set.
     pub parameters: Vec<Parameter>,
-    /// Where it runs; `None` for the home directory of its user, or `/` if that cannot be entered.
+    /// The working directory. `None` means the user's home directory, or `/` if that cannot be entered.
     pub directory: Option<PathBuf>,
-    /// How its process is set up besides.
+    /// The user, standard input, limits and other process attributes.
     pub process: ProcessSetup,
-    /// Which exit codes mean success.
+    /// The exit codes that count as success.
     pub success_codes: SuccessCodes,
-    /// How often a failed run is tried again.
+    /// The retry policy for failed runs.
     pub retries: Retries,
-    /// What becomes of it when its lease is lost.
+    /// What to do when the lease is lost.
     pub on_lease_lost: OnLeaseLost,
-    /// Where its output goes.
+    /// The destination of the output.
     pub output: OutputTo,
-    /// Who is told how it fares.
-    pub notices: Option<Box<Notices>>,
-    /// How long it may go without a success until somebody is told; `None` for ever.
+    /// The notification settings. Boxed, because most jobs have none.
+    pub notices: Option<Box<JobNotifications>>,
+    /// The time without a successful run after which an alert is sent, if any.
     pub alert_if_no_success: Option<Duration>,
-    /// What becomes of a run whose host died.
+    /// What to do with a run whose host died.
     pub on_crash: OnCrash,
     /// How long a trigger may wait to be started while the database is reachable.
     pub start_deadline: Duration,
-    /// What becomes of triggers that nobody could take.
+    /// What to do with triggers that no host could run.
     pub catch_up: CatchUp,
-    /// How far back it catches up.
+    /// The age beyond which missed triggers are not run.
     pub catch_up_max_age: Duration,
 }
 
@@ -87,7 +88,7 @@ impl Job {
     /// The longest `linger`.
     pub(crate) const MAX_LINGER: Duration = Duration::from_secs(24 * 60 * 60);
 
-    /// What a run of it locks on a host.
+    /// Returns the lock that a run on `host` takes.
     pub fn resource_on(&self, host: &HostName) -> Resource {
         match self.placement.run_on {
             RunOn::One => self.resource.clone(),
@@ -95,23 +96,18 @@ impl Job {
         }
     }
 
-    /// Whether a host runs it also while it doesn't reach the database.
-    pub fn runs_alone(&self) -> bool {
+    /// Whether a host runs the job even while the database is unreachable.
+    pub fn may_run_offline(&self) -> bool {
         self.placement.when_unreachable == WhenUnreachable::Run
     }
 
-    /// When it runs, in words: `at 02:15, Europe/Berlin`, or `after extract and load`.
-    pub fn ticks_in_words(&self) -> String {
-        let names: Vec<&str> = self.after.iter().map(JobName::as_str).collect();
-        match names.as_slice() {
-            [] => self.schedule.words(),
-            [one] => format!("after {one}"),
-            [first @ .., last] => format!("after {} and {last}", first.join(", ")),
-        }
+    /// Describes when the job runs, such as `at 02:15, Europe/Berlin` or `after extract and load`.
+    pub fn describe_schedule(&self) -> String {
+        if self.after.is_empty() { self.schedule.describe() } else { format!("after {}", join_list(&self.after)) }
     }
 }
 
-/// What a job runs.
+/// The command of a job or a notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// A program and its arguments, without a shell. Never empty.
@@ -121,7 +117,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// Program and arguments.
+    /// Returns the program followed by its arguments.
     pub fn argv(&self) -> Vec<String> {
         match self {
             Self::Argv(argv) => argv.clone(),
@@ -130,42 +126,12 @@ impl Command {
     }
 }
 
-/// What becomes of a trigger whose lock is held by another run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Overlap {
-    /// It is skipped, and its row says by whom it was held off.
-    Skip,
-    /// It waits for the lock up to this long; at most one trigger of a job waits.
-    Wait(Duration),
-    /// A run of the same job is stopped, and it takes the lock as soon as that is gone; it waits up to
-    /// this long. Held by anybody else, it is skipped.
-    Replace(Duration),
+/// Serializes only the time zone, which is all that a running job needs from its schedule.
+fn serialize_zone<S: Serializer>(schedule: &Schedule, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(schedule.zone().name())
 }
 
-/// What becomes of a run whose host died.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OnCrash {
-    /// It is recorded as lost: at most once.
-    Record,
-    /// It is run again, up to `max` times: at least once.
-    Rerun {
-        /// How many reruns one trigger may have.
-        max: u32,
-    },
-}
-
-/// What becomes of triggers that nobody could take.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CatchUp {
-    /// The newest is run late, the others are recorded as missed.
-    Latest,
-    /// The newest `max_runs` are run late, oldest first, the others are recorded as missed.
-    All {
-        /// How many at most; at least 1.
-        max_runs: u32,
-        /// The time between the starts of two late runs, at least.
-        spacing: Duration,
-    },
-    /// All are recorded as missed.
-    None,
+fn deserialize_zone<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Schedule, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    name.parse().map(Schedule::manual).map_err(|_| de::Error::custom(format!("unknown time zone {name:?}")))
 }

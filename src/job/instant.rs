@@ -1,4 +1,4 @@
-//! Instants as people type them: one reader for all commands and pages.
+//! Parses the absolute and relative times that users enter in commands and web pages.
 
 use std::fmt;
 use std::ops::Range;
@@ -8,139 +8,142 @@ use chrono_tz::Tz;
 
 use super::{Moment, tzdata};
 
-/// An instant that was typed. What it means is known together with a zone and the time of day.
+#[doc(hidden)]
+pub use TimeDirection as Side;
+#[doc(hidden)]
+pub use TimeInput as Typed;
+#[doc(hidden)]
+pub use checked_add as beyond;
+#[doc(hidden)]
+pub use parse as typed;
+
+/// A parsed time, which is resolved later against a time zone and the current time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Typed {
+pub struct TimeInput {
     text: String,
-    meaning: Meaning,
+    form: Form,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meaning {
+enum Form {
     Moment(Moment),
-    /// `today`, `tomorrow 08:00`, `08:00`: a day by its distance from today, and a time of it.
+    /// `today`, `tomorrow 08:00` or `08:00`. `days` is relative to today.
     Calendar {
         days: Option<i64>,
         time: Option<NaiveTime>,
     },
     /// `24h ago`, `in 2h`.
-    Distance(TimeDelta),
-    /// `24h`: to the side on which the command looks.
-    Length(TimeDelta),
+    Relative(TimeDelta),
+    /// `24h`, whose sign depends on the [`TimeDirection`].
+    Duration(TimeDelta),
 }
 
-/// On which side of now is looked for what could lie on both.
+/// How to resolve input that could mean either a past or a future time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
-    /// `08:00` is the last one, `2h` is two hours ago.
+pub enum TimeDirection {
+    /// `08:00` is its most recent occurrence, and `2h` is two hours ago.
     Past,
-    /// `08:00` is today's; `2h` is two hours ago.
+    /// `08:00` is today at 08:00, and `2h` is two hours ago.
     Today,
-    /// `08:00` is the next one, `2h` is in two hours.
+    /// `08:00` is its next occurrence, and `2h` is in two hours.
     Future,
 }
 
-/// Reads an instant.
-///
-/// # Errors
-/// A sentence that says what may be written.
-pub fn typed(text: &str) -> Result<Typed, String> {
-    let meaning = read(text).ok_or_else(|| {
+/// Parses a time. The error is a message that lists the accepted forms.
+pub fn parse(text: &str) -> Result<TimeInput, String> {
+    let form = parse_form(text).ok_or_else(|| {
         format!(
             "{text:?} is not a valid time; use a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02 08:00, \
              2026-12-02, 08:00 or yesterday 08:00) or a duration before or after now (24h)"
         )
     })?;
-    Ok(Typed { text: text.to_owned(), meaning })
+    Ok(TimeInput { text: text.to_owned(), form })
 }
 
-fn read(text: &str) -> Option<Meaning> {
+fn parse_form(text: &str) -> Option<Form> {
     let calendar = |days, time: Option<&str>| {
-        let time = time.map(clock);
-        (time != Some(None)).then(|| Meaning::Calendar { days, time: time.flatten() })
+        let time = time.map(parse_time_of_day);
+        (time != Some(None)).then(|| Form::Calendar { days, time: time.flatten() })
     };
     match text.split_once(' ').map_or((text, None), |(day, time)| (day, Some(time))) {
-        ("now", None) => return Some(Meaning::Distance(TimeDelta::zero())),
+        ("now", None) => return Some(Form::Relative(TimeDelta::zero())),
         ("today", time) => return calendar(Some(0), time),
         ("yesterday", time) => return calendar(Some(-1), time),
         ("tomorrow", time) => return calendar(Some(1), time),
-        ("in", Some(length)) => return self::length(length).map(Meaning::Distance),
+        ("in", Some(duration)) => return parse_duration(duration).map(Form::Relative),
         _ => {}
     }
     if let Some(ago) = text.strip_suffix(" ago") {
-        return length(ago).map(|ago| Meaning::Distance(-ago));
+        return parse_duration(ago).map(|ago| Form::Relative(-ago));
     }
-    let moment = || Moment::parse(text).ok().map(Meaning::Moment);
-    moment().or_else(|| calendar(None, Some(text))).or_else(|| length(text).map(Meaning::Length))
+    let moment = || Moment::parse(text).ok().map(Form::Moment);
+    moment().or_else(|| calendar(None, Some(text))).or_else(|| parse_duration(text).map(Form::Duration))
 }
 
-/// `08:00` or `08:00:00`.
-fn clock(text: &str) -> Option<NaiveTime> {
-    let is_clock = matches!(text.len(), 5 | 8) && text.chars().all(|c| c.is_ascii_digit() || c == ':');
-    let whole = if text.len() == 5 { format!("{text}:00") } else { text.to_owned() };
-    NaiveTime::parse_from_str(&whole, "%H:%M:%S").ok().filter(|_| is_clock)
+/// Parses `08:00` or `08:00:00`.
+fn parse_time_of_day(text: &str) -> Option<NaiveTime> {
+    let is_valid = matches!(text.len(), 5 | 8) && text.chars().all(|c| c.is_ascii_digit() || c == ':');
+    let with_seconds = if text.len() == 5 { format!("{text}:00") } else { text.to_owned() };
+    NaiveTime::parse_from_str(&with_seconds, "%H:%M:%S").ok().filter(|_| is_valid)
 }
 
-fn length(text: &str) -> Option<TimeDelta> {
-    humantime::parse_duration(text).ok().and_then(|length| TimeDelta::from_std(length).ok())
+fn parse_duration(text: &str) -> Option<TimeDelta> {
+    humantime::parse_duration(text).ok().and_then(|duration| TimeDelta::from_std(duration).ok())
 }
 
-impl Typed {
-    /// The instant, by the clocks of a zone where it has no offset; of a day its first.
+impl TimeInput {
+    /// Resolves the input, using `zone` unless it has a UTC offset. A date resolves to the start of that day.
     ///
     /// # Errors
-    /// A sentence that says why there is none.
-    pub fn at(&self, zone: Tz, now: DateTime<Utc>, side: Side) -> Result<DateTime<Utc>, String> {
-        let moment = self.moment(zone, now, side)?;
-        moment.start_in(zone).map_err(|error| self.problem(error))
+    /// Returns a message if the time is out of range, or if a clock change skips or repeats it.
+    pub fn at(&self, zone: Tz, now: DateTime<Utc>, direction: TimeDirection) -> Result<DateTime<Utc>, String> {
+        let moment = self.resolve(zone, now, direction)?;
+        moment.start_in(zone).map_err(|error| self.error(error))
     }
 
-    /// From the first instant that it names to the first after them: all of a day, a second of a time, as listings show
-    /// it; a millisecond where a fraction of a second was typed.
-    ///
-    /// # Errors
-    /// As [`at`](Self::at).
+    /// Returns the range that the input covers: a whole day for a date, one second for a time (the precision of
+    /// listings), or one millisecond for a time with a fraction. Fails in the same cases as [`at`](Self::at).
     pub fn span(&self, zone: Tz, now: DateTime<Utc>) -> Result<Range<DateTime<Utc>>, String> {
-        let from = self.at(zone, now, Side::Today)?;
-        let moment = self.moment(zone, now, Side::Today)?;
+        let from = self.at(zone, now, TimeDirection::Today)?;
+        let moment = self.resolve(zone, now, TimeDirection::Today)?;
         let to = match moment {
-            Moment::Day(_) => moment.end_in(zone).map_err(|error| self.problem(error))?,
+            Moment::Day(_) => moment.end_in(zone).map_err(|error| self.error(error))?,
             _ if from.timestamp_subsec_nanos() == 0 => from + TimeDelta::seconds(1),
             _ => from + TimeDelta::milliseconds(1),
         };
         Ok(from..to)
     }
 
-    fn moment(&self, zone: Tz, now: DateTime<Utc>, side: Side) -> Result<Moment, String> {
-        let (days, time) = match self.meaning {
-            Meaning::Moment(moment) => return Ok(moment),
-            Meaning::Distance(distance) => return self.beyond(now, distance),
-            Meaning::Length(length) if side == Side::Future => return self.beyond(now, length),
-            Meaning::Length(length) => return self.beyond(now, -length),
-            Meaning::Calendar { days, time } => (days, time),
+    fn resolve(&self, zone: Tz, now: DateTime<Utc>, direction: TimeDirection) -> Result<Moment, String> {
+        let (days, time) = match self.form {
+            Form::Moment(moment) => return Ok(moment),
+            Form::Relative(distance) => return self.shifted(now, distance),
+            Form::Duration(duration) if direction == TimeDirection::Future => return self.shifted(now, duration),
+            Form::Duration(duration) => return self.shifted(now, -duration),
+            Form::Calendar { days, time } => (days, time),
         };
-        let here = tzdata::local_time(now, zone).naive_local();
-        let nearest = |time: NaiveTime| match side {
-            Side::Past if time > here.time() => -1,
-            Side::Future if time <= here.time() => 1,
+        let local_now = tzdata::local_time(now, zone).naive_local();
+        let nearest = |time: NaiveTime| match direction {
+            TimeDirection::Past if time > local_now.time() => -1,
+            TimeDirection::Future if time <= local_now.time() => 1,
             _ => 0,
         };
-        let day = here.date() + TimeDelta::days(days.unwrap_or_else(|| time.map_or(0, nearest)));
+        let day = local_now.date() + TimeDelta::days(days.unwrap_or_else(|| time.map_or(0, nearest)));
         Ok(time.map_or(Moment::Day(day), |time| Moment::Local(day.and_time(time))))
     }
 
-    fn beyond(&self, now: DateTime<Utc>, distance: TimeDelta) -> Result<Moment, String> {
-        let at = beyond(now, distance).ok_or_else(|| self.problem("the time is out of range"))?;
+    fn shifted(&self, now: DateTime<Utc>, distance: TimeDelta) -> Result<Moment, String> {
+        let at = checked_add(now, distance).ok_or_else(|| self.error("the time is out of range"))?;
         Ok(Moment::Instant(at.trunc_subsecs(0)))
     }
 
-    fn problem(&self, problem: impl fmt::Display) -> String {
+    fn error(&self, problem: impl fmt::Display) -> String {
         format!("{:?}: {problem}", self.text)
     }
 }
 
-/// So far from now, within the years that can be written with four digits: no other is in the tables.
-pub fn beyond(now: DateTime<Utc>, distance: TimeDelta) -> Option<DateTime<Utc>> {
+/// Returns `now + distance`, or `None` outside the years 1 to 9998. Times in the database have four-digit years.
+pub fn checked_add(now: DateTime<Utc>, distance: TimeDelta) -> Option<DateTime<Utc>> {
     now.checked_add_signed(distance).filter(|at| (1..=9_998).contains(&at.year()))
 }
 
@@ -154,38 +157,40 @@ mod tests {
         DateTime::parse_from_rfc3339(text).expect("an instant").to_utc()
     }
 
-    /// Past midnight in Berlin already.
+    /// It is already past midnight in Berlin.
     fn now() -> DateTime<Utc> {
         utc("2026-12-01T23:30:00.250Z")
     }
 
-    fn at(text: &str, side: Side) -> Result<DateTime<Utc>, String> {
-        typed(text)?.at(ZONE, now(), side)
+    fn at(text: &str, direction: TimeDirection) -> Result<DateTime<Utc>, String> {
+        parse(text)?.at(ZONE, now(), direction)
     }
 
     #[test]
-    fn an_instant_may_be_typed_in_several_ways() {
+    fn parses_all_forms_and_rejects_invalid_input() {
         for text in
             ["2026-12-02T01:15:00Z", "2026-12-02 01:15:00Z", "2026-12-02 02:15", "today 02:15", "02:15", "02:15:00"]
         {
-            assert_eq!(at(text, Side::Today), Ok(utc("2026-12-02T01:15:00Z")), "{text}");
+            assert_eq!(at(text, TimeDirection::Today), Ok(utc("2026-12-02T01:15:00Z")), "{text}");
         }
-        assert_eq!(at("yesterday 02:15", Side::Today), Ok(utc("2026-12-01T01:15:00Z")));
-        assert_eq!(at("yesterday", Side::Today), Ok(utc("2026-11-30T23:00:00Z")));
-        assert_eq!(at("2026-12-02", Side::Past), Ok(utc("2026-12-01T23:00:00Z")));
-        for wrong in ["noon", "2:15", "25:00", "", "today 2", "tomorrow 25:00", "2026-13-02", "2026-12-02T8", "+1:15"] {
-            assert!(typed(wrong).is_err_and(|error| error.contains("yesterday 08:00")), "{wrong}");
+        assert_eq!(at("yesterday 02:15", TimeDirection::Today), Ok(utc("2026-12-01T01:15:00Z")));
+        assert_eq!(at("yesterday", TimeDirection::Today), Ok(utc("2026-11-30T23:00:00Z")));
+        assert_eq!(at("2026-12-02", TimeDirection::Past), Ok(utc("2026-12-01T23:00:00Z")));
+        for invalid in ["noon", "2:15", "25:00", "", "today 2", "tomorrow 25:00", "2026-13-02", "2026-12-02T8", "+1:15"]
+        {
+            assert!(parse(invalid).is_err_and(|error| error.contains("yesterday 08:00")), "{invalid}");
         }
         assert!(
-            at("2027-03-28 02:30", Side::Today).is_err_and(|error| error.contains("does not exist in Europe/Berlin"))
+            at("2027-03-28 02:30", TimeDirection::Today)
+                .is_err_and(|error| error.contains("does not exist in Europe/Berlin"))
         );
         for far in [format!("{}d", u32::MAX), "9000y".to_owned()] {
-            assert!(at(&far, Side::Past).is_err() && at(&far, Side::Future).is_err(), "{far}");
+            assert!(at(&far, TimeDirection::Past).is_err() && at(&far, TimeDirection::Future).is_err(), "{far}");
         }
     }
 
     #[test]
-    fn what_lies_on_both_sides_of_now_is_on_that_on_which_the_command_looks() {
+    fn direction_resolves_ambiguous_input() {
         let cases = [
             ("02:15", "2026-12-01T01:15:00Z", "2026-12-02T01:15:00Z"),
             ("00:10", "2026-12-01T23:10:00Z", "2026-12-02T23:10:00Z"),
@@ -195,13 +200,17 @@ mod tests {
             ("now", "2026-12-01T23:30:00Z", "2026-12-01T23:30:00Z"),
         ];
         for (text, past, future) in cases {
-            assert_eq!((at(text, Side::Past), at(text, Side::Future)), (Ok(utc(past)), Ok(utc(future))), "{text}");
+            assert_eq!(
+                (at(text, TimeDirection::Past), at(text, TimeDirection::Future)),
+                (Ok(utc(past)), Ok(utc(future))),
+                "{text}"
+            );
         }
     }
 
     #[test]
-    fn a_day_is_all_of_it_and_a_time_the_second_that_is_shown() {
-        let span = |text: &str| typed(text).and_then(|typed| typed.span(ZONE, now()));
+    fn span_matches_input_precision() {
+        let span = |text: &str| parse(text).and_then(|input| input.span(ZONE, now()));
         let range = |from: &str, to: &str| Ok(utc(from)..utc(to));
         assert_eq!(span("2027-03-28"), range("2027-03-27T23:00:00Z", "2027-03-28T22:00:00Z"));
         assert_eq!(span("today"), range("2026-12-01T23:00:00Z", "2026-12-02T23:00:00Z"));

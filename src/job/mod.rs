@@ -1,29 +1,35 @@
-//! Floor 1: what a job is and when it ticks. The only user of `cron` is [`schedule`]. Pure, except that
-//! `tzdata` reads the host's time zone files.
+//! Job definitions and their schedules.
+//!
+//! A [`Job`] is the validated result of one job table in the configuration. [`schedule`] computes its scheduled times,
+//! and [`instant`] parses the times that users enter in commands and web pages.
+//!
+//! Nothing here reads a clock or the database. The only I/O is reading the host's time zone settings and tzdata files.
+//! The configuration layer validates a job; the public fields do not enforce the limits that they document.
+//!
+//! `Job` and its parts are serialized into the handover state, so their field and variant names must not change.
 
+mod compat;
 mod definition;
 pub mod instant;
 mod moment;
 mod name;
-mod notices;
-mod outcome;
+mod notifications;
 mod output;
-mod output_path;
 mod parameter;
 mod placement;
+mod policy;
 mod process;
 pub mod schedule;
-mod splay;
 pub(crate) mod tzdata;
 
-pub use definition::{CatchUp, Command, Job, OnCrash, Overlap};
+#[doc(hidden)]
+pub use compat::*;
+pub use definition::{Command, Job};
 pub use moment::{InvalidMoment, Moment};
 pub use name::{InvalidJobName, JobName};
-pub use notices::{Notices, PingUrl};
-pub use outcome::{OnLeaseLost, Retries, SuccessCodes};
-pub use output::{OutputFile, OutputKeep, OutputTo};
-pub use output_path::{OutputNames, OutputPlace};
-pub use parameter::{Accepts, Parameter, Pattern, judge_parameters};
+pub use notifications::{JobNotifications, PingUrl};
+pub use output::{OutputFile, OutputPlace, OutputPlaceholders, OutputRetention, OutputTo};
+pub use parameter::{Accepts, Parameter, Pattern, validate_parameters};
 pub use placement::{Placement, RunOn, WhenUnreachable};
+pub use policy::{CatchUp, OnCrash, OnLeaseLost, Overlap, Retries, SuccessCodes, start_delay};
 pub use process::{Limits, ProcessSetup, Stdin, Umask};
-pub use splay::start_delay;

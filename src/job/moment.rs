@@ -1,64 +1,63 @@
+//! Parses timestamps, local times and dates, and converts them to UTC.
+
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
 use chrono_tz::Tz;
 
 use super::tzdata::{self, Occurrence};
 
-/// A moment as people write it: an instant, or a time or a day of a calendar whose zone stands elsewhere.
+/// A timestamp, or a local time or date whose time zone is supplied separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
     /// `2027-01-01T03:00:00+01:00`.
     Instant(DateTime<Utc>),
-    /// `2027-01-01T03:00:00`, and `2027-01-01T03:00`.
+    /// `2027-01-01T03:00:00` or `2027-01-01T03:00`.
     Local(NaiveDateTime),
     /// `2027-01-01`.
     Day(NaiveDate),
 }
 
-/// Why a text names no moment, or none in a zone.
+/// The reason why a [`Moment`] cannot be parsed or converted to UTC.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidMoment {
-    /// It can't be read, or there is no such day or time.
+    /// The syntax is invalid, or the date or time does not exist.
     #[error(
         "Invalid date or time. Use a timestamp (2027-01-01T03:00:00+01:00), a local time (2027-01-01T03:00:00) or a \
          date (2027-01-01)."
     )]
     Unreadable,
-    /// The clocks of the zone jump over it.
+    /// A clock change skips the local time.
     #[error("This time does not exist in {zone} because of a clock change. Include a UTC offset, as in `{after}`.")]
     Skipped {
         /// The zone.
         zone: Tz,
-        /// The first time after the jump.
+        /// The first time after the clock change.
         after: String,
     },
-    /// The clocks of the zone show it twice.
+    /// A clock change repeats the local time.
     #[error("This time occurs twice in {zone} because of a clock change. Use `{first}` or `{second}`.")]
     Doubled {
         /// The zone.
         zone: Tz,
-        /// The first time, with its offset.
+        /// The first occurrence, with its UTC offset.
         first: String,
-        /// The second.
+        /// The second occurrence, with its UTC offset.
         second: String,
     },
-    /// Beyond the calendar.
+    /// The year is outside the supported range.
     #[error("The year is out of range. Use a year from 0001 to 9998.")]
     TooFar,
 }
 
 impl Moment {
-    /// Reads a moment; a space may stand in the place of the `T`, and the seconds may be left out.
-    ///
-    /// # Errors
-    /// [`InvalidMoment::Unreadable`].
+    /// Parses RFC 3339. The offset, the seconds or the whole time may be omitted, and a space may replace the `T`.
     pub fn parse(text: &str) -> Result<Self, InvalidMoment> {
-        Self::read(text).ok_or(InvalidMoment::Unreadable)
+        Self::try_parse(text).ok_or(InvalidMoment::Unreadable)
     }
 
-    fn read(text: &str) -> Option<Self> {
-        // chrono would take signs, single digits and spaces.
-        let digits = text.as_bytes().get(..10)?.iter().enumerate();
-        let is_date = digits.into_iter().all(|(at, byte)| match at {
+    fn try_parse(text: &str) -> Option<Self> {
+        // chrono would also accept signs, single digits and spaces.
+        let mut digits = text.as_bytes().get(..10)?.iter().enumerate();
+        let is_date = digits.all(|(at, byte)| match at {
             4 | 7 => *byte == b'-',
             _ => byte.is_ascii_digit(),
         });
@@ -67,33 +66,30 @@ impl Moment {
             return date.parse().ok().map(Self::Day);
         }
         let clock = time.strip_prefix(['T', 't', ' '])?;
-        let whole = match clock.as_bytes().get(5) {
+        let with_seconds = match clock.as_bytes().get(5) {
             Some(b':') => format!("{date}T{clock}"),
             _ => format!("{date}T{}:00{}", clock.get(..5)?, clock.get(5..)?),
         };
-        let local = || NaiveDateTime::parse_from_str(&whole, "%Y-%m-%dT%H:%M:%S%.f").ok().map(Self::Local);
-        DateTime::parse_from_rfc3339(&whole).ok().map(|at| Self::Instant(at.to_utc())).or_else(local)
+        let local = || NaiveDateTime::parse_from_str(&with_seconds, "%Y-%m-%dT%H:%M:%S%.f").ok().map(Self::Local);
+        DateTime::parse_from_rfc3339(&with_seconds).ok().map(|at| Self::Instant(at.to_utc())).or_else(local)
     }
 
-    /// The instant, by the clocks of a zone; a day's is its first.
+    /// Converts to UTC, using `zone` for a local time or date. A date converts to the start of that day.
     ///
     /// # Errors
-    /// [`InvalidMoment`] for a time that the zone skips or has twice.
+    /// Fails if the year is out of range, or if a clock change skips or repeats the local time.
     pub fn start_in(self, zone: Tz) -> Result<DateTime<Utc>, InvalidMoment> {
         match self {
             Self::Instant(at) => Ok(at),
-            Self::Local(local) => instant_of(local, zone),
-            Self::Day(day) => start_of(day, zone).ok_or(InvalidMoment::TooFar),
+            Self::Local(local) => local_to_utc(local, zone),
+            Self::Day(day) => start_of_day(day, zone).ok_or(InvalidMoment::TooFar),
         }
     }
 
-    /// The instant at which a time that lasts *through* this moment ends: a day counts whole.
-    ///
-    /// # Errors
-    /// As [`start_in`](Self::start_in).
+    /// Like [`start_in`](Self::start_in), but for the end of a period: a date converts to the start of the next day.
     pub fn end_in(self, zone: Tz) -> Result<DateTime<Utc>, InvalidMoment> {
         match self {
-            Self::Day(day) => day.succ_opt().and_then(|next| start_of(next, zone)).ok_or(InvalidMoment::TooFar),
+            Self::Day(day) => day.succ_opt().and_then(|next| start_of_day(next, zone)).ok_or(InvalidMoment::TooFar),
             _ => self.start_in(zone),
         }
     }
@@ -116,29 +112,29 @@ impl Moment {
     }
 }
 
-/// Local times of other years may not even be computed with.
-fn is_near(day: NaiveDate) -> bool {
+/// Outside these years, offset arithmetic on local times is not supported.
+fn is_supported(day: NaiveDate) -> bool {
     (1..=9_998).contains(&day.year())
 }
 
-fn instant_of(local: NaiveDateTime, zone: Tz) -> Result<DateTime<Utc>, InvalidMoment> {
-    if !is_near(local.date()) {
+fn local_to_utc(local: NaiveDateTime, zone: Tz) -> Result<DateTime<Utc>, InvalidMoment> {
+    if !is_supported(local.date()) {
         return Err(InvalidMoment::TooFar);
     }
     let offsets = tzdata::newest(zone).offsets;
-    let shown = |at| offsets.local_time(at).to_rfc3339_opts(SecondsFormat::AutoSi, false);
+    let format_local = |at| offsets.local_time(at).to_rfc3339_opts(SecondsFormat::AutoSi, false);
     match offsets.find(local) {
         Occurrence::Once(at) => Ok(at),
         Occurrence::Twice(first, second) => {
-            Err(InvalidMoment::Doubled { zone, first: shown(first), second: shown(second) })
+            Err(InvalidMoment::Doubled { zone, first: format_local(first), second: format_local(second) })
         }
-        Occurrence::Skipped(gap_end) => Err(InvalidMoment::Skipped { zone, after: shown(gap_end) }),
+        Occurrence::Skipped(gap_end) => Err(InvalidMoment::Skipped { zone, after: format_local(gap_end) }),
     }
 }
 
-/// The first instant that shows this day; where the zone leaves it out, the one after it.
-fn start_of(day: NaiveDate, zone: Tz) -> Option<DateTime<Utc>> {
-    is_near(day).then(|| tzdata::newest(zone).offsets.find(day.and_time(NaiveTime::MIN)).first())
+/// Returns the start of `day`, or of the next day if the zone skips `day` entirely.
+fn start_of_day(day: NaiveDate, zone: Tz) -> Option<DateTime<Utc>> {
+    is_supported(day).then(|| tzdata::newest(zone).offsets.find(day.and_time(NaiveTime::MIN)).first())
 }
 
 #[cfg(test)]
@@ -154,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instant_keeps_its_offset_and_a_local_time_takes_the_zone_s() {
+    fn zone_applies_only_without_an_offset() {
         for text in [
             "2027-01-01T03:00:00+01:00",
             "2027-01-01 03:00:00+01:00",
@@ -171,11 +167,11 @@ mod tests {
     }
 
     #[test]
-    fn a_day_lasts_from_its_first_instant_to_the_next_day_s() {
+    fn date_covers_the_whole_local_day() {
         assert_eq!(start("2027-01-01", Tz::Europe__Berlin).as_deref(), Ok("2026-12-31T23:00:00Z"));
         assert_eq!(end("2027-01-01", Tz::Europe__Berlin).as_deref(), Ok("2027-01-01T23:00:00Z"));
         assert_eq!(end("2027-01-01T12:00", Tz::Europe__Berlin).as_deref(), Ok("2027-01-01T11:00:00Z"));
-        // Midnight is skipped in Santiago, comes twice in Havana, and Apia has no 30 December at all.
+        // Santiago skips midnight, Havana repeats it, and Apia skips all of December 30.
         assert_eq!(start("2026-09-06", Tz::America__Santiago).as_deref(), Ok("2026-09-06T04:00:00Z"));
         assert_eq!(end("2026-09-05", Tz::America__Santiago).as_deref(), Ok("2026-09-06T04:00:00Z"));
         assert_eq!(start("2026-11-01", Tz::America__Havana).as_deref(), Ok("2026-11-01T04:00:00Z"));
@@ -183,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_the_clocks_skip_or_show_twice_is_refused_with_what_to_write() {
+    fn rejects_skipped_and_repeated_times_with_a_suggestion() {
         assert_eq!(
             start("2027-03-28T02:30", Tz::Europe__Berlin).map_err(|error| error.to_string()),
             Err("This time does not exist in Europe/Berlin because of a clock change. Include a UTC offset, as in \
@@ -199,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_moments() {
+    fn rejects_invalid_syntax() {
         for text in [
             "",
             "24h",
@@ -225,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn no_year_brings_more_than_an_answer() {
+    fn extreme_years_do_not_panic() {
         for zone in [Tz::UTC, Tz::Pacific__Kiritimati, Tz::Pacific__Niue] {
             for text in ["0000-01-01", "0000-01-01T00:00", "9999-12-31", "9999-12-31T23:59:59"] {
                 assert_eq!(start(text, zone), Err(InvalidMoment::TooFar), "{text}");

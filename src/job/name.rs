@@ -1,19 +1,19 @@
+//! Validated job names.
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::lock::Resource;
 
-/// The name of a job: 1 to 190 characters, not blank, no control characters.
+/// The name of a job: 1 to 190 characters, not blank, and without control characters.
 ///
-/// 190, so that the lock's default name `job:NAME` fits into
-/// [`Resource::MAX_CHARS`](crate::lock::Resource::MAX_CHARS) with room to spare. A job that runs on every
-/// host needs a shorter name or a lock of its own:
-/// [`Resource::MAX_CHARS_OF_EVERY_HOST`](crate::lock::Resource::MAX_CHARS_OF_EVERY_HOST).
+/// The limit keeps the default lock name `job:NAME` within [`Resource::MAX_CHARS`]. A job that runs on every host needs
+/// a shorter name or an explicit lock; see [`Resource::MAX_CHARS_OF_EVERY_HOST`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct JobName(String);
 
-/// Why a text can't name a job.
+/// The reason why a job name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidJobName {
     /// Empty, or white space only.
@@ -22,7 +22,7 @@ pub enum InvalidJobName {
     /// More than [`JobName::MAX_CHARS`].
     #[error("A job name can have at most 190 characters, but this one has {0}.")]
     TooLong(usize),
-    /// NUL, a line feed, or another control character.
+    /// A control character at this position, counted from 1.
     #[error("A job name cannot contain control characters (found one at position {0}).")]
     Control(usize),
 }
@@ -31,10 +31,7 @@ impl JobName {
     /// The longest name, in characters.
     pub const MAX_CHARS: usize = 190;
 
-    /// Checks a name.
-    ///
-    /// # Errors
-    /// [`InvalidJobName`] says what is wrong with it.
+    /// Validates a name.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidJobName> {
         let name = name.into();
         if name.trim().is_empty() {
@@ -55,10 +52,10 @@ impl JobName {
         &self.0
     }
 
-    /// How the lock of a job that names none begins.
+    /// The prefix of default lock names.
     pub const LOCK_PREFIX: &str = "job:";
 
-    /// The lock of a job that names none.
+    /// Returns the lock that the job uses unless it configures one.
     pub fn own_lock(&self) -> Resource {
         Resource::new(format!("{}{self}", Self::LOCK_PREFIX)).expect("a valid job name is a valid lock name")
     }

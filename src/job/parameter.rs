@@ -1,115 +1,109 @@
+//! Job parameters and the validation of their values.
+
 use std::collections::BTreeMap;
 
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
-/// More is no parameter but a file.
-const LONGEST_VALUE: usize = 4_096;
+/// In bytes. Larger input belongs in a file.
+const MAX_VALUE_BYTES: usize = 4_096;
 
-/// What a job may be given when it is started by hand.
+/// A value that a manual trigger can pass to a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameter {
-    /// Its name: small letters, digits and `_`, a letter first.
+    /// The name: a lowercase letter followed by lowercase letters, digits and `_`.
     pub name: String,
-    /// What it is for, in the job's author's words.
+    /// The description from the configuration.
     pub description: Option<String>,
-    /// What it is unless somebody says otherwise; `None` if somebody has to.
+    /// The default value. A parameter without one is required.
     pub default: Option<String>,
-    /// What it may be.
+    /// The allowed values.
     pub accepts: Accepts,
 }
 
-/// What the value of a parameter may be: always one line.
+/// The allowed values of a parameter. A value is always a single line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Accepts {
-    /// Anything.
+    /// Any value.
     Anything,
-    /// One of these.
+    /// One of the listed values.
     Values(Vec<String>),
-    /// What this matches as a whole.
+    /// Any value that the pattern matches in full.
     Pattern(Pattern),
 }
 
-/// A regular expression that a value has to match as a whole.
+/// A regular expression that must match an entire value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Pattern {
-    typed: String,
-    whole: Regex,
+    source: String,
+    anchored: Regex,
 }
 
 impl Pattern {
-    /// Reads one.
-    ///
-    /// # Errors
-    /// A sentence that says what is wrong with it.
-    pub fn new(typed: String) -> Result<Self, String> {
+    /// Compiles a pattern. The error is a message for the user.
+    pub fn new(source: String) -> Result<Self, String> {
         let last_line = |error: regex::Error| error.to_string().lines().last().unwrap_or_default().to_owned();
-        // Alone first: what it closes must not be our group.
-        Regex::new(&typed).map_err(last_line)?;
-        let whole = Regex::new(&format!("^(?:{typed})$")).map_err(last_line)?;
-        Ok(Self { typed, whole })
+        // Compile it unwrapped first, so that a pattern such as `a)|(b` cannot close the anchoring group.
+        Regex::new(&source).map_err(last_line)?;
+        let anchored = Regex::new(&format!("^(?:{source})$")).map_err(last_line)?;
+        Ok(Self { source, anchored })
     }
 
-    /// As it was typed.
+    /// Returns the pattern as written.
     pub fn as_str(&self) -> &str {
-        &self.typed
+        &self.source
     }
 }
 
 impl TryFrom<String> for Pattern {
     type Error = String;
 
-    fn try_from(typed: String) -> Result<Self, String> {
-        Self::new(typed)
+    fn try_from(source: String) -> Result<Self, String> {
+        Self::new(source)
     }
 }
 
 impl From<Pattern> for String {
     fn from(pattern: Pattern) -> Self {
-        pattern.typed
+        pattern.source
     }
 }
 
 impl PartialEq for Pattern {
     fn eq(&self, other: &Self) -> bool {
-        self.typed == other.typed
+        self.source == other.source
     }
 }
 
 impl Eq for Pattern {}
 
 impl Parameter {
-    /// The variable by which a job sees it.
+    /// Returns the name of the environment variable that passes the value to the job.
     pub fn variable(&self) -> String {
         format!("CRONLATCH_PARAM_{}", self.name.to_uppercase())
     }
 
-    /// Whether it may have this value.
-    ///
-    /// # Errors
-    /// A sentence that says what it may be.
-    pub fn judge(&self, value: &str) -> Result<(), String> {
-        if value.len() > LONGEST_VALUE || value.chars().any(char::is_control) {
+    /// Checks a value. The error is a message that states what is allowed.
+    pub fn validate(&self, value: &str) -> Result<(), String> {
+        if value.len() > MAX_VALUE_BYTES || value.chars().any(char::is_control) {
             return Err(format!(
-                "the value must be a single line of at most {LONGEST_VALUE} bytes without control characters"
+                "the value must be a single line of at most {MAX_VALUE_BYTES} bytes without control characters"
             ));
         }
         match &self.accepts {
             Accepts::Anything => Ok(()),
             Accepts::Values(values) if values.iter().any(|known| known == value) => Ok(()),
             Accepts::Values(values) => Err(format!("{value:?} is not one of {}", values.join(", "))),
-            Accepts::Pattern(pattern) if pattern.whole.is_match(value) => Ok(()),
-            Accepts::Pattern(pattern) => Err(format!("{value:?} does not match the pattern `{}`", pattern.typed)),
+            Accepts::Pattern(pattern) if pattern.anchored.is_match(value) => Ok(()),
+            Accepts::Pattern(pattern) => Err(format!("{value:?} does not match the pattern `{}`", pattern.source)),
         }
     }
 }
 
-/// Whether a job that declares these parameters may be given these values.
-///
-/// # Errors
-/// A sentence that names the first that may not, or that is missing.
-pub fn judge_parameters(declared: &[Parameter], given: &BTreeMap<String, String>) -> Result<(), String> {
+/// Checks the `given` values against a job's `declared` parameters. The error is a message that names the first
+/// unknown, invalid or missing parameter.
+pub fn validate_parameters(declared: &[Parameter], given: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, value) in given {
         let Some(parameter) = declared.iter().find(|parameter| parameter.name == *name) else {
             let names: Vec<_> = declared.iter().map(|parameter| parameter.name.as_str()).collect();
@@ -120,7 +114,7 @@ pub fn judge_parameters(declared: &[Parameter], given: &BTreeMap<String, String>
             };
             return Err(format!("unknown parameter {name:?}; {known}"));
         };
-        parameter.judge(value).map_err(|wrong| format!("invalid value for parameter {name}: {wrong}"))?;
+        parameter.validate(value).map_err(|error| format!("invalid value for parameter {name}: {error}"))?;
     }
     let is_missing = |parameter: &&Parameter| parameter.default.is_none() && !given.contains_key(&parameter.name);
     match declared.iter().find(is_missing) {
@@ -138,31 +132,31 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_is_matched_as_a_whole_and_can_not_break_out() {
+    fn pattern_is_anchored() {
         let day = parameter("day", None, Accepts::Pattern(Pattern::new("a|[0-9]{4}".to_owned()).unwrap()));
-        assert!(day.judge("a").is_ok() && day.judge("2026").is_ok());
-        for wrong in ["aa", "20266", "2026\n", "", "2026;x"] {
-            assert!(day.judge(wrong).is_err(), "{wrong:?}");
+        assert!(day.validate("a").is_ok() && day.validate("2026").is_ok());
+        for invalid in ["aa", "20266", "2026\n", "", "2026;x"] {
+            assert!(day.validate(invalid).is_err(), "{invalid:?}");
         }
         assert!(Pattern::new("a)|(b".to_owned()).is_err());
     }
 
     #[test]
-    fn what_is_not_declared_or_is_missing_is_named() {
+    fn errors_name_the_parameter() {
         let modes = || Accepts::Values(vec!["full".to_owned(), "quick".to_owned()]);
         let declared = [parameter("mode", Some("quick"), modes()), parameter("day", None, Accepts::Anything)];
-        let judge = |given: &[(&str, &str)]| {
+        let validate = |given: &[(&str, &str)]| {
             let given = given.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-            judge_parameters(&declared, &given)
+            validate_parameters(&declared, &given)
         };
-        assert_eq!(judge(&[("day", "$(reboot)")]), Ok(()));
-        for (given, said) in [
+        assert_eq!(validate(&[("day", "$(reboot)")]), Ok(()));
+        for (given, expected) in [
             (&[("dya", "1")][..], "unknown parameter \"dya\"; valid parameters: mode, day"),
             (&[], "day is required because it has no default"),
             (&[("day", "1"), ("mode", "slow")], "mode: \"slow\" is not one of full, quick"),
             (&[("day", "1\0")], "day: the value must be a single line"),
         ] {
-            assert!(judge(given).is_err_and(|wrong| wrong.contains(said)), "{given:?}: {:?}", judge(given));
+            assert!(validate(given).is_err_and(|error| error.contains(expected)), "{given:?}: {:?}", validate(given));
         }
     }
 }

@@ -1,3 +1,5 @@
+//! Selects the hosts that may run a job.
+
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -5,56 +7,57 @@ use serde::{Deserialize, Serialize};
 
 use crate::fleet::{HostName, HostPattern, Label};
 
-/// Where a job may run.
+/// The hosts that may run a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
-    /// On how many of the hosts that it admits.
+    /// Whether one or all of the eligible hosts run each trigger.
     pub run_on: RunOn,
-    /// A host must match one of these; empty: any host.
+    /// A host must match one of these patterns. An empty list allows any host.
     pub hosts: Vec<HostPattern>,
-    /// A host must have all of these; empty: any host.
+    /// A host must have all of these labels.
     pub labels: BTreeSet<Label>,
-    /// What becomes of its triggers while their host doesn't reach the database.
+    /// What to do while the database is unreachable.
     #[serde(default)]
     pub when_unreachable: WhenUnreachable,
 }
 
-/// What a host does with a job of its own that is due while the database is away.
+/// What a host does with a trigger that is due while the database is unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WhenUnreachable {
-    /// It waits for the database.
+    /// Wait for the database.
     #[default]
     Wait,
-    /// It runs it alone, and says so when the database is back. Only for jobs that run on [every](RunOn::Every) host:
-    /// no other host may run their triggers.
+    /// Run the job offline and record the run when the database is reachable again. This requires [`RunOn::Every`], so
+    /// that no other host can run the same trigger.
     Run,
 }
 
-/// On how many hosts each trigger runs.
+/// How many hosts run each trigger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunOn {
-    /// On one of them.
+    /// One eligible host.
     #[default]
     One,
-    /// On each of them: a trigger and a lock for every host, whose name is part of both.
+    /// Every eligible host. Each has its own trigger and lock, both of which include the host name.
     Every,
 }
 
 impl Placement {
     /// Whether a host may run the job.
     pub fn admits(&self, host: &HostName, labels: &BTreeSet<Label>) -> bool {
-        let is_named = self.hosts.is_empty() || self.hosts.iter().any(|pattern| pattern.matches(host));
-        is_named && self.labels.is_subset(labels)
+        let name_matches = self.hosts.is_empty() || self.hosts.iter().any(|pattern| pattern.matches(host));
+        name_matches && self.labels.is_subset(labels)
     }
 
-    /// Whether any host may run the job.
+    /// Whether every host may run the job.
     pub fn admits_all(&self) -> bool {
         self.hosts.is_empty() && self.labels.is_empty()
     }
 
-    /// Where it runs, in words: `on one host matching web-*, db-1 with label gpu`; `None`: on any one host.
-    pub fn words(&self) -> Option<String> {
-        let mut words = match self.run_on {
+    /// Describes the placement, such as `on one host matching web-*, db-1 with label gpu`. Returns `None` if the job
+    /// runs on one host without restrictions.
+    pub fn describe(&self) -> Option<String> {
+        let mut text = match self.run_on {
             RunOn::One if self.admits_all() => return None,
             RunOn::One => "on one host".to_owned(),
             RunOn::Every => "on every host".to_owned(),
@@ -62,19 +65,19 @@ impl Placement {
         let hosts: Vec<&str> = self.hosts.iter().map(HostPattern::as_str).collect();
         let labels: Vec<&str> = self.labels.iter().map(Label::as_str).collect();
         let with_labels = if labels.len() == 1 { "with label" } else { "with labels" };
-        for (joint, names) in [("matching", hosts), (with_labels, labels)] {
+        for (prefix, names) in [("matching", hosts), (with_labels, labels)] {
             if !names.is_empty() {
-                words.push_str(&format!(" {joint} {}", names.join(", ")));
+                text.push_str(&format!(" {prefix} {}", names.join(", ")));
             }
         }
         if self.when_unreachable == WhenUnreachable::Run {
-            words.push_str(", even if the database is unreachable");
+            text.push_str(", even if the database is unreachable");
         }
-        Some(words)
+        Some(text)
     }
 }
 
-/// What a host must have: `hosts web-*, db-1 with labels eu, gpu`; `any host`.
+/// Formats the requirements, such as `hosts web-*, db-1 with labels eu, gpu` or `any host`.
 impl fmt::Display for Placement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let hosts = self.hosts.iter().map(HostPattern::as_str).collect::<Vec<_>>().join(", ");
@@ -94,7 +97,7 @@ mod tests {
 
     #[test]
     fn a_host_must_match_one_pattern_and_have_every_label() {
-        let labels = |words: &[&str]| words.iter().map(|word| Label::new(*word).expect("a label")).collect();
+        let labels = |names: &[&str]| names.iter().map(|name| Label::new(*name).expect("a label")).collect();
         let placement = Placement {
             run_on: RunOn::One,
             hosts: ["web-*", "db-1"].map(|pattern| HostPattern::new(pattern).expect("a pattern")).into(),
@@ -110,19 +113,20 @@ mod tests {
     }
 
     #[test]
-    fn where_a_job_runs_is_told_in_words() {
+    fn describes_placement() {
         let hosts = vec![HostPattern::new("web-*").expect("a pattern"), HostPattern::new("db-1").expect("a pattern")];
         let labels: BTreeSet<Label> = [Label::new("gpu").expect("a label")].into();
-        let words = |run_on, hosts: &[HostPattern], labels: &BTreeSet<Label>| {
-            Placement { run_on, hosts: hosts.to_vec(), labels: labels.clone(), ..Placement::default() }.words()
+        let describe = |run_on, hosts: &[HostPattern], labels: &BTreeSet<Label>| {
+            Placement { run_on, hosts: hosts.to_vec(), labels: labels.clone(), ..Placement::default() }.describe()
         };
-        assert_eq!(Placement::default().words(), None);
-        assert_eq!(words(RunOn::Every, &[], &BTreeSet::new()).as_deref(), Some("on every host"));
-        let alone = Placement { run_on: RunOn::Every, when_unreachable: WhenUnreachable::Run, ..Placement::default() };
-        assert_eq!(alone.words().as_deref(), Some("on every host, even if the database is unreachable"));
-        assert_eq!(words(RunOn::One, &hosts, &BTreeSet::new()).as_deref(), Some("on one host matching web-*, db-1"));
+        assert_eq!(Placement::default().describe(), None);
+        assert_eq!(describe(RunOn::Every, &[], &BTreeSet::new()).as_deref(), Some("on every host"));
+        let offline =
+            Placement { run_on: RunOn::Every, when_unreachable: WhenUnreachable::Run, ..Placement::default() };
+        assert_eq!(offline.describe().as_deref(), Some("on every host, even if the database is unreachable"));
+        assert_eq!(describe(RunOn::One, &hosts, &BTreeSet::new()).as_deref(), Some("on one host matching web-*, db-1"));
         assert_eq!(
-            words(RunOn::Every, &hosts, &labels).as_deref(),
+            describe(RunOn::Every, &hosts, &labels).as_deref(),
             Some("on every host matching web-*, db-1 with label gpu")
         );
     }

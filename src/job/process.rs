@@ -1,28 +1,30 @@
+//! The user, standard input and resource limits of a job's process.
+
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// How a job's process is set up before its program is executed.
+/// The attributes applied to a job's process before its program is executed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessSetup {
-    /// The login name of the user that it runs as; `None` for the daemon's own.
+    /// The login name of the user to run as. `None` means the daemon's user.
     pub user: Option<String>,
-    /// The group that it runs as; `None` for the user's.
+    /// The group to run as. `None` means the user's group.
     pub group: Option<String>,
-    /// Which permissions its files don't get (`umask(2)`).
+    /// The file mode creation mask.
     pub umask: Umask,
-    /// A file of `NAME=VALUE` lines, read by the job's own user right before the start.
+    /// A file of `NAME=VALUE` lines, read as the job's user just before the start.
     pub env_file: Option<PathBuf>,
-    /// What it reads from its standard input.
+    /// The standard input.
     pub stdin: Stdin,
-    /// How nice it is (`nice(2)`): -20, which only root may give, to 19.
+    /// The niceness, from -20 to 19. Negative values require root.
     pub nice: i8,
-    /// What it may use.
+    /// The resource limits.
     pub limits: Limits,
 }
 
-/// Which permissions files don't get: nine bits.
+/// A file mode creation mask of nine bits; see `umask(2)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Umask(pub u16);
 
@@ -32,27 +34,29 @@ impl Default for Umask {
     }
 }
 
-/// What a job reads from its standard input: never the daemon's.
+/// The standard input of a job, which is never inherited from the daemon.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stdin {
-    /// Nothing: `/dev/null`.
+    /// `/dev/null`.
     #[default]
     Empty,
     /// This text.
     Text(String),
-    /// A file, opened by the job's own user.
+    /// A file, opened as the job's user.
     File(PathBuf),
 }
 
-/// What each process of a job may use (`setrlimit(2)`), soft and hard alike; `None` for as much as the daemon.
+/// Per-process resource limits; see `setrlimit(2)`. Each sets both the soft and the hard limit. `None` keeps the
+/// daemon's limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// Address space, in bytes (`RLIMIT_AS`).
     pub memory: Option<u64>,
-    /// Time of the processor (`RLIMIT_CPU`), in whole seconds: SIGXCPU then, and KILL five seconds of it later.
+    /// CPU time in whole seconds (`RLIMIT_CPU`). The process gets SIGXCPU at the limit and SIGKILL five CPU seconds
+    /// later.
     pub cpu_time: Option<Duration>,
-    /// Descriptors (`RLIMIT_NOFILE`).
+    /// Open file descriptors (`RLIMIT_NOFILE`).
     pub open_files: Option<u64>,
-    /// Processes of its user (`RLIMIT_NPROC`); the kernel doesn't hold root to it.
+    /// Processes of the job's user (`RLIMIT_NPROC`). The kernel does not enforce this for root.
     pub processes: Option<u64>,
 }

@@ -1,84 +1,73 @@
+//! Blackouts: single or recurring periods without triggers.
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
-use super::error::InvalidSchedule;
-use super::first_instant;
-use super::reading::Reading;
-use super::rfc3339;
-use super::source::Crontab;
+use super::interval::MIN_TIME;
+use super::source::CronSet;
+use super::{InvalidSchedule, ParseOptions, rfc3339};
 use crate::job::tzdata::Zone;
 
-/// The longest that a recurring blackout may last: a year.
-const MAX_LASTS: Duration = Duration::from_secs(366 * 24 * 60 * 60);
+const MAX_DURATION: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 
-/// From so many windows on of which each begins before the one before has ended, or as it ends, a blackout
-/// is refused: the way out of it would be long.
-const MOST_IN_A_ROW: usize = 300;
+/// A recurring blackout is rejected if it restarts this many times without a gap, because finding its end would be
+/// slow.
+const MAX_CONSECUTIVE: usize = 300;
 
-/// A time in which a schedule doesn't tick.
+/// A period, single or recurring, in which a schedule has no triggers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Blackout(Recurrence);
+pub struct Blackout(pub(super) Recurrence);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Recurrence {
-    /// From its start, up to but not including its end.
+    /// The half-open range `from..until`.
     Once { from: DateTime<Utc>, until: DateTime<Utc> },
-    /// From each instant of an expression on.
-    Recurring { starts: Crontab, zone: Zone, lasts: TimeDelta },
+    /// One window for each time that `starts` matches.
+    Recurring { starts: CronSet, zone: Zone, lasts: TimeDelta },
 }
 
-/// Why a blackout can't be.
+/// The reason why a recurring blackout is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidBlackout {
-    /// Its start is no expression.
+    /// The start expression is invalid or never matches.
     #[error(transparent)]
     Start(#[from] InvalidSchedule),
-    /// It lasts no whole number of seconds, or too long.
+    /// The duration is not a whole number of seconds from 1 second to 366 days.
     #[error("A blackout must last a whole number of seconds, from 1 second to 366 days. Use a value such as \"2h\".")]
     Lasts,
 }
 
 impl Blackout {
-    /// Once, from `from` on, up to but not including `until`.
+    /// Creates a single blackout over the half-open range `from..until`.
     pub fn between(from: DateTime<Utc>, until: DateTime<Utc>) -> Self {
         Self(Recurrence::Once { from, until })
     }
 
-    /// For `lasts` from each instant of an expression on. That is time that passes: a clock change
-    /// within it moves the end that local clocks show.
+    /// Creates a blackout that starts at each time that `expression` matches.
     ///
-    /// # Errors
-    /// [`InvalidBlackout`] when it is no expression, can't ever begin, or lasts no length of time.
-    pub fn recurring(expression: &str, lasts: Duration, how: &Reading<'_>) -> Result<Self, InvalidBlackout> {
-        if lasts.is_zero() || lasts.subsec_nanos() > 0 || lasts > MAX_LASTS {
+    /// `lasts` is elapsed time, so a clock change during a window shifts the local time at which it ends.
+    pub fn recurring(expression: &str, lasts: Duration, options: &ParseOptions<'_>) -> Result<Self, InvalidBlackout> {
+        if lasts.is_zero() || lasts.subsec_nanos() > 0 || lasts > MAX_DURATION {
             return Err(InvalidBlackout::Lasts);
         }
         let lasts = TimeDelta::from_std(lasts).map_err(|_| InvalidBlackout::Lasts)?;
-        Ok(Self(Recurrence::Recurring {
-            starts: Crontab::read([expression], how)?,
-            zone: Zone::current(how.zone),
-            lasts,
-        }))
+        let starts = CronSet::parse([expression], options)?;
+        Ok(Self(Recurrence::Recurring { starts, zone: Zone::current(options.zone), lasts }))
     }
 
-    /// When it is.
-    pub(super) fn recurrence(&self) -> &Recurrence {
-        &self.0
-    }
-
-    /// Whether its windows follow one another without a pause, again and again. Windows of one
-    /// expression are alike on each of its days, so the first tell.
+    /// Whether the windows keep following one another without a gap. An expression matches the same times on each of
+    /// its days, so checking the first windows is enough.
     fn is_dense(&self) -> bool {
         let Recurrence::Recurring { starts, zone, lasts } = &self.0 else { return false };
         let next = |start: &DateTime<Utc>| starts.next_after(zone, *start).filter(|next| *next - *start <= *lasts);
-        let first = starts.next_after(zone, first_instant());
-        std::iter::successors(first, next).nth(MOST_IN_A_ROW).is_some()
+        let first = starts.next_after(zone, MIN_TIME);
+        std::iter::successors(first, next).nth(MAX_CONSECUTIVE).is_some()
     }
 
-    /// The end of the window that `instant` lies in, which is no part of it any more.
+    /// Returns the exclusive end of the window that contains `instant`.
     fn end_at(&self, instant: DateTime<Utc>) -> Option<DateTime<Utc>> {
         match &self.0 {
             Recurrence::Once { from, until } => (*from <= instant && instant < *until).then_some(*until),
@@ -89,29 +78,18 @@ impl Blackout {
         }
     }
 
-    /// The first start of a window later than `after`.
-    fn next_start(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-        match &self.0 {
-            Recurrence::Once { from, until } => (*from > after && from < until).then_some(*from),
-            Recurrence::Recurring { starts, zone, .. } => starts.next_after(zone, after),
-        }
-    }
-
-    fn canon(&self) -> Vec<(&'static str, String)> {
+    fn canonical_form(&self) -> Vec<(&'static str, String)> {
         match &self.0 {
             Recurrence::Once { from, until } => {
                 vec![("blackout_from", rfc3339(*from)), ("blackout_until", rfc3339(*until))]
             }
             Recurrence::Recurring { starts, zone, lasts } => {
-                let mut canon = vec![("blackout_lasts_s", lasts.num_seconds().to_string())];
-                canon.extend(starts.canon(zone.name));
-                canon
+                [vec![("blackout_lasts_s", lasts.num_seconds().to_string())], starts.canonical_form(zone.name)].concat()
             }
         }
     }
 }
 
-/// The blackouts of a schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Blackouts(Arc<[Blackout]>);
 
@@ -124,7 +102,7 @@ impl Blackouts {
         self.0.iter()
     }
 
-    /// The zone of the first recurring blackout.
+    /// Returns the zone of the first recurring blackout.
     pub(super) fn zone(&self) -> Option<Tz> {
         self.iter().find_map(|blackout| match &blackout.0 {
             Recurrence::Recurring { zone, .. } => Some(zone.name),
@@ -132,8 +110,8 @@ impl Blackouts {
         })
     }
 
-    /// The same blackouts under other rules of a zone. `bounds` has the start and end of each, where they move.
-    pub(super) fn under(
+    /// Applies other `rules` of a zone. `bounds` has the new start and end of each blackout, or `None` where unchanged.
+    pub(super) fn with_rules(
         &self,
         rules: &Zone,
         mut bounds: impl Iterator<Item = (Option<DateTime<Utc>>, Option<DateTime<Utc>>)>,
@@ -150,22 +128,25 @@ impl Blackouts {
         Self::new(blackouts)
     }
 
-    /// The latest end of the windows that `instant` lies in.
+    /// Returns the latest end of the windows that contain `instant`.
     pub(super) fn end_at(&self, instant: DateTime<Utc>) -> Option<DateTime<Utc>> {
         self.iter().filter_map(|blackout| blackout.end_at(instant)).max()
     }
 
-    /// Whether one of them begins again and again without a pause.
     pub(super) fn is_dense(&self) -> bool {
         self.iter().any(Blackout::is_dense)
     }
 
-    /// The first start of a window later than `after`.
+    /// Returns the start of the first window after `after`.
     pub(super) fn next_start(&self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-        self.iter().filter_map(|blackout| blackout.next_start(after)).min()
+        let next_start = |blackout: &Blackout| match &blackout.0 {
+            Recurrence::Once { from, until } => (*from > after && from < until).then_some(*from),
+            Recurrence::Recurring { starts, zone, .. } => starts.next_after(zone, after),
+        };
+        self.iter().filter_map(next_start).min()
     }
 
-    pub(super) fn canon(&self) -> Vec<(&'static str, String)> {
-        self.iter().flat_map(Blackout::canon).collect()
+    pub(super) fn canonical_form(&self) -> Vec<(&'static str, String)> {
+        self.iter().flat_map(Blackout::canonical_form).collect()
     }
 }

@@ -1,8 +1,11 @@
+//! Errors for invalid schedules and expressions.
+
 use chrono_tz::Tz;
 
 use super::expression::Field;
+use crate::clock::counted;
 
-/// Why an expression is refused; the text names the place and the remedy.
+/// The reason why a schedule is invalid. The message names the location and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSchedule {
     /// A schedule without any expression.
@@ -11,28 +14,28 @@ pub enum InvalidSchedule {
     /// Empty, or spaces and tabs only.
     #[error("The expression is blank. Use five fields, as in \"0 3 * * *\".")]
     Blank,
-    /// More bytes than [`MAX_BYTES`](super::MAX_BYTES).
+    /// Longer than [`MAX_BYTES`](super::MAX_BYTES).
     #[error("The expression is {0} bytes long, but the limit is 512. Split it into a list of shorter expressions.")]
     TooLong(usize),
-    /// Something that looks like a space, a digit or a star and is none.
+    /// A character other than printable ASCII, a space or a tab, such as a no-break space.
     #[error(
         "Character {at} is U+{:04X}, but only printable ASCII, spaces and tabs are allowed. Retype the expression.",
         *.character as u32
     )]
     Character {
-        /// Its place, from 1.
+        /// The position, counted from 1.
         at: usize,
-        /// What it is.
+        /// The character.
         character: char,
     },
     /// Neither five, six nor seven fields.
     #[error(
         "The expression has {}. Use 5 space-separated fields (minute, hour, day of month, month, day of week), 6 \
          (second first) or 7 (second first, year last).",
-        fields(*.0)
+        counted(*.0, "field")
     )]
     FieldCount(usize),
-    /// An `@` word that is no shorthand, or that is not alone.
+    /// An `@` word that is unknown or is not the entire expression.
     #[error("Cannot use {token:?}. {remedy}")]
     Shorthand {
         /// The word.
@@ -40,7 +43,7 @@ pub enum InvalidSchedule {
         /// What to write instead.
         remedy: &'static str,
     },
-    /// Something from around the expression: a variable, a quote, a comment, a command.
+    /// Another part of a crontab line: a variable, a quote, a comment or a command.
     #[error("Unexpected {token:?} in the expression. {remedy}")]
     Foreign {
         /// The token.
@@ -48,31 +51,31 @@ pub enum InvalidSchedule {
         /// What to write instead.
         remedy: &'static str,
     },
-    /// One field is wrong.
+    /// One field is invalid.
     #[error("Invalid {field} {token:?}. {problem}")]
     Field {
-        /// Which one.
+        /// The field.
         field: Field,
-        /// The item of its list that is wrong.
+        /// The invalid list item.
         token: String,
-        /// What is wrong with it, and the remedy.
+        /// The problem and its fix.
         problem: FieldProblem,
     },
-    /// Fine to read, but there is no such day, or it falls into a gap that wildcards leave out.
+    /// The syntax is valid, but the date does not exist or the time always falls into a skipped gap.
     #[error(
         "The expression {expression:?} never matches: no such time exists in {zone} from 1970 to 2100. Correct the \
          day of month, the month or the year."
     )]
     NeverFires {
-        /// The text.
+        /// The expression as written.
         expression: String,
         /// Its zone.
         zone: Tz,
     },
-    /// Fine to read, but its blackouts take every instant.
+    /// The blackouts cover every trigger.
     #[error("The blackouts cover every scheduled time. Shorten or remove a blackout.")]
     BlackedOut,
-    /// Fine to read, but a blackout of it begins anew before it ends, hundreds of times.
+    /// A recurring blackout starts again before it ends, hundreds of times in a row.
     #[error(
         "A recurring blackout starts more than 300 times in a row without a gap. Make it start less often and last \
          longer, as in `{{ schedule = \"0 0 1 * *\", lasts = \"20d\" }}`."
@@ -80,11 +83,7 @@ pub enum InvalidSchedule {
     DenseBlackout,
 }
 
-fn fields(count: usize) -> String {
-    if count == 1 { "1 field".to_owned() } else { format!("{count} fields") }
-}
-
-/// What is wrong with one item of a field, and the remedy.
+/// The reason why one item of a field is invalid. The message includes the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FieldProblem {
     /// `1,,2`.
@@ -93,17 +92,17 @@ pub enum FieldProblem {
     /// `60` as a minute.
     #[error("The value {value} is out of range. Use {allowed}.")]
     OutOfRange {
-        /// The number as typed.
+        /// The number as written.
         value: String,
-        /// What the field takes.
+        /// The allowed values.
         allowed: &'static str,
     },
     /// Neither a number nor a name of this field.
     #[error("The value {text:?} is not recognized. Use {allowed}.")]
     NoValue {
-        /// The part that can't be read.
+        /// The unrecognized text.
         text: String,
-        /// What the field takes.
+        /// The allowed values.
         allowed: &'static str,
     },
     /// `*5`, `5*`, `**`.
@@ -112,15 +111,15 @@ pub enum FieldProblem {
     /// `5-`, `-5`, `1-2-3`.
     #[error("A range must be two values joined by one hyphen, as in `{example}`. Use values in {allowed}.")]
     Range {
-        /// What the field takes.
+        /// The allowed values.
         allowed: &'static str,
-        /// A range that would do.
+        /// An example of a valid range.
         example: &'static str,
     },
     /// `22-2`.
     #[error("A range must be in ascending order. Use `{rewrite}`.")]
     Backwards {
-        /// The same values in rising order.
+        /// The same values in ascending order.
         rewrite: String,
     },
     /// `/5`.
@@ -132,19 +131,19 @@ pub enum FieldProblem {
     /// `*/0`, `*/x`, `*/`.
     #[error("The step {step:?} is not valid. Use a number from 1 to 9999, as in `*/5`.")]
     Step {
-        /// What stands after the slash.
+        /// The text after the slash.
         step: String,
     },
     /// `*/5/2`.
     #[error("An item can have only one step, as in `*/5`.")]
     TwoSteps,
-    /// `MON/2`, which every library reads differently.
+    /// `MON/2`, which cron implementations interpret differently.
     #[error("A step after a single name is ambiguous. Use `{rewrite}`.")]
     StepAfterName {
-        /// The range that Debian's cron would take it for.
+        /// The range that matches Debian cron's interpretation.
         rewrite: String,
     },
-    /// `?` in a minute, or with something beside it.
+    /// `?` outside the day fields, or combined with anything else.
     #[error("A `?` is allowed only as the entire day of month or day of week field. Use `*`.")]
     Question,
     /// `1~10`.
@@ -173,7 +172,7 @@ pub enum FieldProblem {
          one in the month."
     )]
     Nth {
-        /// The weekday as typed.
+        /// The weekday as written.
         weekday: String,
     },
     /// `MON-FRI#2`, `1-5L`.
@@ -182,7 +181,7 @@ pub enum FieldProblem {
     /// `L/2`.
     #[error("A step cannot be combined with `L`, `W` or `#`. Remove the step.")]
     RelativeStep,
-    /// `H` in an expression of no job.
+    /// `H` without a job name.
     #[error("The value of `H` is derived from the job name, but no name was given. Use a number instead.")]
     HashedWithoutJob,
     /// `H` as a year.
@@ -199,9 +198,9 @@ pub enum FieldProblem {
     HashedStep {
         /// The step.
         step: u16,
-        /// Where the range begins.
+        /// The start of the range.
         first: u16,
-        /// Where it ends.
+        /// The end of the range.
         last: u16,
     },
 }

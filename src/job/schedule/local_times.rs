@@ -6,8 +6,8 @@ use chrono::{DateTime, NaiveDateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::Schedule;
+use super::interval::ActivePeriod;
 use super::source::Source;
-use super::window::Window;
 use crate::job::tzdata::{self, Zone};
 
 /// The start and end of a period; `None` where it is absent or was written with an offset.
@@ -23,7 +23,8 @@ pub(crate) struct LocalTimes {
 }
 
 impl Schedule {
-    /// Notes which of the schedule's times were written as local times. Call it after adding the window and blackouts.
+    /// Records which of the schedule's times were written as local times. Call it after setting the active period and
+    /// the blackouts.
     pub(crate) fn with_local_times(self, times: LocalTimes) -> Self {
         let has_any = times.at.is_some() || times.blackouts.iter().chain([&times.window]).any(|it| *it != (None, None));
         let local_times = (has_any && !tzdata::is_fixed(self.zone.name)).then(|| times.into());
@@ -37,9 +38,9 @@ impl Schedule {
         Some(times)
     }
 
-    /// The same definition under other rules of its zone, for all times. A local time that these rules skip or repeat
-    /// takes the first moment at which the clocks have reached it.
-    pub(crate) fn under(&self, zone: &Zone) -> Self {
+    /// Returns the same definition with other rules of its zone applied to all times. A local time that these rules
+    /// skip or repeat resolves to the end of the gap or to its first occurrence.
+    pub(crate) fn with_rules(&self, zone: &Zone) -> Self {
         let none = LocalTimes::default();
         let times = self.local_times.as_deref().unwrap_or(&none);
         let find = |local: Option<NaiveDateTime>| -> Option<DateTime<Utc>> { Some(zone.offsets.find(local?).first()) };
@@ -47,11 +48,11 @@ impl Schedule {
         Self {
             zone: if self.zone.name == zone.name { zone } else { &self.zone }.clone(),
             source: find(times.at).map_or_else(|| self.source.clone(), Source::At),
-            window: Window {
-                from: find(times.window.0).or(self.window.from),
-                until: find(times.window.1).or(self.window.until),
+            active: ActivePeriod {
+                from: find(times.window.0).or(self.active.from),
+                until: find(times.window.1).or(self.active.until),
             },
-            blackouts: self.blackouts.under(zone, blackouts),
+            blackouts: self.blackouts.with_rules(zone, blackouts),
             local_times: self.local_times.clone(),
             past: None,
         }

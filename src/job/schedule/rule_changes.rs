@@ -13,11 +13,12 @@ use std::sync::Arc;
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
+use super::Schedule;
+use super::interval::from_unix;
 use super::source::Source;
-use super::{Passed, Schedule};
 use crate::job::tzdata::{self, History, Offsets, Version, Zone};
 
-/// More than two rule sets can move one local time.
+/// Exceeds the distance by which a change of rules can move a local time.
 const MAX_SHIFT: TimeDelta = TimeDelta::days(2);
 
 /// The limit of the search for a switch time. With the minimum step it covers 50 times the change of the offset.
@@ -26,9 +27,9 @@ const MAX_STEPS: usize = 200;
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 const HOUR: i64 = 3_600;
 
-/// The rules that a schedule followed before its present ones.
+/// The rules that a schedule followed before its current ones.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Past {
+pub(super) struct PastRules {
     history: Arc<History>,
     /// Oldest first.
     pub periods: Vec<Period>,
@@ -45,12 +46,13 @@ pub(super) struct Period {
 impl Schedule {
     /// The zone whose rules decide the triggers; `None` if no tzdata release can move them.
     pub(crate) fn rules_zone(&self) -> Option<Tz> {
-        let is_local = matches!(self.source, Source::Crontab(_)) || self.local_times.is_some();
+        let is_local = matches!(self.source, Source::Cron(_)) || self.local_times.is_some();
         let zone = if is_local { Some(self.zone.name) } else { self.blackouts.zone() };
         zone.filter(|zone| !tzdata::is_fixed(*zone))
     }
 
-    /// The schedule by the cluster's rules; `None` if it follows them already or the cluster has none for it.
+    /// Returns the schedule under the cluster's rules; `None` if it already follows them or the cluster has none for
+    /// it.
     pub(crate) fn by_shared_rules(&self) -> Option<Self> {
         let history = tzdata::shared(self.rules_zone()?)?;
         let is_current = self.past.as_ref().is_some_and(|past| Arc::ptr_eq(&past.history, &history));
@@ -65,7 +67,7 @@ impl Schedule {
     /// The version of the rules that set the trigger `at`, if they have since been replaced by rules that differ there.
     pub(crate) fn earlier_rules_at(&self, at: DateTime<Utc>) -> Option<&Version> {
         let period = self.periods().iter().find(|period| at <= period.through)?;
-        (self.has_trigger_at(at) && !self.under(&self.zone).has_trigger_at(at)).then_some(&period.version)
+        (self.has_trigger_at(at) && !self.with_rules(&self.zone).has_trigger_at(at)).then_some(&period.version)
     }
 
     /// The trigger that earlier rules set for the local time that `at` has under the newest rules.
@@ -88,11 +90,11 @@ impl Schedule {
         let mut bounds: Vec<_> = one.changes(from, to).chain(other.changes(from, to)).chain([from, to]).collect();
         bounds.sort_unstable();
         bounds.windows(2).filter(|part| one.at(part[0]) != other.at(part[0])).any(|part| {
-            let [one, other] = rules.map(|zone| self.under(zone));
+            let [one, other] = rules.map(|zone| self.with_rules(zone));
             // A shifted block of frequent triggers has the same count, first and last unless a bound cuts it unevenly.
             let ends = (1..24).map(|hours| (part[0] + hours * HOUR).min(part[1])).chain([part[1]]);
-            let after = super::stretch::instant(part[0]);
-            ends.map(super::stretch::instant).any(|end| one.passed(after, end).live != other.passed(after, end).live)
+            let after = from_unix(part[0]);
+            ends.map(from_unix).any(|end| one.count_between(after, end).live != other.count_between(after, end).live)
         })
     }
 
@@ -100,47 +102,25 @@ impl Schedule {
         self.past.as_ref().map_or(&[], |past| &past.periods)
     }
 
-    /// [`Schedule::next_after`] over all periods.
-    pub(super) fn next_across_periods(&self, mut after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-        for period in self.periods() {
-            if after < period.through {
-                match period.schedule.next_after(after) {
-                    Some(next) if next <= period.through => return Some(next),
-                    _ => after = period.through,
-                }
-            }
-        }
-        self.next_by_present_rules(after)
-    }
-
-    /// [`Schedule::passed`] over all periods.
-    pub(super) fn passed_across_periods(&self, mut after: DateTime<Utc>, through: DateTime<Utc>) -> Passed {
-        let mut passed = Passed::default();
-        for period in self.periods() {
-            passed = passed.followed_by(period.schedule.passed(after, through.min(period.through)));
-            after = after.max(period.through);
-        }
-        passed.followed_by(self.passed_by_present_rules(after, through))
-    }
-
     fn following(&self, history: Arc<History>) -> Self {
-        let under = |offsets: &Arc<Offsets>| self.under(&Zone { name: history.zone(), offsets: offsets.clone() });
-        let mut present = under(&history.revisions()[0].rules.offsets);
+        let with_rules =
+            |offsets: &Arc<Offsets>| self.with_rules(&Zone { name: history.zone(), offsets: offsets.clone() });
+        let mut current = with_rules(&history.revisions()[0].rules.offsets);
         let mut periods: Vec<Period> = Vec::new();
         for pair in history.revisions().windows(2).filter(|pair| pair[0].rules.offsets != pair[1].rules.offsets) {
             let (old, new) = (&pair[0], &pair[1]);
-            let schedule = std::mem::replace(&mut present, under(&new.rules.offsets));
+            let schedule = std::mem::replace(&mut current, with_rules(&new.rules.offsets));
             // A schedule added after the revision has no runs under the old rules to continue.
             let existed = new.schedules.contains(&self.fingerprint());
             let from = if existed { new.switch_from } else { new.effective_from };
             let from = periods.last().map_or(from, |last| last.through.max(from));
-            let through = if existed { switch_time(&schedule, &present, from) } else { from };
+            let through = if existed { switch_time(&schedule, &current, from) } else { from };
             periods.push(Period { schedule, version: old.rules.version.clone(), through });
         }
-        Self { past: Some(Arc::new(Past { history, periods })), ..present }
+        Self { past: Some(Arc::new(PastRules { history, periods })), ..current }
     }
 
-    /// The next time that the source names, in UTC and as a local Unix time. Windows and blackouts are ignored.
+    /// The source's next trigger, in UTC and in seconds since the local epoch. Ignores the active period and blackouts.
     fn next_local(&self, after: DateTime<Utc>) -> Option<(DateTime<Utc>, i64)> {
         let at = self.source.next_after(&self.zone, after)?;
         Some((at, at.timestamp() + self.zone.offsets.at(at.timestamp())))
@@ -152,7 +132,7 @@ fn switch_time(old: &Schedule, new: &Schedule, from: DateTime<Utc>) -> DateTime<
     if expressions.is_empty() && old.local_times.as_ref().is_none_or(|times| times.at.is_none()) {
         return from;
     }
-    let is_hourly = !expressions.is_empty() && expressions.iter().all(|it| it.fields().hour.is_any());
+    let is_hourly = !expressions.is_empty() && expressions.iter().all(|it| it.fields.hour.is_any());
     let mut time = from;
     for _ in 0..MAX_STEPS {
         let next = [old.next_local(time), new.next_local(time)];

@@ -1,140 +1,169 @@
-use std::fmt;
+//! The sources of triggers: cron expressions, a fixed interval or a single time.
+
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
-use super::every::Every;
 use super::expression::Expression;
-use super::reading::{FoldRule, GapRule, Reading};
-use super::{InvalidSchedule, first_instant, last_instant, local, rfc3339};
+use super::interval::{MAX_TIME, MIN_TIME};
+use super::{FoldRule, GapRule, InvalidSchedule, ParseOptions, rfc3339};
 use crate::job::tzdata::Zone;
 
-/// Where the instants of a schedule come from, windows and blackouts aside.
+/// The triggers of a schedule before the active period and blackouts are applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// Expressions in the schedule's zone.
-    Crontab(Crontab),
-    /// A period.
+    Cron(CronSet),
     Every(Every),
-    /// One instant, a whole second.
+    /// A single trigger at a whole second.
     At(DateTime<Utc>),
-    /// Nowhere.
-    ByHand,
+    Manual,
 }
 
 impl Source {
-    /// The first instant later than `after`.
     pub(super) fn next_after(&self, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
         match self {
-            Self::Crontab(crontab) => crontab.next_after(zone, after),
-            Self::Every(every) => every.next_after(bounded(after)?).filter(|next| *next <= last_instant()),
+            Self::Cron(cron_set) => cron_set.next_after(zone, after),
+            Self::Every(every) => every.next_after(clamp(after)?).filter(|next| *next <= MAX_TIME),
             Self::At(instant) => (*instant > after).then_some(*instant),
-            Self::ByHand => None,
+            Self::Manual => None,
         }
     }
 
-    /// None, if it isn't made of any.
     pub(super) fn expressions(&self) -> &[Expression] {
         match self {
-            Self::Crontab(crontab) => crontab.expressions(),
-            Self::Every(_) | Self::At(_) | Self::ByHand => &[],
+            Self::Cron(cron_set) => &cron_set.expressions,
+            Self::Every(_) | Self::At(_) | Self::Manual => &[],
         }
     }
 
-    /// Names and values of all that decides when it ticks. Hosts of different versions compare
-    /// digests of them: what stands here for a schedule stays.
-    pub(super) fn canon(&self, zone: Tz) -> Vec<(&'static str, String)> {
+    /// Hosts of different versions compare digests of this form, so it must never change for an existing schedule.
+    pub(super) fn canonical_form(&self, zone: Tz) -> Vec<(&'static str, String)> {
         match self {
-            Self::Crontab(crontab) => crontab.canon(zone),
+            Self::Cron(cron_set) => cron_set.canonical_form(zone),
             Self::Every(every) => {
-                vec![("every_s", every.period().to_string()), ("offset_s", every.offset().to_string())]
+                vec![("every_s", every.period.to_string()), ("offset_s", every.offset.to_string())]
             }
             Self::At(instant) => vec![("at", rfc3339(*instant))],
-            Self::ByHand => vec![("by_hand", "true".to_owned())],
+            Self::Manual => vec![("by_hand", "true".to_owned())],
         }
     }
 }
 
-/// One or more expressions that were read the same way.
+/// One or more expressions that were parsed with the same options.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Crontab {
+pub(super) struct CronSet {
     /// Never empty.
-    expressions: Arc<[Expression]>,
-    /// As the job says; `None`: each expression by its form.
+    pub expressions: Arc<[Expression]>,
+    /// The job's explicit settings, for the canonical form. Each expression has its own effective rules.
     gap: Option<GapRule>,
-    /// As the job says; `None`: each expression by its form.
     fold: Option<FoldRule>,
 }
 
-impl Crontab {
-    /// Reads them; one that can't ever fire is refused, too.
-    pub(super) fn read<I>(texts: I, how: &Reading<'_>) -> Result<Self, InvalidSchedule>
-    where
-        I: IntoIterator<Item: AsRef<str>>,
-    {
-        let read = texts.into_iter().map(|text| Expression::read(text.as_ref(), how));
-        let expressions = read.collect::<Result<Arc<[_]>, _>>()?;
+impl CronSet {
+    /// Parses the expressions and rejects any that never matches.
+    pub(super) fn parse<I: IntoIterator<Item: AsRef<str>>>(
+        texts: I,
+        options: &ParseOptions<'_>,
+    ) -> Result<Self, InvalidSchedule> {
+        let parsed = texts.into_iter().map(|text| Expression::parse(text.as_ref(), options));
+        let expressions = parsed.collect::<Result<Arc<[_]>, _>>()?;
         if expressions.is_empty() {
             return Err(InvalidSchedule::NoExpression);
         }
-        let crontab = Self { expressions, gap: how.gap, fold: how.fold };
-        match crontab.spent_at(&Zone::current(how.zone), first_instant()) {
-            Some(spent) => Err(InvalidSchedule::NeverFires { expression: spent.to_owned(), zone: how.zone }),
-            None => Ok(crontab),
+        if let Some(&index) = expired(&expressions, &Zone::current(options.zone), MIN_TIME).first() {
+            let expression = expressions[index].text.to_string();
+            return Err(InvalidSchedule::NeverFires { expression, zone: options.zone });
         }
+        Ok(Self { expressions, gap: options.gap, fold: options.fold })
     }
 
-    /// Never empty.
-    pub(super) fn expressions(&self) -> &[Expression] {
-        &self.expressions
-    }
-
-    /// The first expression that names nothing later than `after`.
-    pub(super) fn spent_at(&self, zone: &Zone, after: DateTime<Utc>) -> Option<&str> {
-        self.all_spent_at(zone, after).next().map(|spent| self.expressions[spent].text())
-    }
-
-    /// The places of all such expressions.
-    pub(super) fn all_spent_at(&self, zone: &Zone, after: DateTime<Utc>) -> impl Iterator<Item = usize> {
-        let fires =
-            move |expression: &Expression| bounded(after).and_then(|after| next_of(expression, zone, after)).is_some();
-        let places = self.expressions.iter().enumerate();
-        places.filter(move |(_, expression)| !fires(expression)).map(|(place, _)| place)
-    }
-
-    /// The first instant later than `after`.
     pub(super) fn next_after(&self, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-        let after = bounded(after)?;
-        self.expressions.iter().filter_map(|expression| next_of(expression, zone, after)).min()
+        let after = clamp(after)?;
+        self.expressions.iter().filter_map(|expression| expression.next_after(zone, after)).min()
     }
 
-    /// Names and values of all that decides when they fire.
-    pub(super) fn canon(&self, zone: Tz) -> Vec<(&'static str, String)> {
-        let mut canon = vec![("timezone", zone.to_string())];
-        canon.extend(self.expressions.iter().map(|expression| ("schedule", expression.canonical())));
-        canon.extend(self.gap.map(|gap| ("dst_gap", gap.to_string())));
-        canon.extend(self.fold.map(|fold| ("dst_fold", fold.to_string())));
-        canon
+    pub(super) fn canonical_form(&self, zone: Tz) -> Vec<(&'static str, String)> {
+        let mut pairs = vec![("timezone", zone.to_string())];
+        pairs.extend(self.expressions.iter().map(|expression| ("schedule", expression.canonical())));
+        pairs.extend(self.gap.map(|gap| ("dst_gap", gap.to_string())));
+        pairs.extend(self.fold.map(|fold| ("dst_fold", fold.to_string())));
+        pairs
     }
 }
 
-/// Instants are whole seconds; outside of these years local times may not even be representable.
-fn bounded(after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-    let after = DateTime::from_timestamp(after.timestamp(), 0)?.max(first_instant());
-    (after <= last_instant()).then_some(after)
+/// Truncates to whole seconds and limits to the supported years, outside which local times may not be representable.
+fn clamp(after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    let after = DateTime::from_timestamp(after.timestamp(), 0)?.max(MIN_TIME);
+    (after <= MAX_TIME).then_some(after)
 }
 
-fn next_of(expression: &Expression, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-    local::next_instant(zone, expression.clock_change(), after, |local| expression.next_local(local))
+/// Returns the indexes of the expressions that match no time after `after`.
+pub(super) fn expired(expressions: &[Expression], zone: &Zone, after: DateTime<Utc>) -> Vec<usize> {
+    let next = |index: usize| expressions[index].next_after(zone, clamp(after)?);
+    (0..expressions.len()).filter(|index| next(*index).is_none()).collect()
 }
 
-impl fmt::Display for Crontab {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, expression) in self.expressions.iter().enumerate() {
-            let between = if place == 0 { "" } else { " and " };
-            write!(f, "{between}{expression}")?;
+/// 100 years, in seconds.
+const MAX_PERIOD: u64 = 36_525 * 24 * 60 * 60;
+
+/// The reason why a fixed interval is invalid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidEvery {
+    /// The period is zero or not a whole number of seconds.
+    #[error("The interval must be a whole number of seconds, at least 1. Use a value such as \"90s\".")]
+    Period,
+    /// The period is longer than 100 years.
+    #[error("The interval must be at most 36525 days. Use `at`, or an expression with a year.")]
+    TooLong,
+    /// The offset is not a whole number of seconds.
+    #[error("The offset must be a whole number of seconds. Use a value such as \"30s\".")]
+    Offset,
+    /// The offset is not shorter than the period.
+    #[error(
+        "The offset must be shorter than the interval ({}s). Use \"{}s\", which is equivalent.",
+        period.as_secs(),
+        same.as_secs()
+    )]
+    OffsetTooLong {
+        /// The period.
+        period: Duration,
+        /// The equivalent offset, modulo the period.
+        same: Duration,
+    },
+}
+
+/// A fixed interval. It counts from the Unix epoch plus an offset, so all hosts agree regardless of when they started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Every {
+    /// In seconds, at least 1.
+    pub period: i64,
+    /// In seconds, shorter than the period.
+    pub offset: i64,
+}
+
+impl Every {
+    pub(super) fn new(period: Duration, offset: Duration) -> Result<Self, InvalidEvery> {
+        if period.is_zero() || period.subsec_nanos() > 0 {
+            return Err(InvalidEvery::Period);
         }
-        Ok(())
+        if period.as_secs() > MAX_PERIOD {
+            return Err(InvalidEvery::TooLong);
+        }
+        if offset.subsec_nanos() > 0 {
+            return Err(InvalidEvery::Offset);
+        }
+        if offset >= period {
+            let same = Duration::from_secs(offset.as_secs() % period.as_secs());
+            return Err(InvalidEvery::OffsetTooLong { period, same });
+        }
+        let seconds = |length: Duration| i64::try_from(length.as_secs()).expect("100 years in seconds fit in an i64");
+        Ok(Self { period: seconds(period), offset: seconds(offset) })
+    }
+
+    pub(super) fn next_after(self, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let periods = (after.timestamp() - self.offset).div_euclid(self.period) + 1;
+        DateTime::from_timestamp(self.offset + periods * self.period, 0)
     }
 }

@@ -1,5 +1,7 @@
-//! A schedule as the shared tables keep it: what was due before an edit is told by it when no host has the definition any
-//! more.
+//! The form in which the database stores a schedule.
+//!
+//! After a job is edited, no host has its old definition, so the triggers that were due before the edit are computed
+//! from this form. Other versions read it, so it must not change.
 
 use std::hash::Hasher;
 use std::time::Duration;
@@ -8,20 +10,20 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use siphasher::sip::SipHasher13;
 
-use super::{Blackout, FoldRule, GapRule, LocalTimes, Reading, Schedule};
+use super::{Blackout, FoldRule, GapRule, LocalTimes, ParseOptions, Schedule};
 use crate::job::JobName;
 use crate::job::tzdata::Zone;
 
-/// Names and values, as [`Schedule::canon`] gives them: what tells when it ticks, then its bounds, then its blackouts.
+/// The pairs of [`Schedule::canonical_form`]: the source, then the active period, then the blackouts.
 type Pairs = [(String, String)];
 
 /// The name of an optional last pair. Its value is JSON: the zone and the schedule's [`LocalTimes`].
 const LOCAL_TIMES: &str = "local_times";
 
 impl Schedule {
-    /// Writes it down, for [`from_stored`](Self::from_stored).
+    /// Serializes the schedule for [`from_stored`](Self::from_stored).
     pub fn to_stored(&self) -> String {
-        let mut pairs = self.canon();
+        let mut pairs = self.canonical_form();
         let local_times = self.local_times.as_deref().map(|times| serde_json::json!([self.zone.name.name(), times]));
         pairs.extend(local_times.map(|json| (LOCAL_TIMES, json.to_string())));
         serde_json::to_string(&pairs).expect("strings can be serialized as JSON")
@@ -29,7 +31,7 @@ impl Schedule {
 
     /// Identifies the schedule in the history of a zone. The value is stored, so it must never change.
     pub(crate) fn fingerprint(&self) -> u64 {
-        fingerprint(self.canon().iter().map(|(name, value)| (*name, value.as_str())))
+        fingerprint(self.canonical_form().iter().map(|(name, value)| (*name, value.as_str())))
     }
 
     /// The [`fingerprint`](Self::fingerprint) of a stored schedule, including one that release 238661b wrote.
@@ -39,32 +41,35 @@ impl Schedule {
         Some(fingerprint(pairs.filter(|(name, _)| *name != LOCAL_TIMES)))
     }
 
-    /// Reads what was written down for the job of that name. `None`: another version wrote it, and this one doesn't
-    /// understand it.
+    /// Parses the stored schedule of `job`. Returns `None` for a form that this version does not understand.
     pub fn from_stored(stored: &str, job: &JobName) -> Option<Self> {
         let mut pairs: Vec<(String, String)> = serde_json::from_str(stored).ok()?;
         let local_times = pairs.pop_if(|(name, _)| name == LOCAL_TIMES);
-        let mut schedule = Self::from_canon(&pairs, job)?;
+        let mut schedule = Self::from_canonical_form(&pairs, job)?;
         if let Some((_, json)) = local_times {
             let (zone, times): (String, LocalTimes) = serde_json::from_str(&json).ok()?;
             let zone = Zone::current(zone.parse().ok()?);
-            schedule = Self { zone: zone.clone(), ..schedule }.with_local_times(times).under(&zone);
+            schedule = Self { zone: zone.clone(), ..schedule }.with_local_times(times).with_rules(&zone);
         }
         Some(schedule.by_shared_rules().unwrap_or(schedule))
     }
 
-    fn from_canon(pairs: &Pairs, job: &JobName) -> Option<Self> {
+    fn from_canonical_form(pairs: &Pairs, job: &JobName) -> Option<Self> {
         let begins = |names: [&str; 2]| pairs.iter().position(|(name, _)| names.contains(&name.as_str()));
         let blackouts_at = begins(["blackout_from", "blackout_lasts_s"]).unwrap_or(pairs.len());
         let bounds_at = begins(["active_from", "active_until"]).unwrap_or(blackouts_at);
-        let (ticks, rest) = pairs.split_at(bounds_at);
+        let (source, rest) = pairs.split_at(bounds_at);
         let (bounds, blackouts) = rest.split_at(blackouts_at.checked_sub(bounds_at)?);
-        let schedule = read_ticks(ticks, job)?;
+        let schedule = parse_source(source, job)?;
         let schedule = match bounds {
             [] => schedule,
-            _ => schedule.within(instant(bounds, "active_from"), instant(bounds, "active_until")),
+            _ => schedule.with_active_period(timestamp(bounds, "active_from"), timestamp(bounds, "active_until")),
         };
-        if blackouts.is_empty() { Some(schedule) } else { schedule.without(read_blackouts(blackouts, job)?).ok() }
+        if blackouts.is_empty() {
+            Some(schedule)
+        } else {
+            schedule.with_blackouts(parse_blackouts(blackouts, job)?).ok()
+        }
     }
 }
 
@@ -77,56 +82,54 @@ fn fingerprint<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
     hasher.finish()
 }
 
-fn read_ticks(ticks: &Pairs, job: &JobName) -> Option<Schedule> {
-    match ticks {
-        [(name, _)] if name == "by_hand" => Some(Schedule::by_hand(Tz::UTC)),
+fn parse_source(source: &Pairs, job: &JobName) -> Option<Schedule> {
+    match source {
+        [(name, _)] if name == "by_hand" => Some(Schedule::manual(Tz::UTC)),
         [(name, at)] if name == "at" => Some(Schedule::at(at.parse().ok()?, Tz::UTC)),
         [(every, period), (offset, shift)] if every == "every_s" && offset == "offset_s" => {
             Schedule::every(seconds(period)?, seconds(shift)?, Tz::UTC).ok()
         }
-        _ => Schedule::read(expressions(ticks), &reading(ticks, job)?).ok(),
+        _ => Schedule::parse_with(expressions(source), &parse_options(source, job)?).ok(),
     }
 }
 
-/// Each begins with its start or its length.
-fn read_blackouts(blackouts: &Pairs, job: &JobName) -> Option<Vec<Blackout>> {
+/// The pairs of each blackout begin with its start or its duration.
+fn parse_blackouts(blackouts: &Pairs, job: &JobName) -> Option<Vec<Blackout>> {
     let begins = |(name, _): &(String, String)| name == "blackout_from" || name == "blackout_lasts_s";
-    let each = blackouts.chunk_by(|_, next| !begins(next));
-    each.map(|blackout| match blackout.split_first()? {
-        ((name, from), [(_, until)]) if name == "blackout_from" => {
-            Some(Blackout::between(from.parse().ok()?, until.parse().ok()?))
-        }
-        ((_, lasts), starts) => {
-            Blackout::recurring(expressions(starts).next()?, seconds(lasts)?, &reading(starts, job)?).ok()
-        }
-    })
-    .collect()
+    let groups = blackouts.chunk_by(|_, next| !begins(next));
+    groups
+        .map(|blackout| match blackout.split_first()? {
+            ((name, from), [(_, until)]) if name == "blackout_from" => {
+                Some(Blackout::between(from.parse().ok()?, until.parse().ok()?))
+            }
+            ((_, lasts), starts) => {
+                Blackout::recurring(expressions(starts).next()?, seconds(lasts)?, &parse_options(starts, job)?).ok()
+            }
+        })
+        .collect()
 }
 
 fn expressions(pairs: &Pairs) -> impl Iterator<Item = &str> {
     pairs.iter().filter(|(name, _)| name == "schedule").map(|(_, text)| text.as_str())
 }
 
-fn reading<'a>(pairs: &Pairs, job: &'a JobName) -> Option<Reading<'a>> {
-    let gap = match value(pairs, "dst_gap") {
-        None => None,
-        Some(word) => Some([GapRule::Run, GapRule::Skip].into_iter().find(|rule| rule.to_string() == word)?),
-    };
-    let fold = match value(pairs, "dst_fold") {
-        None => None,
-        Some(word) => {
-            let rules = [FoldRule::First, FoldRule::Second, FoldRule::Both];
-            Some(rules.into_iter().find(|rule| rule.to_string() == word)?)
-        }
-    };
-    Some(Reading { zone: value(pairs, "timezone")?.parse().ok()?, job: Some(job), gap, fold })
+fn parse_options<'a>(pairs: &Pairs, job: &'a JobName) -> Option<ParseOptions<'a>> {
+    let gap = optional_rule(pairs, "dst_gap", &[GapRule::Run, GapRule::Skip])?;
+    let fold = optional_rule(pairs, "dst_fold", &[FoldRule::First, FoldRule::Second, FoldRule::Both])?;
+    Some(ParseOptions { zone: value(pairs, "timezone")?.parse().ok()?, job: Some(job), gap, fold })
+}
+
+/// Returns `Some(None)` if the key is absent and `None` if its value is not one of `rules`.
+fn optional_rule<R: Copy + ToString>(pairs: &Pairs, name: &str, rules: &[R]) -> Option<Option<R>> {
+    let Some(text) = value(pairs, name) else { return Some(None) };
+    rules.iter().copied().find(|rule| rule.to_string() == text).map(Some)
 }
 
 fn value<'a>(pairs: &'a Pairs, name: &str) -> Option<&'a str> {
     pairs.iter().find(|pair| pair.0 == name).map(|pair| pair.1.as_str())
 }
 
-fn instant(pairs: &Pairs, name: &str) -> Option<DateTime<Utc>> {
+fn timestamp(pairs: &Pairs, name: &str) -> Option<DateTime<Utc>> {
     value(pairs, name)?.parse().ok()
 }
 
@@ -147,47 +150,48 @@ mod tests {
     }
 
     #[track_caller]
-    fn assert_is_read_again(schedule: &Schedule) {
-        let again = Schedule::from_stored(&schedule.to_stored(), &name()).expect("it was written by this version");
-        assert_eq!(again.canon(), schedule.canon());
-        let ticks = |schedule: &Schedule| {
+    fn assert_round_trips(schedule: &Schedule) {
+        let restored = Schedule::from_stored(&schedule.to_stored(), &name()).expect("it was written by this version");
+        assert_eq!(restored.canonical_form(), schedule.canonical_form());
+        let triggers = |schedule: &Schedule| {
             let first = schedule.next_after(at("2030-01-01T00:00:00Z"));
             std::iter::successors(first, |at| schedule.next_after(*at)).take(50).collect::<Vec<_>>()
         };
-        assert_eq!(ticks(&again), ticks(schedule));
+        assert_eq!(triggers(&restored), triggers(schedule));
     }
 
     #[test]
-    fn every_kind_of_schedule_is_read_as_it_was_written() {
+    fn every_kind_of_schedule_round_trips() {
         let name = name();
         let zone = Tz::Europe__Berlin;
-        let own = Reading { zone, job: Some(&name), gap: Some(GapRule::Skip), fold: Some(FoldRule::Both) };
-        let hashed = Schedule::read(["H H * * *", "0 30 2 * * SUN"], &own).expect("it ticks");
+        let custom = ParseOptions { zone, job: Some(&name), gap: Some(GapRule::Skip), fold: Some(FoldRule::Both) };
+        let hashed = Schedule::parse_with(["H H * * *", "0 30 2 * * SUN"], &custom).expect("it ticks");
         let hourly = Schedule::parse("0 * * * *", zone).expect("it ticks");
         let every = Schedule::every(Duration::from_secs(90), Duration::from_secs(7), zone).expect("it ticks");
         let blackouts = || {
-            let nightly = Blackout::recurring("0 22 * * *", Duration::from_secs(7_200), &own).expect("it begins");
+            let nightly = Blackout::recurring("0 22 * * *", Duration::from_secs(7_200), &custom).expect("it begins");
             let once = Blackout::between(at("2030-01-02T00:00:00Z"), at("2030-01-03T00:00:00Z"));
             vec![nightly.clone(), once.clone(), once, nightly]
         };
-        let bounded = hourly.clone().within(Some(at("2030-01-01T05:00:00Z")), Some(at("2031-01-01T00:00:00Z")));
+        let bounded =
+            hourly.clone().with_active_period(Some(at("2030-01-01T05:00:00Z")), Some(at("2031-01-01T00:00:00Z")));
         for schedule in [
-            Schedule::by_hand(zone),
+            Schedule::manual(zone),
             Schedule::at(at("2030-05-01T12:00:00Z"), zone),
-            every.clone().without(blackouts()).expect("some are left"),
-            bounded.clone().without(blackouts()).expect("some are left"),
-            hourly.clone().within(None, Some(at("2030-02-01T00:00:00Z"))),
-            hourly.without(blackouts()).expect("some are left"),
+            every.clone().with_blackouts(blackouts()).expect("some are left"),
+            bounded.clone().with_blackouts(blackouts()).expect("some are left"),
+            hourly.clone().with_active_period(None, Some(at("2030-02-01T00:00:00Z"))),
+            hourly.with_blackouts(blackouts()).expect("some are left"),
             every,
             bounded,
             hashed,
         ] {
-            assert_is_read_again(&schedule);
+            assert_round_trips(&schedule);
         }
     }
 
     #[test]
-    fn what_a_later_version_wrote_is_not_understood() {
+    fn unknown_forms_return_none() {
         for stored in ["", "[]", r#"[["lunar","true"]]"#, r#"[["timezone","UTC"],["schedule","at full moon"]]"#] {
             assert_eq!(Schedule::from_stored(stored, &name()), None, "{stored}");
         }

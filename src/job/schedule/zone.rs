@@ -1,54 +1,56 @@
+//! Parses time zone names and suggests corrections.
+
 use std::str::FromStr;
 
 use chrono_tz::{TZ_VARIANTS, Tz};
 
-/// Why a text can't name a time zone.
+/// The reason why a time zone name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidZone {
-    /// Nothing, or white space only.
+    /// Empty, or white space only.
     #[error("The time zone is blank. Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\".")]
     Blank,
-    /// `CET`, `EST5EDT`: several places share it, and it keeps half of the year only.
+    /// An abbreviation such as `CET` or `EST5EDT`.
     #[error("Time zone {name:?} is an abbreviation, which is ambiguous or ignores daylight saving time. Use {hint}.")]
     Abbreviation {
-        /// The text.
+        /// The name as written.
         name: String,
-        /// A place that may be meant.
+        /// The zones that were probably meant.
         hint: &'static str,
     },
-    /// `UTC+1`, `+01:00`: an offset is no zone.
+    /// A UTC offset such as `UTC+1` or `+01:00`.
     #[error(
         "Time zone {0:?} is an offset, which ignores daylight saving time. Use a location such as \"Europe/Berlin\"."
     )]
     Offset(String),
-    /// Right but for its case.
+    /// A known name with the wrong capitalization.
     #[error("Unknown time zone {name:?}. Names are case-sensitive. Use {right:?}.")]
     Case {
-        /// The text.
+        /// The name as written.
         name: String,
-        /// The name as the tz database has it.
+        /// The spelling in the tz database.
         right: &'static str,
     },
-    /// In no list, but near to a name.
+    /// An unknown name that resembles a known one.
     #[error("Unknown time zone {name:?}. Did you mean {nearest:?}?")]
     Misspelt {
-        /// The text.
+        /// The name as written.
         name: String,
-        /// The nearest name.
+        /// The most similar known name.
         nearest: &'static str,
     },
-    /// In no list.
+    /// Any other unknown name.
     #[error("Unknown time zone {0:?}. Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \"local\".")]
     Unknown(String),
-    /// This host doesn't say which zone it is in.
+    /// The host's local time zone cannot be determined.
     #[error("Cannot determine the local time zone of this host ({0}). Use its IANA name instead of \"local\".")]
     NoLocal(String),
 }
 
-/// Abbreviations that people write, with the places that they most often mean.
+/// Common abbreviations and the zones that they usually mean.
 ///
-/// Only a few are names in the tz database (`EST`, `CET`, `EST5EDT`), and those are the traps: a
-/// job in `EST` is an hour off from March to November.
+/// A few (`EST`, `CET`, `EST5EDT`) are valid names in the tz database but are rejected as misleading: a job in `EST` is
+/// an hour off from March to November.
 const ABBREVIATIONS: [(&[&str], &str); 24] = [
     (&["CET", "CEST", "MET", "MEST", "MEZ", "MESZ"], "a location such as \"Europe/Berlin\""),
     (&["EET", "EEST"], "a location such as \"Europe/Helsinki\""),
@@ -76,10 +78,7 @@ const ABBREVIATIONS: [(&[&str], &str); 24] = [
     (&["SAST", "CAT", "EAT", "WAT"], "a location such as \"Africa/Johannesburg\""),
 ];
 
-/// Reads a time zone: an IANA name, `UTC`, or `local` for the zone that this host is in.
-///
-/// # Errors
-/// [`InvalidZone`] with the name that was probably meant.
+/// Parses an IANA zone name, `UTC`, or `local` for the host's zone. The error suggests a name where possible.
 pub fn parse_zone(name: &str) -> Result<Tz, InvalidZone> {
     if name.trim().is_empty() {
         return Err(InvalidZone::Blank);
@@ -94,7 +93,7 @@ pub fn parse_zone(name: &str) -> Result<Tz, InvalidZone> {
     if is_offset(name) {
         return Err(InvalidZone::Offset(name.to_owned()));
     }
-    Tz::from_str(name).map_err(|_| unknown(name))
+    Tz::from_str(name).map_err(|_| suggest(name))
 }
 
 fn local_zone() -> Result<Tz, InvalidZone> {
@@ -102,32 +101,32 @@ fn local_zone() -> Result<Tz, InvalidZone> {
     Tz::from_str(&name).map_err(|_| InvalidZone::NoLocal(format!("the system reports the unknown zone {name:?}")))
 }
 
-/// `+01:00`, `UTC+1`, `GMT-5`, `EST5`, `CET-1CEST`; but `Etc/GMT+5` is a name.
+/// Matches `+01:00`, `UTC+1`, `GMT-5`, `EST5` and `CET-1CEST`, but not the zone name `Etc/GMT+5`.
 fn is_offset(name: &str) -> bool {
     let rest = name.trim_start_matches(|c: char| c.is_ascii_alphabetic());
     let rest = rest.strip_prefix(['+', '-']).unwrap_or(rest);
     rest.starts_with(|c: char| c.is_ascii_digit())
 }
 
-fn unknown(name: &str) -> InvalidZone {
+fn suggest(name: &str) -> InvalidZone {
     let known = || TZ_VARIANTS.iter().map(|zone| zone.name()).chain(["local"]);
-    let typed = name.to_owned();
+    let given = name.to_owned();
     if let Some(right) = known().find(|known| known.eq_ignore_ascii_case(name)) {
-        return InvalidZone::Case { name: typed, right };
+        return InvalidZone::Case { name: given, right };
     }
-    let spelt = name.trim().replace(' ', "_").to_ascii_lowercase();
-    // `Berlin` is nearer to Europe/Berlin than any distance of letters would say.
-    let city = format!("/{spelt}");
+    let normalized = name.trim().replace(' ', "_").to_ascii_lowercase();
+    // Edit distance would not find `Europe/Berlin` for `Berlin`.
+    let city = format!("/{normalized}");
     let city = known().find(|known| known.to_ascii_lowercase().ends_with(&city));
-    // Names of far other lengths are not near, and would take long to compare: each line of a file may have one.
-    let (length, farthest) = (spelt.chars().count(), 1 + spelt.len() / 5);
-    let may_be_near = |known: &&str| spelt.len() <= 64 && known.len().abs_diff(length) <= farthest;
-    let distance = |known: &str| strsim::osa_distance(&known.to_ascii_lowercase(), &spelt);
+    // Filter by length first. Edit distance is slow, and every line of a file may contain an invalid name.
+    let (length, max_distance) = (normalized.chars().count(), 1 + normalized.len() / 5);
+    let may_be_near = |known: &&str| normalized.len() <= 64 && known.len().abs_diff(length) <= max_distance;
+    let distance = |known: &str| strsim::osa_distance(&known.to_ascii_lowercase(), &normalized);
     let nearest = || known().filter(may_be_near).map(|known| (distance(known), known)).min();
-    let near = || nearest().filter(|(distance, _)| *distance <= farthest).map(|(_, known)| known);
+    let near = || nearest().filter(|(distance, _)| *distance <= max_distance).map(|(_, known)| known);
     match city.or_else(near) {
-        Some(nearest) => InvalidZone::Misspelt { name: typed, nearest },
-        None => InvalidZone::Unknown(typed),
+        Some(nearest) => InvalidZone::Misspelt { name: given, nearest },
+        None => InvalidZone::Unknown(given),
     }
 }
 
@@ -135,12 +134,12 @@ fn unknown(name: &str) -> InvalidZone {
 mod tests {
     use super::*;
 
-    fn refusal(name: &str) -> String {
+    fn error_message(name: &str) -> String {
         parse_zone(name).unwrap_err().to_string()
     }
 
     #[test]
-    fn iana_names_and_utc_are_read() {
+    fn parses_iana_names_and_utc() {
         assert_eq!(parse_zone("Europe/Berlin"), Ok(Tz::Europe__Berlin));
         assert_eq!(parse_zone("America/Argentina/Buenos_Aires"), Ok(Tz::America__Argentina__Buenos_Aires));
         assert_eq!(parse_zone("UTC"), Ok(Tz::UTC));
@@ -148,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn local_is_the_zone_of_this_host_or_says_why_not() {
+    fn local_resolves_to_the_host_zone_or_fails_with_a_hint() {
         match parse_zone("local") {
             Ok(zone) => assert_eq!(iana_time_zone::get_timezone().unwrap(), zone.name()),
             Err(error) => assert!(error.to_string().contains("Use its IANA name")),
@@ -156,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn abbreviations_are_refused_with_a_place_even_where_the_database_knows_them() {
-        for (name, place) in [
+    fn rejects_abbreviations_even_if_they_are_tz_names() {
+        for (name, suggestion) in [
             ("CET", "Europe/Berlin"),
             ("cest", "Europe/Berlin"),
             ("EST", "America/New_York"),
@@ -165,31 +164,31 @@ mod tests {
             ("GMT", "UTC"),
             ("PST", "America/Los_Angeles"),
         ] {
-            let text = refusal(name);
-            assert!(text.contains("abbreviation") && text.contains(place), "{text}");
+            let text = error_message(name);
+            assert!(text.contains("abbreviation") && text.contains(suggestion), "{text}");
         }
     }
 
     #[test]
-    fn offsets_are_refused() {
+    fn rejects_offsets() {
         for name in ["UTC+1", "GMT-5", "+01:00", "-0300", "EST5", "CET-1CEST"] {
-            assert!(refusal(name).contains("is an offset"), "{name}");
+            assert!(error_message(name).contains("is an offset"), "{name}");
         }
     }
 
     #[test]
-    fn wrong_case_and_misspelt_names_are_refused_with_the_right_one() {
-        assert!(refusal("europe/berlin").contains("Use \"Europe/Berlin\""));
-        assert!(refusal("utc").contains("Use \"UTC\""));
-        assert!(refusal("Local").contains("Use \"local\""));
-        assert!(refusal("Europe/Berlni").contains("Did you mean \"Europe/Berlin\"?"));
-        assert!(refusal("America/New York").contains("Did you mean \"America/New_York\"?"));
-        assert!(refusal("berlin").contains("Did you mean \"Europe/Berlin\"?"));
+    fn suggests_corrections_for_case_and_spelling() {
+        assert!(error_message("europe/berlin").contains("Use \"Europe/Berlin\""));
+        assert!(error_message("utc").contains("Use \"UTC\""));
+        assert!(error_message("Local").contains("Use \"local\""));
+        assert!(error_message("Europe/Berlni").contains("Did you mean \"Europe/Berlin\"?"));
+        assert!(error_message("America/New York").contains("Did you mean \"America/New_York\"?"));
+        assert!(error_message("berlin").contains("Did you mean \"Europe/Berlin\"?"));
         assert_eq!(
-            refusal("Middle-earth/Shire"),
+            error_message("Middle-earth/Shire"),
             "Unknown time zone \"Middle-earth/Shire\". Use an IANA name such as \"Europe/Berlin\", \"UTC\" or \
              \"local\"."
         );
-        assert!(refusal(" ").contains("is blank"));
+        assert!(error_message(" ").contains("is blank"));
     }
 }

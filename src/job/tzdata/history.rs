@@ -1,3 +1,5 @@
+//! The revisions of the time zone rules that a cluster has used.
+
 use std::collections::BTreeSet;
 
 use chrono::{DateTime, Utc};

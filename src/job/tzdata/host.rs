@@ -55,8 +55,9 @@ impl HostData {
 
     pub(super) fn rules_or_bundled(&self, zone: Tz) -> Rules {
         let version = self.preferred_version().filter(|_| !super::is_fixed(zone));
-        let of_host = version.and_then(|version| Some(Rules { version, offsets: Arc::new(self.offsets(zone).ok()?) }));
-        of_host.unwrap_or_else(|| bundled(zone))
+        let host_rules =
+            version.and_then(|version| Some(Rules { version, offsets: Arc::new(self.offsets(zone).ok()?) }));
+        host_rules.unwrap_or_else(|| bundled(zone))
     }
 }
 

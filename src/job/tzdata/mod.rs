@@ -16,10 +16,11 @@ pub(crate) mod released;
 mod version;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use chrono::{DateTime, FixedOffset, Utc};
 use chrono_tz::Tz;
+use parking_lot::{Mutex, MutexGuard};
 
 pub(crate) use history::{History, Revision};
 pub(crate) use host::HostData;
@@ -57,7 +58,7 @@ fn cache() -> MutexGuard<'static, Cache> {
     static CACHE: LazyLock<Mutex<Cache>> = LazyLock::new(|| {
         Mutex::new(Cache { host: HostData::find(), installed: HashMap::new(), shared: BTreeMap::new() })
     });
-    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+    CACHE.lock()
 }
 
 /// Whether the offset of a zone is fixed by definition, so that no tzdata release can change it.
@@ -113,7 +114,7 @@ pub(crate) fn newest(zone: Tz) -> Rules {
     shared.filter(|shared| shared.version >= installed.version).unwrap_or(installed)
 }
 
-/// A time on the clocks of a zone, by the newest rules.
+/// Converts to local time using the newest rules.
 pub(crate) fn local_time(at: DateTime<Utc>, zone: Tz) -> DateTime<FixedOffset> {
     newest(zone).offsets.local_time(at)
 }

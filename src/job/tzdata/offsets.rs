@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, FixedOffset, NaiveDateTime, TimeDelta, Utc};
 
-/// Every offset is shorter than this, in seconds.
+/// In seconds. Every UTC offset is smaller than this.
 const DAY: i64 = 86_400;
 
 /// 2102-01-01, later than any time that a schedule can name. The last offset before it applies from then on.
@@ -16,13 +16,13 @@ pub(crate) struct Offsets {
     changes: Vec<(i64, i32)>,
 }
 
-/// When the clocks of a zone show a local time.
+/// The UTC times that correspond to a local time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Occurrence {
     Once(DateTime<Utc>),
     /// Before and after the clocks go back.
     Twice(DateTime<Utc>, DateTime<Utc>),
-    /// The clocks jump over it at this time.
+    /// A clock change at this time skips the local time.
     Skipped(DateTime<Utc>),
 }
 
@@ -72,7 +72,8 @@ impl Offsets {
 
     /// The offset at a Unix time.
     pub(crate) fn at(&self, second: i64) -> i64 {
-        self.after(self.changes.partition_point(|(at, _)| *at <= second)).into()
+        let count = self.changes.partition_point(|(at, _)| *at <= second);
+        count.checked_sub(1).map_or(self.initial, |last| self.changes[last].1).into()
     }
 
     /// The Unix times in `from..to` at which the offset changes.
@@ -109,11 +110,6 @@ impl Offsets {
             }
         }
         Occurrence::Once(with(offset))
-    }
-
-    /// The offset after the first `count` changes.
-    fn after(&self, count: usize) -> i32 {
-        count.checked_sub(1).map_or(self.initial, |last| self.changes[last].1)
     }
 }
 

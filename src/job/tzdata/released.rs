@@ -4,10 +4,11 @@
 //! job, and they keep the digest of a job with local times equal on all hosts.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use chrono::{DateTime, Offset, TimeZone};
 use chrono_tz::Tz;
+use parking_lot::Mutex;
 
 use super::offsets::END;
 use super::{Offsets, Rules, Version};
@@ -22,7 +23,7 @@ pub(crate) fn version() -> Version {
 /// The rules from 1970 on.
 pub(crate) fn rules(zone: Tz) -> Rules {
     static TABLES: LazyLock<Mutex<HashMap<Tz, Arc<Offsets>>>> = LazyLock::new(Mutex::default);
-    let mut tables = TABLES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut tables = TABLES.lock();
     Rules { version: version(), offsets: tables.entry(zone).or_insert_with(|| Arc::new(tabulate(zone))).clone() }
 }
 

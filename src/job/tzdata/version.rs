@@ -1,3 +1,5 @@
+//! Parses and orders tzdata release names.
+
 use std::fmt;
 
 /// The name of a tzdata release, such as `2026f`. Later releases compare greater.

@@ -1,8 +1,10 @@
+//! The fields of a cron expression, with their ranges and names.
+
 use std::fmt;
 
-use super::super::error::FieldProblem;
+use crate::job::schedule::FieldProblem;
 
-/// A field of an expression: its place, its range and its names.
+/// A field of a cron expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
     /// 0 to 59; only with six or seven fields.
@@ -17,26 +19,24 @@ pub enum Field {
     Month,
     /// 0 to 7, or a name; 0 and 7 are Sunday.
     DayOfWeek,
-    /// 1970 to 2100, what the `cron` crate knows; only with seven fields.
+    /// 1970 to 2100, the range of the `cron` crate; only with seven fields.
     Year,
 }
 
-/// The names by which months go, from 1.
 const MONTHS: [&str; 12] = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
-/// The names by which weekdays go, from 0.
 const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
-/// One number or name as typed.
+/// A parsed number or name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Value {
-    /// Its number.
+    /// The numeric value.
     pub number: u16,
-    /// Whether it was typed as a name.
+    /// Whether it was written as a name.
     pub named: bool,
 }
 
 impl Field {
-    /// The least number.
+    /// Returns the smallest valid value.
     pub fn least(self) -> u16 {
         match self {
             Self::Second | Self::Minute | Self::Hour | Self::DayOfWeek => 0,
@@ -45,7 +45,7 @@ impl Field {
         }
     }
 
-    /// The greatest number; 7 for the weekday, as `*` and `1/2` reach it in crontab(5).
+    /// Returns the largest valid value. For weekdays this is 7, which `*` and `1/2` include in crontab(5).
     pub fn greatest(self) -> u16 {
         match self {
             Self::Second | Self::Minute => 59,
@@ -57,7 +57,7 @@ impl Field {
         }
     }
 
-    /// What is allowed, in words.
+    /// Describes the valid values, for error messages.
     pub fn allowed(self) -> &'static str {
         match self {
             Self::Second | Self::Minute => "0-59",
@@ -69,7 +69,7 @@ impl Field {
         }
     }
 
-    /// A range that would do.
+    /// Returns an example of a valid range.
     pub fn example(self) -> &'static str {
         match self {
             Self::Second | Self::Minute | Self::Hour | Self::DayOfMonth | Self::Month => "1-5",
@@ -78,12 +78,12 @@ impl Field {
         }
     }
 
-    /// Whether `?` may stand for `*`.
+    /// Whether this is one of the two day fields, which accept `?` for `*`.
     pub fn is_day(self) -> bool {
         matches!(self, Self::DayOfMonth | Self::DayOfWeek)
     }
 
-    /// Reads a number or a name.
+    /// Parses a number or a name.
     pub fn value(self, text: &str) -> Result<Value, FieldProblem> {
         if let Some(number) = self.number_of(text) {
             return Ok(Value { number, named: true });
@@ -97,7 +97,7 @@ impl Field {
         }
     }
 
-    /// Writes a number the way its neighbour was typed.
+    /// Formats a value, as a name if `named` is set and the field has names.
     pub fn write(self, number: u16, named: bool) -> String {
         let index = usize::from(number);
         match self {

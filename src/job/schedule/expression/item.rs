@@ -1,89 +1,87 @@
-use super::super::error::FieldProblem;
-use super::dialect::refuse_other_dialects;
+//! Parses one item of a field's comma-separated list.
+
 use super::field::{Field, Value};
 use super::hashed::parse_hashed;
 use super::relative_day::RelativeDay;
 use crate::job::JobName;
+use crate::job::schedule::FieldProblem;
 
-/// The greatest step; a step past the range leaves its first value, as in crontab(5).
+/// A step larger than the range is valid and matches only the first value, as in crontab(5).
 const MAX_STEP: u16 = 9999;
 
-/// One item of a field's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Item {
-    /// Numbers, the same in every month.
-    Span(Span),
-    /// A day that each month has elsewhere.
+    Range(StepRange),
     Relative(RelativeDay),
 }
 
-/// Every `step`th number from `first` to `last`.
+/// Every `step`th number in `first..=last`. The range is not empty and lies within the field's range, and `step` is not
+/// 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
-    /// In the field's range.
+pub struct StepRange {
     pub first: u16,
-    /// In the field's range, not before `first`.
     pub last: u16,
-    /// At least 1.
     pub step: u16,
 }
 
-/// Reads an item for a job, if there is one; only `H` needs it.
+/// Parses one item. Only `H` needs the `job` name.
 pub fn parse_item(field: Field, item: &str, job: Option<&JobName>) -> Result<Item, FieldProblem> {
-    refuse_other_dialects(item)?;
+    reject_unsupported(item)?;
     if let Some(relative) = RelativeDay::parse(field, item)? {
         return Ok(Item::Relative(relative));
     }
     match parse_hashed(field, item, job)? {
-        Some(span) => Ok(Item::Span(span)),
-        None => parse_span(field, item).map(Item::Span),
+        Some(range) => Ok(Item::Range(range)),
+        None => parse_step_range(field, item).map(Item::Range),
     }
 }
 
-/// Reads `*`, `*/n`, `a`, `a/n`, `a-b` or `a-b/n`.
-fn parse_span(field: Field, item: &str) -> Result<Span, FieldProblem> {
-    let (range, step) = match item.split_once('/') {
-        None => (item, None),
-        Some(("", _)) => return Err(FieldProblem::BareStep { step: item.to_owned() }),
-        Some((_, step)) if step.contains('/') => return Err(FieldProblem::TwoSteps),
-        Some((range, step)) => (range, Some(parse_step(step)?)),
-    };
+/// Parses `*`, `*/n`, `a`, `a/n`, `a-b` or `a-b/n`.
+fn parse_step_range(field: Field, item: &str) -> Result<StepRange, FieldProblem> {
+    if item.starts_with('/') {
+        return Err(FieldProblem::BareStep { step: item.to_owned() });
+    }
+    let (range, step) = split_step(item)?;
     if range == "*" {
-        return Ok(Span { first: field.least(), last: field.greatest(), step: step.unwrap_or(1) });
+        return Ok(StepRange { first: field.least(), last: field.greatest(), step: step.unwrap_or(1) });
     }
     if let Some((first, last)) = range.split_once('-') {
         let (first, last) = parse_range(field, first, last, step.unwrap_or(1))?;
-        return Ok(Span { first, last, step: step.unwrap_or(1) });
+        return Ok(StepRange { first, last, step: step.unwrap_or(1) });
     }
     let value = field.value(range)?;
     match step {
-        None => Ok(Span { first: value.number, last: value.number, step: 1 }),
+        None => Ok(StepRange { first: value.number, last: value.number, step: 1 }),
         Some(step) if value.named => {
             // SUN-SUN would be one day; SUN-SAT/2 has the same days as crontab(5)'s 0-7/2 and reads better.
             let greatest = if field == Field::DayOfWeek && value.number == 0 { 6 } else { field.greatest() };
             let end = field.write(greatest, true);
             Err(FieldProblem::StepAfterName { rewrite: format!("{}-{end}/{step}", range.to_ascii_uppercase()) })
         }
-        Some(step) => Ok(Span { first: value.number, last: field.greatest(), step }),
+        Some(step) => Ok(StepRange { first: value.number, last: field.greatest(), step }),
     }
 }
 
-/// Reads what stands after a slash.
-pub fn parse_step(text: &str) -> Result<u16, FieldProblem> {
+/// Splits an item into its range and its optional step.
+pub fn split_step(item: &str) -> Result<(&str, Option<u16>), FieldProblem> {
+    let Some((range, text)) = item.split_once('/') else { return Ok((item, None)) };
+    if text.contains('/') {
+        return Err(FieldProblem::TwoSteps);
+    }
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     match text.parse() {
-        Ok(step @ 1..=MAX_STEP) if digits => Ok(step),
+        Ok(step @ 1..=MAX_STEP) if digits => Ok((range, Some(step))),
         _ => Err(FieldProblem::Step { step: text.to_owned() }),
     }
 }
 
-/// Reads two values of a range; `step` is for the rewrite of one that runs backwards.
+/// Parses the bounds of a range. `step` is used only to suggest a rewrite for a descending range.
 pub fn parse_range(field: Field, first: &str, last: &str, step: u16) -> Result<(u16, u16), FieldProblem> {
     if first.is_empty() || last.is_empty() || last.contains('-') {
         return Err(FieldProblem::Range { allowed: field.allowed(), example: field.example() });
     }
     let (first, mut last) = (field.value(first)?, field.value(last)?);
-    // FRI-SUN and 5-0: at the end of a range Sunday closes the week.
+    // Sunday is 7 at the end of a range, as in FRI-SUN and 5-0.
     if field == Field::DayOfWeek && last.number == 0 && first.number > 0 {
         last.number = 7;
     }
@@ -93,36 +91,54 @@ pub fn parse_range(field: Field, first: &str, last: &str, step: u16) -> Result<(
     Ok((first.number, last.number))
 }
 
-/// The same values in rising order: `22-2` is `22-23,0-2`; years don't come around, they are swapped.
+/// Rewrites a descending range: `22-2` becomes `22-23,0-2`. Years do not wrap around, so their bounds are swapped.
 fn rewrite_backwards(field: Field, first: Value, last: Value, step: u16) -> String {
     let named = first.named && last.named;
     let write = |number| field.write(number, named);
     let span = |from: u16, to: u16| if from == to { write(from) } else { format!("{}-{}", write(from), write(to)) };
-    // The week of ranges is Monday to Sunday, so that FRI-MON becomes FRI-SUN,MON.
+    // Treat the week as Monday to Sunday, so that FRI-MON becomes FRI-SUN,MON.
     let least = if field == Field::DayOfWeek { 1 } else { field.least() };
     match (field, step) {
         (Field::Year, 1) => span(last.number, first.number),
         (Field::Year, _) => format!("{}/{step}", span(last.number, first.number)),
         (_, 1) => format!("{},{}", span(first.number, field.greatest()), span(least, last.number)),
         _ => {
-            let around = (first.number..=field.greatest()).chain(least..=last.number);
-            let values: Vec<_> = around.step_by(usize::from(step)).map(write).collect();
+            let wrapped = (first.number..=field.greatest()).chain(least..=last.number);
+            let values: Vec<_> = wrapped.step_by(usize::from(step)).map(write).collect();
             values.join(",")
         }
     }
 }
 
+/// Rejects common mistakes and the syntax of other cron dialects, each with a specific message.
+fn reject_unsupported(item: &str) -> Result<(), FieldProblem> {
+    if item.is_empty() {
+        return Err(FieldProblem::EmptyItem);
+    }
+    if item.contains('~') {
+        return Err(FieldProblem::Random);
+    }
+    if item.contains('?') {
+        return Err(FieldProblem::Question);
+    }
+    let base = item.split('/').next().unwrap_or(item);
+    if base.len() > 1 && base.contains('*') && !base.contains('-') {
+        return Err(FieldProblem::GluedStar);
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::values::Values;
+    use super::super::FieldValues;
     use super::*;
 
-    fn refusal(field: Field, token: &str) -> String {
-        Values::parse(field, token, None).unwrap_err().to_string()
+    fn error_message(field: Field, token: &str) -> String {
+        FieldValues::parse(field, token, None).unwrap_err().to_string()
     }
 
     #[test]
-    fn a_backward_range_is_refused_with_its_rewrite() {
+    fn rejects_descending_ranges_with_a_rewrite() {
         for (field, token, rewrite) in [
             (Field::Hour, "22-2", "22-23,0-2"),
             (Field::Hour, "23-0", "23,0"),
@@ -134,13 +150,13 @@ mod tests {
             (Field::Year, "2030-2027", "2027-2030"),
         ] {
             let expected = format!("Invalid {field} {token:?}. A range must be in ascending order. Use `{rewrite}`.");
-            assert_eq!(refusal(field, token), expected);
-            assert!(Values::parse(field, rewrite, None).is_ok(), "{rewrite} is refused itself");
+            assert_eq!(error_message(field, token), expected);
+            assert!(FieldValues::parse(field, rewrite, None).is_ok(), "{rewrite} is refused itself");
         }
     }
 
     #[test]
-    fn a_refusal_names_field_token_range_and_remedy() {
+    fn errors_name_the_field_token_and_fix() {
         for (field, token, text) in [
             (Field::Minute, "60", "Invalid minute \"60\". The value 60 is out of range. Use 0-59."),
             (Field::Minute, "1,70,2", "Invalid minute \"70\". The value 70 is out of range. Use 0-59."),
@@ -240,12 +256,12 @@ mod tests {
                 "Invalid hour \"?\". A `?` is allowed only as the entire day of month or day of week field. Use `*`.",
             ),
         ] {
-            assert_eq!(refusal(field, token), text);
+            assert_eq!(error_message(field, token), text);
         }
     }
 
     #[test]
-    fn a_bad_h_is_refused_with_its_remedy() {
+    fn rejects_invalid_hashed_items() {
         let job = JobName::new("job").unwrap();
         for (field, token, job, text) in [
             (
@@ -279,8 +295,8 @@ mod tests {
             (Field::Hour, "H/0", Some(&job), "The step \"0\" is not valid. Use a number from 1 to 9999, as in `*/5`."),
             (Field::Hour, "H/2/2", Some(&job), "An item can have only one step, as in `*/5`."),
         ] {
-            let refused = Values::parse(field, token, job).unwrap_err().to_string();
-            assert_eq!(refused, format!("Invalid {field} {token:?}. {text}"));
+            let message = FieldValues::parse(field, token, job).unwrap_err().to_string();
+            assert_eq!(message, format!("Invalid {field} {token:?}. {text}"));
         }
     }
 }

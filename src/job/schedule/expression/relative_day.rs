@@ -1,35 +1,29 @@
+//! Relative days: the `L`, `W` and `#` forms of the day fields.
+
 use std::ops::RangeInclusive;
 
 use chrono::{Datelike, NaiveDate, Weekday};
 
-use super::super::error::FieldProblem;
-use super::field::Field;
+use super::Field;
+use crate::job::schedule::FieldProblem;
 
-/// A day that each month has elsewhere. A *workday* is a Monday to Friday; holidays are unknown.
+/// A day whose date depends on the month. A *workday* is Monday to Friday, including holidays. Weekday 0 is Sunday.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RelativeDay {
     /// `L` is the last day of the month, `L-3` the third before it.
     BeforeLast(u8),
-    /// `15W`: the workday nearest to the 15th, in the same month. None, if the month has no such day.
+    /// `15W`: the workday nearest to the 15th, in the same month. A month without the given day has no match.
     NearestWorkday(u8),
     /// `LW`: the last workday of the month.
     LastWorkday,
-    /// `FRI#2`: the second Friday of the month. None, if the month has not so many.
-    Nth {
-        /// 0 is Sunday.
-        weekday: u8,
-        /// 1 to 5.
-        nth: u8,
-    },
+    /// `FRI#2`: the second Friday of the month. `nth` is 1 to 5, and a month with fewer has no match.
+    Nth { weekday: u8, nth: u8 },
     /// `FRIL`: the last Friday of the month.
-    Last {
-        /// 0 is Sunday.
-        weekday: u8,
-    },
+    Last { weekday: u8 },
 }
 
 impl RelativeDay {
-    /// Reads an item of a day field; `None`: it is a plain one.
+    /// Parses an item. Returns `None` if it is not a relative day.
     pub fn parse(field: Field, item: &str) -> Result<Option<Self>, FieldProblem> {
         let item = item.to_ascii_uppercase();
         match field {
@@ -54,12 +48,12 @@ impl RelativeDay {
         }
     }
 
-    /// The days of month among which it is found.
+    /// Returns the days of the month on which it can fall.
     pub fn days(self) -> RangeInclusive<u16> {
         let number = u16::from;
         match self {
             Self::BeforeLast(days) => 28_u16.saturating_sub(number(days)).max(1)..=31 - number(days),
-            // A Saturday the 1st moves to the 3rd, a Sunday at the end back by two.
+            // Saturday the 1st moves to the 3rd, and a Sunday at the end of the month moves back two days.
             Self::NearestWorkday(named) => number(named).saturating_sub(2).max(1)..=(number(named) + 2).min(31),
             Self::LastWorkday => 26..=31,
             Self::Nth { nth, .. } => 7 * number(nth) - 6..=(7 * number(nth)).min(31),
@@ -67,7 +61,7 @@ impl RelativeDay {
         }
     }
 
-    /// The weekdays among which it is found; 0 is Sunday.
+    /// Returns the weekdays on which it can fall.
     pub fn weekdays(self) -> RangeInclusive<u16> {
         match self {
             Self::BeforeLast(_) => 0..=6,
@@ -92,27 +86,24 @@ fn last_workday(last: NaiveDate) -> u32 {
     last.day() - last.weekday().num_days_from_monday().saturating_sub(4)
 }
 
-/// `L`, `L-3`, `LW`, `15W`.
+/// Parses `L`, `L-3`, `LW` or `15W`.
 fn parse_month_day(item: &str) -> Option<Result<RelativeDay, FieldProblem>> {
-    let plain = item.split('/').next().unwrap_or(item);
-    if plain == "L" || plain == "LW" || plain.starts_with("L-") || plain.ends_with('W') {
-        if plain != item {
-            return Some(Err(FieldProblem::RelativeStep));
-        }
-    } else {
+    let base = item.split('/').next().unwrap_or(item);
+    if !(base == "L" || base.starts_with("L-") || base.ends_with('W')) {
         return None;
     }
-    Some(match plain.strip_suffix('W') {
+    Some(match base.strip_suffix('W') {
+        _ if base != item => Err(FieldProblem::RelativeStep),
         Some("L") => Ok(RelativeDay::LastWorkday),
         Some("") => Err(FieldProblem::LoneW),
         Some(day) if day.starts_with("L-") => Err(FieldProblem::WorkdayBeforeLast),
         Some(day) if day.contains('-') => Err(FieldProblem::WorkdayRange),
-        Some(day) => Field::DayOfMonth.value(day).map(|day| RelativeDay::NearestWorkday(small(day.number))),
-        None => before_last(plain),
+        Some(day) => Field::DayOfMonth.value(day).map(|day| RelativeDay::NearestWorkday(to_u8(day.number))),
+        None => parse_before_last(base),
     })
 }
 
-fn before_last(item: &str) -> Result<RelativeDay, FieldProblem> {
+fn parse_before_last(item: &str) -> Result<RelativeDay, FieldProblem> {
     let Some(days) = item.strip_prefix("L-") else { return Ok(RelativeDay::BeforeLast(0)) };
     let digits = days.bytes().all(|byte| byte.is_ascii_digit());
     match days.parse() {
@@ -121,39 +112,36 @@ fn before_last(item: &str) -> Result<RelativeDay, FieldProblem> {
     }
 }
 
-/// `FRI#2`, `5#2`, `FRIL`, `5L`; the months JUL and APR end like one, but are not in this field.
+/// Parses `FRI#2`, `5#2`, `FRIL` or `5L`. The month `JUL` has the same form but is not valid in this field.
 fn parse_weekday(item: &str) -> Option<Result<RelativeDay, FieldProblem>> {
-    let plain = item.split('/').next().unwrap_or(item);
-    let (weekday, nth) = match (plain.split_once('#'), plain.strip_suffix('L')) {
+    let base = item.split('/').next().unwrap_or(item);
+    let (weekday, nth) = match (base.split_once('#'), base.strip_suffix('L')) {
         (Some((weekday, nth)), _) => (weekday, Some(nth)),
         (None, Some(weekday)) => (weekday, None),
         (None, None) => return None,
     };
-    Some(if plain != item {
+    Some(if base != item {
         Err(FieldProblem::RelativeStep)
-    } else if plain == "L" {
+    } else if base == "L" {
         Err(FieldProblem::LoneL)
     } else if weekday.contains('-') {
         Err(FieldProblem::RelativeRange)
     } else {
-        relative_weekday(weekday, nth)
+        parse_relative_weekday(weekday, nth)
     })
 }
 
-fn relative_weekday(weekday: &str, nth: Option<&str>) -> Result<RelativeDay, FieldProblem> {
+fn parse_relative_weekday(weekday: &str, nth: Option<&str>) -> Result<RelativeDay, FieldProblem> {
     let value = Field::DayOfWeek.value(weekday)?;
-    let weekday = small(value.number % 7);
+    let weekday = to_u8(value.number % 7);
     match nth.map(str::as_bytes) {
         None => Ok(RelativeDay::Last { weekday }),
         Some([nth @ b'1'..=b'5']) => Ok(RelativeDay::Nth { weekday, nth: nth - b'0' }),
-        Some(_) => {
-            let name = Field::DayOfWeek.write(weekday.into(), value.named);
-            Err(FieldProblem::Nth { weekday: name })
-        }
+        Some(_) => Err(FieldProblem::Nth { weekday: Field::DayOfWeek.write(weekday.into(), value.named) }),
     }
 }
 
-fn small(number: u16) -> u8 {
+fn to_u8(number: u16) -> u8 {
     u8::try_from(number).expect("a day number fits in a u8")
 }
 
@@ -175,8 +163,8 @@ mod tests {
     }
 
     #[test]
-    fn a_month_has_its_relative_days_where_a_calendar_shows_them() {
-        // 2027: May begins with a Saturday, February has 28 days and ends on a Sunday.
+    fn relative_days_match_the_calendar() {
+        // In 2027, May starts on a Saturday, and February has 28 days and ends on a Sunday.
         for (field, item, year, month, expected) in [
             (Field::DayOfMonth, "L", 2027, 2, vec![28]),
             (Field::DayOfMonth, "L", 2028, 2, vec![29]),
@@ -220,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_items_are_left_to_others() {
+    fn ignores_plain_items() {
         for (field, item) in [
             (Field::DayOfWeek, "FRI"),
             (Field::DayOfWeek, "1-5/2"),

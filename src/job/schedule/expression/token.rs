@@ -1,9 +1,11 @@
-use super::super::error::InvalidSchedule;
+//! Splits a cron expression into the text of its fields.
+
+use crate::job::schedule::InvalidSchedule;
 
 /// The longest expression, in bytes.
 pub const MAX_BYTES: usize = 512;
 
-/// crontab(5)'s shorthands and what they stand for.
+/// The shorthands of crontab(5) and their expansions.
 const SHORTHANDS: [(&str, [&str; 5]); 7] = [
     ("@hourly", ["0", "*", "*", "*", "*"]),
     ("@daily", ["0", "0", "*", "*", "*"]),
@@ -14,24 +16,22 @@ const SHORTHANDS: [(&str, [&str; 5]); 7] = [
     ("@annually", ["0", "0", "1", "1", "*"]),
 ];
 
-/// The fields of an expression as typed; what was not typed is `None`.
+/// The unparsed text of each field. `second` requires six or seven fields, and `year` seven.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tokens<'a> {
-    /// Only with six or seven fields.
     pub second: Option<&'a str>,
     /// Minute, hour, day of month, month, day of week.
     pub crontab: [&'a str; 5],
-    /// Only with seven fields.
     pub year: Option<&'a str>,
 }
 
-/// Cuts an expression at its spaces and tabs, and refuses what can't be one.
-pub fn tokenise(expression: &str) -> Result<Tokens<'_>, InvalidSchedule> {
+/// Splits an expression at spaces and tabs, and expands a shorthand.
+pub fn tokenize(expression: &str) -> Result<Tokens<'_>, InvalidSchedule> {
     if expression.len() > MAX_BYTES {
         return Err(InvalidSchedule::TooLong(expression.len()));
     }
-    let alien = |c: &char| !c.is_ascii_graphic() && !matches!(c, ' ' | '\t');
-    if let Some((before, character)) = expression.chars().enumerate().find(|(_, c)| alien(c)) {
+    let is_invalid = |c: &char| !c.is_ascii_graphic() && !matches!(c, ' ' | '\t');
+    if let Some((before, character)) = expression.chars().enumerate().find(|(_, c)| is_invalid(c)) {
         return Err(InvalidSchedule::Character { at: before + 1, character });
     }
     let tokens: Vec<&str> = expression.split([' ', '\t']).filter(|token| !token.is_empty()).collect();
@@ -40,12 +40,12 @@ pub fn tokenise(expression: &str) -> Result<Tokens<'_>, InvalidSchedule> {
                       shorthand with numeric fields.";
         return match tokens.len() {
             1 => expand(shorthand),
-            // `@every 5m` is two words in the libraries that know it.
+            // `@every 5m` is two words in the libraries that support it.
             2 if shorthand.eq_ignore_ascii_case("@every") => expand(shorthand),
             _ => Err(InvalidSchedule::Shorthand { token: (*shorthand).to_owned(), remedy }),
         };
     }
-    if let Some((token, remedy)) = tokens.iter().find_map(|token| Some((token, foreign(token)?))) {
+    if let Some((token, remedy)) = tokens.iter().find_map(|token| Some((token, foreign_token_remedy(token)?))) {
         return Err(InvalidSchedule::Foreign { token: (*token).to_owned(), remedy });
     }
     match tokens[..] {
@@ -71,8 +71,8 @@ fn expand(shorthand: &str) -> Result<Tokens<'static>, InvalidSchedule> {
     Err(InvalidSchedule::Shorthand { token: shorthand.to_owned(), remedy })
 }
 
-/// What a line of a crontab has around its expression, with the remedy.
-fn foreign(token: &str) -> Option<&'static str> {
+/// Returns the fix if `token` belongs to another part of a crontab line.
+fn foreign_token_remedy(token: &str) -> Option<&'static str> {
     if token.contains('=') {
         Some("Variables are not allowed here. Set the time zone with the `timezone` key.")
     } else if token.contains(['"', '\'']) {
@@ -90,51 +90,51 @@ fn foreign(token: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    fn refusal(expression: &str) -> String {
-        tokenise(expression).unwrap_err().to_string()
+    fn error_message(expression: &str) -> String {
+        tokenize(expression).unwrap_err().to_string()
     }
 
     #[test]
-    fn five_six_and_seven_fields_are_told_apart_by_their_number() {
-        let five = tokenise(" 1\t2  3 4 5 ").unwrap();
+    fn field_count_selects_the_layout() {
+        let five = tokenize(" 1\t2  3 4 5 ").unwrap();
         assert_eq!(five, Tokens { second: None, crontab: ["1", "2", "3", "4", "5"], year: None });
-        assert_eq!(tokenise("0 1 2 3 4 5").unwrap(), Tokens { second: Some("0"), ..five });
-        assert_eq!(tokenise("0 1 2 3 4 5 6").unwrap(), Tokens { second: Some("0"), year: Some("6"), ..five });
+        assert_eq!(tokenize("0 1 2 3 4 5").unwrap(), Tokens { second: Some("0"), ..five });
+        assert_eq!(tokenize("0 1 2 3 4 5 6").unwrap(), Tokens { second: Some("0"), year: Some("6"), ..five });
     }
 
     #[test]
-    fn another_number_of_fields_is_refused_with_the_layouts() {
-        assert!(refusal("* * * *").starts_with("The expression has 4 fields. Use 5 space-separated fields"));
-        assert!(refusal("*****").starts_with("The expression has 1 field. "));
-        assert!(refusal(" \t").starts_with("The expression is blank"));
+    fn rejects_other_field_counts() {
+        assert!(error_message("* * * *").starts_with("The expression has 4 fields. Use 5 space-separated fields"));
+        assert!(error_message("*****").starts_with("The expression has 1 field. "));
+        assert!(error_message(" \t").starts_with("The expression is blank"));
     }
 
     #[test]
-    fn shorthands_are_known_in_any_case_and_stand_alone() {
-        assert_eq!(tokenise("@Daily").unwrap().crontab, ["0", "0", "*", "*", "*"]);
-        assert!(refusal("@daily * * * *").contains("must be the entire expression"));
-        assert!(refusal("@every 5m").contains("such as \"*/5 * * * *\""));
-        assert!(refusal("@reboot").contains("init system"));
-        assert!(refusal("@fortnightly").contains("@annually"));
+    fn shorthands_ignore_case_and_must_stand_alone() {
+        assert_eq!(tokenize("@Daily").unwrap().crontab, ["0", "0", "*", "*", "*"]);
+        assert!(error_message("@daily * * * *").contains("must be the entire expression"));
+        assert!(error_message("@every 5m").contains("such as \"*/5 * * * *\""));
+        assert!(error_message("@reboot").contains("init system"));
+        assert!(error_message("@fortnightly").contains("@annually"));
     }
 
     #[test]
-    fn what_only_looks_like_ascii_is_named_by_its_code() {
-        assert!(refusal("0\u{a0}0 * * *").starts_with("Character 2 is U+00A0"));
-        assert!(refusal("* * * * *\n").starts_with("Character 10 is U+000A"));
+    fn reports_invalid_characters_by_code_point() {
+        assert!(error_message("0\u{a0}0 * * *").starts_with("Character 2 is U+00A0"));
+        assert!(error_message("* * * * *\n").starts_with("Character 10 is U+000A"));
     }
 
     #[test]
-    fn the_length_is_bounded_before_anything_is_read() {
+    fn rejects_long_expressions() {
         let long = format!("{} * * * *", "1,".repeat(300));
-        assert!(refusal(&long).contains("608 bytes"));
+        assert!(error_message(&long).contains("608 bytes"));
     }
 
     #[test]
-    fn what_surrounds_an_expression_in_a_crontab_has_its_own_remedy() {
-        assert!(refusal("TZ=UTC 0 0 * * *").contains("`timezone`"));
-        assert!(refusal("\"* * * * *\"").contains("quotes"));
-        assert!(refusal("0 0 * * * # midnight").contains("comment"));
-        assert!(refusal("0 0 * * * /usr/bin/true").contains("command"));
+    fn other_parts_of_a_crontab_line_get_specific_errors() {
+        assert!(error_message("TZ=UTC 0 0 * * *").contains("`timezone`"));
+        assert!(error_message("\"* * * * *\"").contains("quotes"));
+        assert!(error_message("0 0 * * * # midnight").contains("comment"));
+        assert!(error_message("0 0 * * * /usr/bin/true").contains("command"));
     }
 }

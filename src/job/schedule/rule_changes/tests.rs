@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::job::JobName;
-use crate::job::schedule::{Blackout, LocalTimes, Reading};
+use crate::job::schedule::{Blackout, LocalTimes, ParseOptions};
 use crate::job::tzdata::{Revision, Rules};
 
 const ZONE: Tz = Tz::America__Vancouver;
@@ -40,8 +40,8 @@ fn changed(schedule: &Schedule, old: &Offsets, new: &Offsets, from: DateTime<Utc
 fn triggers(schedule: &Schedule, after: DateTime<Utc>, through: DateTime<Utc>) -> Vec<DateTime<Utc>> {
     let all = std::iter::successors(schedule.next_after(after), |at| schedule.next_after(*at));
     let found: Vec<_> = all.take_while(|at| *at <= through).collect();
-    let passed = schedule.passed(after, through).live.map(|span| (span.first, span.last, span.count));
-    assert_eq!(passed, found.first().map(|first| (*first, found[found.len() - 1], found.len() as u64)));
+    let counts = schedule.count_between(after, through).live.map(|span| (span.first, span.last, span.count));
+    assert_eq!(counts, found.first().map(|first| (*first, found[found.len() - 1], found.len() as u64)));
     found
 }
 
@@ -55,7 +55,7 @@ fn switch_times(day: &str) -> impl Iterator<Item = DateTime<Utc>> {
 fn assert_continues(schedule: &Schedule, old: &Offsets, new: &Offsets, from: DateTime<Utc>) {
     let days = |offsets: &Offsets, day: &str| offsets.find(at(&format!("{day}T00:00")).naive_utc()).first() - SECOND;
     let plain = |offsets: &Offsets| {
-        triggers(&schedule.under(&zone(offsets.clone())), days(offsets, "03-13"), days(offsets, "03-18"))
+        triggers(&schedule.with_rules(&zone(offsets.clone())), days(offsets, "03-13"), days(offsets, "03-18"))
     };
     let found = triggers(&changed(schedule, old, new, from), days(old, "03-13"), days(new, "03-18"));
     let (old, new) = (plain(old), plain(new));
@@ -76,7 +76,7 @@ fn no_local_time_is_repeated_or_dropped_whenever_the_offset_moves_either_way() {
 }
 
 #[test]
-fn a_gap_or_fold_that_the_update_adds_or_removes_costs_no_run() {
+fn adding_or_removing_a_transition_drops_no_run() {
     for after_change in [-420, -540] {
         let with_change = Offsets::new(-480 * 60, [(at("03-14T10:00").timestamp(), after_change * 60)]).unwrap();
         for expression in ["30 1 * * *", "30 2 * * *", "0 9 * * *"] {
@@ -137,12 +137,12 @@ fn an_update_that_is_reverted_before_the_switch_leaves_one_run_a_day() {
 fn the_digest_and_the_stored_form_do_not_depend_on_the_rules() {
     let times = LocalTimes { at: Some(at("01-05T09:00").naive_utc()), ..LocalTimes::default() };
     let once = Schedule::at(at("01-05T16:00"), ZONE).with_local_times(times);
-    let moved = once.under(&zone(fixed(60)));
-    assert_eq!(moved.canon(), [("at", "2027-01-05T17:00:00Z".to_owned())], "as release 238661b computes it");
+    let moved = once.with_rules(&zone(fixed(60)));
+    assert_eq!(moved.canonical_form(), [("at", "2027-01-05T17:00:00Z".to_owned())], "as release 238661b computes it");
     assert_eq!(moved.to_stored(), once.to_stored());
     assert_eq!(Schedule::fingerprint_of_stored(&once.to_stored()), Some(once.fingerprint()));
     let stored = Schedule::from_stored(&once.to_stored(), &JobName::new("job").unwrap()).unwrap();
-    assert_eq!(stored.under(&zone(fixed(60))), moved);
+    assert_eq!(stored.with_rules(&zone(fixed(60))), moved);
 }
 
 #[test]
@@ -154,6 +154,6 @@ fn only_schedules_whose_triggers_move_count_as_affected() {
     {
         assert_eq!(differs(cron(expression)), expected, "{expression}");
     }
-    let nightly = Blackout::recurring("0 22 * * *", Duration::from_secs(7_200), &Reading::in_zone(ZONE)).unwrap();
-    assert!(differs(cron("0 * * * *").without(vec![nightly]).unwrap()));
+    let nightly = Blackout::recurring("0 22 * * *", Duration::from_secs(7_200), &ParseOptions::in_zone(ZONE)).unwrap();
+    assert!(differs(cron("0 * * * *").with_blackouts(vec![nightly]).unwrap()));
 }

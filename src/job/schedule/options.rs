@@ -1,46 +1,48 @@
+//! Options for parsing expressions, including the daylight saving rules.
+
 use std::fmt;
 
 use chrono_tz::Tz;
 
-use super::super::JobName;
+use crate::job::JobName;
 
-/// How the text of an expression is read.
+/// The settings that determine the meaning of an expression.
 #[derive(Clone, Copy, Debug)]
-pub struct Reading<'a> {
-    /// The zone whose local time it speaks of.
+pub struct ParseOptions<'a> {
+    /// The time zone of the expression.
     pub zone: Tz,
-    /// The job whose name `H` is derived from; without one, `H` is refused.
+    /// The job name from which `H` is derived. Without it, `H` is rejected.
     pub job: Option<&'a JobName>,
-    /// What becomes of local times in a gap; `None`: what the expression's form says.
+    /// Overrides the expression's default rule for skipped local times.
     pub gap: Option<GapRule>,
-    /// What becomes of local times in a fold; `None`: what the expression's form says.
+    /// Overrides the expression's default rule for repeated local times.
     pub fold: Option<FoldRule>,
 }
 
-impl Reading<'_> {
-    /// In a zone, for no job in particular, by the rules of Debian's cron.
+impl ParseOptions<'_> {
+    /// Returns options without a job name and with the daylight saving rules of Debian cron.
     pub fn in_zone(zone: Tz) -> Self {
         Self { zone, job: None, gap: None, fold: None }
     }
 }
 
-/// What becomes of local times that a day doesn't have.
+/// What to do with local times that a clock change skips (`dst_gap`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum GapRule {
-    /// All of them together fire once, at the gap's end.
+    /// Run once for all of them, at the end of the gap.
     Run,
-    /// They are left out.
+    /// Do not run.
     Skip,
 }
 
-/// What becomes of local times that a day has twice.
+/// What to do with local times that a clock change repeats (`dst_fold`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FoldRule {
-    /// They fire the first time.
+    /// Run at the first occurrence.
     First,
-    /// They fire the second time.
+    /// Run at the second occurrence.
     Second,
-    /// They fire both times.
+    /// Run at both occurrences.
     Both,
 }
 

@@ -1,27 +1,28 @@
-use super::super::expression::{Fields, Values};
-use super::list::{Progression, list, ordinal, runs};
+//! Describes the second, minute and hour fields of an expression.
 
-/// So many times of a day are written out at most.
-const MOST_LISTED: usize = 6;
+use super::{Progression, join_list, list_ranges, ordinal};
+use crate::job::schedule::expression::Fields;
 
-/// At which times of a day.
-pub(super) fn words(fields: &Fields) -> String {
-    let times = Times::of(fields);
+/// The maximum number of times of day that are listed individually.
+const MAX_LISTED: usize = 6;
+
+pub(super) fn describe(fields: &Fields) -> String {
+    let times = Times { seconds: fields.second.to_vec(), minutes: fields.minute.to_vec(), hours: fields.hour.to_vec() };
     if fields.hour.is_any() {
         return times.all_day();
     }
     match &times.minutes[..] {
-        [0] if times.hours_go_around() => times.every_few_hours(),
-        [_] if times.hours.len() > 4 && times.hours_are_in_a_row() => times.every_few_hours(),
-        minutes if times.hours.len() * minutes.len() <= MOST_LISTED => Some(times.listed()),
+        [0] if times.hours_wrap_evenly() => times.every_few_hours(),
+        [_] if times.hours.len() > 4 && times.hours_are_consecutive() => times.every_few_hours(),
+        minutes if times.hours.len() * minutes.len() <= MAX_LISTED => Some(times.listed()),
         [_] => times.every_few_hours(),
-        _ if times.hours_are_in_a_row() => times.row_of_hours(),
+        _ if times.hours_are_consecutive() => times.consecutive_hours(),
         _ => None,
     }
     .unwrap_or_else(|| times.within_hours())
 }
 
-/// What the fields name, each in order and never empty.
+/// The values of the time fields. Each list is ascending and not empty.
 struct Times {
     seconds: Vec<u16>,
     minutes: Vec<u16>,
@@ -29,68 +30,62 @@ struct Times {
 }
 
 impl Times {
-    fn of(fields: &Fields) -> Self {
-        let numbers = |values: &Values| values.numbers().iter().collect();
-        Self { seconds: numbers(&fields.second), minutes: numbers(&fields.minute), hours: numbers(&fields.hour) }
-    }
-
-    /// Every hour is named.
+    /// Describes an expression that matches every hour.
     fn all_day(&self) -> String {
         let minutes = match (&self.minutes[..], self.even_minutes()) {
-            (_, Some(Progression { first: 0, step: 1, .. })) => return self.of_every_minute(),
+            (_, Some(Progression { first: 0, step: 1, .. })) => return self.every_minute(),
             (_, Some(Progression { first: 0, step, .. })) => format!("every {step} minutes"),
             (_, Some(Progression { first, step, .. })) => format!("every {step} minutes from :{first:02}"),
             ([0], _) => "every hour".to_owned(),
             ([minute], _) => format!("every hour at :{minute:02}"),
-            _ => format!("{} of every hour", self.of_hour()),
+            _ => format!("{} of every hour", self.describe_minutes()),
         };
-        minutes + &self.of_minute()
+        minutes + &self.describe_seconds()
     }
 
-    fn of_every_minute(&self) -> String {
+    fn every_minute(&self) -> String {
         match (self.seconds.len(), self.even_seconds()) {
             (60, _) => "every second".to_owned(),
             (_, Some(step)) => format!("every {step} seconds"),
-            _ => format!("every minute{}", self.of_minute()),
+            _ => format!("every minute{}", self.describe_seconds()),
         }
     }
 
-    /// Few times, written out.
+    /// Lists each time of day.
     fn listed(&self) -> String {
         let second = match &self.seconds[..] {
-            [0] => String::new(),
-            [second] => format!(":{second:02}"),
+            [second] if *second > 0 => format!(":{second:02}"),
             _ => String::new(),
         };
         let time = |hour: &u16, minute: &u16| format!("{hour:02}:{minute:02}{second}");
         let times = self.hours.iter().flat_map(|hour| self.minutes.iter().map(move |minute| time(hour, minute)));
-        let within = if second.is_empty() { self.of_minute() } else { String::new() };
-        format!("at {}{within}", list(&times.collect::<Vec<_>>()))
+        let suffix = if second.is_empty() { self.describe_seconds() } else { String::new() };
+        format!("at {}{suffix}", join_list(&times.collect::<Vec<_>>()))
     }
 
-    /// One minute of hours at one distance.
+    /// Describes a single minute in evenly spaced hours.
     fn every_few_hours(&self) -> Option<String> {
         let (minute, Progression { first, last, step }) = (self.minutes.first()?, Progression::of(&self.hours)?);
         let every = if step == 1 { "every hour".to_owned() } else { format!("every {step} hours") };
-        let is_all_day = *minute == 0 && self.hours_go_around();
+        let is_all_day = *minute == 0 && self.hours_wrap_evenly();
         let ends = format!(" from {first:02}:{minute:02} to {last:02}:{minute:02}");
-        Some(every + if is_all_day { "" } else { &ends } + &self.of_minute())
+        Some(every + if is_all_day { "" } else { &ends } + &self.describe_seconds())
     }
 
-    fn hours_are_in_a_row(&self) -> bool {
+    fn hours_are_consecutive(&self) -> bool {
         self.hours.windows(2).all(|pair| pair[1] - pair[0] == 1)
     }
 
-    /// From midnight to midnight at one distance.
-    fn hours_go_around(&self) -> bool {
-        Progression::of(&self.hours).is_some_and(|hours| hours.first == 0 && hours.goes_around(24))
+    /// Whether the hours start at midnight and are evenly spaced around the clock.
+    fn hours_wrap_evenly(&self) -> bool {
+        Progression::of(&self.hours).is_some_and(|hours| hours.first == 0 && hours.wraps_evenly(24))
     }
 
-    /// Minutes at one distance through hours in a row.
-    fn row_of_hours(&self) -> Option<String> {
+    /// Describes evenly spaced minutes in consecutive hours.
+    fn consecutive_hours(&self) -> Option<String> {
         let (first_hour, last_hour) = (self.hours.first()?, self.hours.last()?);
-        let of_one_hour = || Progression::of(&self.minutes).filter(|_| self.hours.len() == 1);
-        let Progression { first, last, step } = self.even_minutes().or_else(of_one_hour)?;
+        let in_one_hour = || Progression::of(&self.minutes).filter(|_| self.hours.len() == 1);
+        let Progression { first, last, step } = self.even_minutes().or_else(in_one_hour)?;
         let ends =
             |from: &str, to: &str| format!("from {first_hour:02}:{first:02}{from} to {last_hour:02}:{last:02}{to}");
         if step == 1 {
@@ -103,51 +98,50 @@ impl Times {
                 _ => {}
             }
         }
-        Some(format!("{} {}{}", every_minutes(step), ends("", ""), self.of_minute()))
+        Some(format!("{} {}{}", every_minutes(step), ends("", ""), self.describe_seconds()))
     }
 
-    /// Whatever it is, told for each hour.
+    /// Describes the minutes and the hours separately, which works for any expression.
     fn within_hours(&self) -> String {
         let hours = match Progression::of(&self.hours) {
             Some(Progression { first, last, step }) if step > 1 => {
                 format!("every {} hour from {first:02} to {last:02}", ordinal(step))
             }
             _ if self.hours.len() == 1 => format!("the hour {:02}", self.hours[0]),
-            _ => format!("the hours {}", runs(&self.hours, |hour| format!("{hour:02}"))),
+            _ => format!("the hours {}", list_ranges(&self.hours, |hour| format!("{hour:02}"))),
         };
-        format!("{} of {hours}{}", self.of_hour(), self.of_minute())
+        format!("{} of {hours}{}", self.describe_minutes(), self.describe_seconds())
     }
 
-    /// The minutes of an hour.
-    fn of_hour(&self) -> String {
+    fn describe_minutes(&self) -> String {
         match (self.even_minutes(), Progression::of(&self.minutes)) {
             (Some(Progression { first: 0, step, .. }), _) => every_minutes(step),
             (_, Some(Progression { first, last, step })) => {
                 format!("{} from :{first:02} to :{last:02}", every_minutes(step))
             }
-            _ => format!("at {}", runs(&self.minutes, |minute| format!(":{minute:02}"))),
+            _ => format!("at {}", list_ranges(&self.minutes, |minute| format!(":{minute:02}"))),
         }
     }
 
-    /// The seconds of a minute, if they are more than its first.
-    fn of_minute(&self) -> String {
+    /// Describes the seconds. The result is empty if only second 0 matches.
+    fn describe_seconds(&self) -> String {
         match (&self.seconds[..], self.even_seconds()) {
             ([0], _) => String::new(),
             ([second], _) => format!(", at second {second}"),
             (seconds, _) if seconds.len() == 60 => ", each second of that minute".to_owned(),
             (_, Some(step)) => format!(", every {step} seconds of that minute"),
-            (seconds, _) => format!(", at seconds {}", runs(seconds, |second| second.to_string())),
+            (seconds, _) => format!(", at seconds {}", list_ranges(seconds, |second| second.to_string())),
         }
     }
 
-    /// Minutes at a distance that an hour is a multiple of.
+    /// Returns the minutes if they are evenly spaced around the hour.
     fn even_minutes(&self) -> Option<Progression> {
-        Progression::of_few(&self.minutes).filter(|even| even.goes_around(60))
+        Progression::of_two_or_more(&self.minutes).filter(|even| even.wraps_evenly(60))
     }
 
-    /// The distance of seconds that begin with 0, where a minute is a multiple of it.
+    /// Returns the step of the seconds if they start at 0 and are evenly spaced around the minute.
     fn even_seconds(&self) -> Option<u16> {
-        let even = Progression::of_few(&self.seconds).filter(|even| even.first == 0 && even.goes_around(60));
+        let even = Progression::of_two_or_more(&self.seconds).filter(|even| even.first == 0 && even.wraps_evenly(60));
         even.map(|even| even.step)
     }
 }

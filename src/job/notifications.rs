@@ -1,38 +1,39 @@
+//! Notification commands and ping URLs.
+
 use serde::{Deserialize, Serialize};
 
 use super::Command;
 
-/// Who is told how a job fares. Boxed in the job, for most jobs tell nobody.
+/// The notification settings of a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Notices {
-    /// Run when a run has failed, was lost or missed.
+pub struct JobNotifications {
+    /// The command to run when a run fails, is lost or is missed.
     pub on_failure: Option<Command>,
-    /// Run when a run has succeeded after a failure that was told.
+    /// The command to run on the first success after a failure notification.
     pub on_recovery: Option<Command>,
-    /// How many failures in a row it takes until the first is told; at least 1.
+    /// The number of consecutive failures that causes the first notification; at least 1.
     pub failures_before_notice: u32,
-    /// Where starts, successes and failures are pinged: `URL/start`, `URL`, `URL/fail`.
+    /// The base URL for pings: `URL/start` at the start, `URL` on success and `URL/fail` on failure.
     pub ping_url: Option<PingUrl>,
 }
 
-/// An `http` or `https` address without query and fragment. What it holds after the host is as good as a
-/// password, and never shown.
+/// An `http` or `https` URL without a query or fragment. Its path is a secret and must not be displayed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PingUrl(String);
 
 impl PingUrl {
-    /// Wraps an address that was checked.
+    /// Wraps a URL that the caller has validated.
     pub fn from_checked(url: String) -> Self {
         Self(url)
     }
 
-    /// What may be shown of it: its host.
-    pub fn shown(&self) -> String {
+    /// Returns the host and port, which are safe to display.
+    pub fn host(&self) -> String {
         let after_scheme = self.0.split("://").nth(1).unwrap_or_default();
         after_scheme.split('/').next().unwrap_or_default().to_owned()
     }
 
-    /// The whole address, for the request alone.
+    /// Returns the full URL. Use it only to send the request.
     pub fn as_secret(&self) -> &str {
         &self.0
     }
