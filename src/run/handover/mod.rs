@@ -12,17 +12,19 @@
 
 mod detached_run;
 
+use std::sync::Arc;
+
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 pub use detached_run::{DetachedRun, RunSnapshot};
 
-/// Coordinates an upgrade between the daemon, its runs and its background loops.
-#[derive(Debug, Default)]
+/// Coordinates an upgrade between the daemon, its runs and its background loops. Clones share the state.
+#[derive(Clone, Debug, Default)]
 pub struct Handover {
     phase: watch::Sender<HandoverPhase>,
     counts: watch::Sender<QuiesceCounts>,
-    detached: Mutex<Detached>,
+    detached: Arc<Mutex<Detached>>,
 }
 
 impl std::panic::UnwindSafe for Handover {}

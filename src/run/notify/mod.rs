@@ -62,10 +62,10 @@ pub enum NotificationEvent {
     },
 }
 
-/// Queues notifications and pings for delivery in the background. Dropping it cancels those that are pending.
-#[derive(Debug)]
+/// Queues notifications and pings for delivery in the background. Dropping its last clone cancels pending ones.
+#[derive(Clone, Debug)]
 pub struct Notifier {
-    queues: JobQueues<DeliveryWorker>,
+    queues: Arc<JobQueues<DeliveryWorker>>,
     pings: Arc<Pings>,
 }
 
@@ -73,7 +73,7 @@ impl Notifier {
     /// Creates a notifier with empty queues.
     pub fn new(host: HostName, store: SharedStore, spawner: Arc<Spawner>) -> Self {
         let pings = Arc::new(Pings::new());
-        Self { queues: JobQueues::new(DeliveryWorker::new(host, store, spawner, pings.clone())), pings }
+        Self { queues: Arc::new(JobQueues::new(DeliveryWorker::new(host, store, spawner, pings.clone()))), pings }
     }
 
     /// Queues an event if the job has a notification command. The events of one job are handled in order.

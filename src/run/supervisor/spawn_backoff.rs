@@ -1,5 +1,6 @@
 //! Suspends claiming while this host is out of processes, file descriptors or memory.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,13 +10,14 @@ use crate::clock::{Backoff, BootInstant};
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// A delay that grows while spawns fail for lack of resources. The daemon checks it before it claims a run, so that
-/// the run goes to another host or starts later.
-#[derive(Debug, Default)]
+/// the run goes to another host or starts later. Clones share the delay.
+#[derive(Clone, Debug, Default)]
 pub struct SpawnBackoff {
     /// The end of the current delay and the source of the next one. `None` after a successful spawn.
-    state: Mutex<Option<(BootInstant, Backoff)>>,
+    state: Arc<Mutex<Option<(BootInstant, Backoff)>>>,
 }
 
+impl std::panic::UnwindSafe for SpawnBackoff {}
 impl std::panic::RefUnwindSafe for SpawnBackoff {}
 
 impl SpawnBackoff {
