@@ -26,6 +26,11 @@ impl Backoff {
         self.next_delay().mul_f64(0.5 + fastrand::f64() / 2.0)
     }
 
+    /// Skips to the maximum delay.
+    pub(crate) fn saturate(&mut self) {
+        self.next = self.max;
+    }
+
     pub(crate) fn reset(&mut self) {
         self.next = self.first;
     }

@@ -1,0 +1,226 @@
+//! Tracks whether the database is reachable, from the results of all calls, and logs outages.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::clock::BootInstant;
+use crate::events;
+use crate::store::StoreError;
+
+/// How often a continuing outage is logged, and how often at most a flapping database is logged as lost.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// An outage whose start was not logged because of flapping is logged once it has lasted this long.
+const LASTING_OUTAGE: Duration = Duration::from_secs(10);
+
+const MAX_UNRECORDED_OUTAGES: usize = 100;
+
+/// A success this soon after a failure is ignored, because its answer may have been in flight already.
+const IN_FLIGHT: Duration = Duration::from_millis(500);
+
+/// Clones share the state.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DatabaseHealth(watch::Sender<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    outage: Option<Outage>,
+    last_success: Option<BootInstant>,
+    /// Finished outages, each from the last success before it to the first one after it.
+    unrecorded: Vec<(BootInstant, BootInstant)>,
+    loss_logged_at: Option<BootInstant>,
+    unlogged_losses: u32,
+}
+
+#[derive(Debug)]
+struct Outage {
+    since: BootInstant,
+    last_failure: BootInstant,
+    error: String,
+    /// The end of an outage is logged only if its start was.
+    is_logged: bool,
+}
+
+impl DatabaseHealth {
+    /// Records the result of a call and returns its value.
+    pub(crate) fn observe<T>(&self, result: Result<T, StoreError>) -> Option<T> {
+        self.on_error(result).inspect(|_| self.record_success())
+    }
+
+    /// Like [`Self::observe`], but records only a failure.
+    pub(crate) fn on_error<T>(&self, result: Result<T, StoreError>) -> Option<T> {
+        result.inspect_err(|error| self.record_failure(error)).ok()
+    }
+
+    pub(crate) fn record_success(&self) {
+        let now = BootInstant::now();
+        let mut to_log = None;
+        self.0.send_if_modified(|state| {
+            if state.outage.as_ref().is_some_and(|outage| now.since(outage.last_failure) < IN_FLIGHT) {
+                return false;
+            }
+            let last_success = state.last_success.replace(now);
+            let Some(outage) = state.outage.take() else { return false };
+            if state.unrecorded.len() < MAX_UNRECORDED_OUTAGES {
+                state.unrecorded.push((last_success.unwrap_or(outage.since), now));
+            }
+            to_log = outage.is_logged.then(|| (now.since(outage.since), last_success.is_some()));
+            true
+        });
+        match to_log {
+            Some((duration, true)) => events::database_recovered(duration),
+            Some((duration, false)) => events::database_reached(duration),
+            None => {}
+        }
+    }
+
+    pub(crate) fn record_failure(&self, error: &StoreError) {
+        // A locked row does not mean that the database is unreachable.
+        if matches!(error, StoreError::Busy { .. }) {
+            return;
+        }
+        let error = error.to_string();
+        let mut to_log = None;
+        self.0.send_if_modified(|state| {
+            let now = BootInstant::now();
+            if let Some(outage) = &mut state.outage {
+                (outage.last_failure, outage.error) = (now, error.clone());
+                return false;
+            }
+            let is_logged = state.count_loss(now);
+            to_log = is_logged.then(|| (state.last_success.is_some(), std::mem::take(&mut state.unlogged_losses)));
+            state.outage = Some(Outage { since: now, last_failure: now, error: error.clone(), is_logged });
+            true
+        });
+        match to_log {
+            Some((true, losses)) => events::database_lost(&error, losses),
+            Some((false, _)) => events::database_not_reached(&error),
+            None => {}
+        }
+    }
+
+    pub(super) fn oldest_outage(&self) -> Option<(BootInstant, BootInstant)> {
+        self.0.borrow().unrecorded.first().copied()
+    }
+
+    pub(super) fn forget_outage(&self, ended_at: BootInstant) {
+        self.0.send_if_modified(|state| {
+            state.unrecorded.retain(|(_, to)| *to != ended_at);
+            false
+        });
+    }
+
+    pub(crate) fn is_reachable(&self) -> bool {
+        self.0.borrow().outage.is_none()
+    }
+
+    /// Cancel safe.
+    pub(crate) async fn until_unreachable(&self) {
+        self.0.subscribe().wait_for(|state| state.outage.is_some()).await.map(drop).ok();
+    }
+
+    /// Cancel safe.
+    pub(crate) async fn until_reachable(&self) {
+        self.0.subscribe().wait_for(|state| state.outage.is_none()).await.map(drop).ok();
+    }
+
+    /// Logs a reminder periodically while an outage lasts. Cancel safe.
+    pub(crate) async fn log_reminders(&self) -> Infallible {
+        loop {
+            self.until_unreachable().await;
+            let is_logged = self.0.borrow().outage.as_ref().is_none_or(|outage| outage.is_logged);
+            tokio::select! {
+                () = tokio::time::sleep(if is_logged { LOG_INTERVAL } else { LASTING_OUTAGE }) => self.log_reminder(),
+                () = self.until_reachable() => {}
+            }
+        }
+    }
+
+    fn log_reminder(&self) {
+        let mut to_log = None;
+        self.0.send_if_modified(|state| {
+            to_log = state.outage.as_mut().map(|outage| {
+                outage.is_logged = true;
+                (outage.error.clone(), BootInstant::now().since(outage.since), state.last_success.is_some())
+            });
+            false
+        });
+        if let Some((error, duration, was_reached)) = to_log {
+            events::database_missed(&error, duration, was_reached);
+        }
+    }
+}
+
+impl State {
+    /// Counts the start of an outage and returns whether to log it.
+    fn count_loss(&mut self, now: BootInstant) -> bool {
+        if self.last_success.is_none() {
+            return true;
+        }
+        self.unlogged_losses += 1;
+        let should_log = self.loss_logged_at.is_none_or(|last| now.since(last) >= LOG_INTERVAL);
+        if should_log {
+            self.loss_logged_at = Some(now);
+        }
+        should_log
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{advance, timeout};
+
+    use super::*;
+    use crate::daemon::test_support::timed_out;
+
+    fn lost() -> DatabaseHealth {
+        let health = DatabaseHealth::default();
+        health.record_success();
+        health.record_failure(&timed_out());
+        health
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_that_was_in_flight_does_not_end_an_outage() {
+        let health = lost();
+        health.record_success();
+        assert!(!health.is_reachable());
+        advance(IN_FLIGHT).await;
+        health.record_success();
+        assert!(health.is_reachable());
+    }
+
+    #[test]
+    fn a_flapping_database_is_logged_once_a_minute() {
+        let start = BootInstant::now();
+        let mut state = State { last_success: Some(start), ..State::default() };
+        let logged: Vec<_> = (0..=60).filter(|second| state.count_loss(start + Duration::from_secs(*second))).collect();
+        assert_eq!((logged, state.unlogged_losses), (vec![0, 60], 61), "the caller that logs resets the count");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_repeated_outage_is_logged_only_once_it_lasts() {
+        let health = lost();
+        let is_logged = || health.0.borrow().outage.as_ref().map(|outage| outage.is_logged);
+        assert_eq!(is_logged(), Some(true));
+        advance(IN_FLIGHT).await;
+        health.record_success();
+        health.record_failure(&timed_out());
+        assert_eq!(is_logged(), Some(false));
+        timeout(LASTING_OUTAGE + IN_FLIGHT, health.log_reminders()).await.unwrap_err();
+        assert_eq!(is_logged(), Some(true));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_outage_lasts_from_success_to_success_and_is_kept_until_it_is_recorded() {
+        let (start, health) = (BootInstant::now(), lost());
+        assert_eq!(health.oldest_outage(), None);
+        advance(IN_FLIGHT).await;
+        health.record_success();
+        assert_eq!(health.oldest_outage(), Some((start, start + IN_FLIGHT)));
+        health.forget_outage(start + IN_FLIGHT);
+        assert_eq!(health.oldest_outage(), None);
+    }
+}

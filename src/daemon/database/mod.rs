@@ -1,0 +1,51 @@
+//! The store, and what this daemon knows about the state of the database.
+//!
+//! `health` tracks whether it answers. `restore_guard` stops all claims if it has lost commits, with the evidence that
+//! `token_record` keeps on disk and `audit` checks.
+
+mod audit;
+mod health;
+mod receipts;
+mod restore_guard;
+mod token_record;
+
+use std::sync::Arc;
+
+use super::context::Context;
+use crate::store::{Outage, SharedStore, StoreError};
+pub(crate) use health::DatabaseHealth;
+use restore_guard::RestoreGuard;
+use token_record::TokenRecord;
+
+#[derive(Debug)]
+pub(crate) struct Database {
+    pub store: SharedStore,
+    pub health: DatabaseHealth,
+    pub restore: RestoreGuard,
+    ctx: Arc<Context>,
+}
+
+impl Database {
+    pub(crate) fn new(ctx: Arc<Context>, store: SharedStore) -> Self {
+        let health = DatabaseHealth::default();
+        let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
+        let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
+        Self { store, health, restore, ctx }
+    }
+
+    /// Whether deadlines in the database may be treated as expired: not after a clock step, nor after lost commits.
+    pub(crate) fn deadlines_are_reliable(&self) -> bool {
+        !self.ctx.clock.is_untrusted() && !self.restore.is_behind()
+    }
+
+    /// Records finished outages in the database, for `cronlatch why`. Those that fail are kept for the next call.
+    pub(crate) async fn record_outages(&self) -> Result<(), StoreError> {
+        let Some(clock) = self.ctx.clock.expected() else { return Ok(()) };
+        while let Some((from, to)) = self.health.oldest_outage() {
+            let (host, instance) = (self.ctx.host.name.clone(), self.ctx.instance);
+            self.store.note_outage(&Outage { host, instance, from: clock.at(from), to: clock.at(to) }).await?;
+            self.health.forget_outage(to);
+        }
+        Ok(())
+    }
+}

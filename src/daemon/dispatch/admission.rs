@@ -1,0 +1,120 @@
+//! Decides when a trigger may be claimed: once it is due and has a run slot.
+//!
+//! A trigger waits for a slot only while its lock is free. If the lock is held, the trigger is claimed without a slot, so
+//! that `overlap` decides its fate as it would on an idle host.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+
+use crate::clock::BootInstant;
+use crate::daemon::context::Context;
+use crate::daemon::database::DatabaseHealth;
+use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
+use crate::daemon::slots::{RunSlots, Slot};
+use crate::job::Overlap;
+use crate::lock::Resource;
+use crate::run::SpawnBackoff;
+use crate::store::Locks;
+
+/// How long one reading of the held locks is reused.
+const SNAPSHOT_LIFETIME: Duration = Duration::from_millis(200);
+
+pub(crate) enum Admitted {
+    WithSlot(Slot),
+    /// There is no slot, but the lock is held, so the claim is not expected to start a run.
+    LockHeld,
+}
+
+pub(crate) struct Admission {
+    ctx: Arc<Context>,
+    health: DatabaseHealth,
+    locks: Arc<dyn Locks>,
+    slots: Arc<RunSlots>,
+    spawn_backoff: SpawnBackoff,
+    /// The locks that were held a moment ago. All triggers that find the host full at the same time share one query.
+    held_locks: Mutex<Option<(BootInstant, BTreeSet<Resource>)>>,
+}
+
+impl Admission {
+    pub(crate) fn new(
+        ctx: Arc<Context>,
+        health: DatabaseHealth,
+        locks: Arc<dyn Locks>,
+        slots: Arc<RunSlots>,
+        spawn_backoff: SpawnBackoff,
+    ) -> Self {
+        Self { ctx, health, locks, slots, spawn_backoff, held_locks: Mutex::default() }
+    }
+
+    /// Whether this host can start processes, as far as recent attempts show.
+    pub(super) fn can_spawn(&self) -> bool {
+        self.spawn_backoff.remaining().is_zero()
+    }
+
+    /// Waits until a trigger that is `early_by` is due; false if the daemon stops first. Cancel safe.
+    pub(super) async fn until_due(&self, due: &DueTrigger, mut early_by: Duration) -> bool {
+        while !early_by.is_zero() {
+            tokio::select! {
+                biased;
+                () = self.ctx.stopping() => return false,
+                () = sleep(early_by.min(MAX_SLEEP)) => {}
+            }
+            // A heartbeat may have corrected the clock meanwhile.
+            early_by = due.time_until_due(self.ctx.clock.now());
+        }
+        true
+    }
+
+    /// Waits until a trigger can be claimed; `None` if its `start_deadline` passes or the daemon stops first. Cancel safe.
+    pub(super) async fn admit(&self, due: &DueTrigger) -> Option<Admitted> {
+        let mut slot = pin!(self.slot(due));
+        tokio::select! {
+            biased;
+            slot = &mut slot => return slot.map(Admitted::WithSlot),
+            () = sleep(due.time_until_due(self.ctx.clock.now())) => {}
+        }
+        if self.health.is_reachable() && self.is_held(&due.job.resource_on(&self.ctx.host.name)).await {
+            return Some(Admitted::LockHeld);
+        }
+        // A replacing trigger must also stop a run of its job that starts here during the wait.
+        let replaces = matches!(due.job.overlap, Overlap::Replace(_));
+        tokio::select! {
+            biased;
+            slot = slot => slot.map(Admitted::WithSlot),
+            () = self.slots.until_active(&due.job.name), if replaces => Some(Admitted::LockHeld),
+        }
+    }
+
+    async fn slot(&self, due: &DueTrigger) -> Option<Slot> {
+        let slot = async {
+            self.spawn_backoff.over().await;
+            self.slots.acquire().await
+        };
+        tokio::select! {
+            biased;
+            () = self.ctx.stopping() => None,
+            slot = slot => Some(slot),
+            () = sleep(due.time_until_due(self.ctx.clock.now()) + due.job.start_deadline) => {
+                self.ctx.wakeups.catch_up.request(&due.job.name);
+                None
+            }
+        }
+    }
+
+    /// If the query fails, all callers that share it get `false`.
+    async fn is_held(&self, resource: &Resource) -> bool {
+        let called_at = BootInstant::now();
+        let mut snapshot = self.held_locks.lock().await;
+        if snapshot.as_ref().is_none_or(|(read_at, _)| called_at.since(*read_at) > SNAPSHOT_LIFETIME) {
+            let rows = self.health.on_error(self.locks.locks().await).unwrap_or_default();
+            let held = rows.into_iter().filter(|row| row.is_live()).map(|row| row.holder.resource);
+            *snapshot = Some((BootInstant::now(), held.collect()));
+        }
+        snapshot.as_ref().is_some_and(|(_, held)| held.contains(resource))
+    }
+}

@@ -1,0 +1,288 @@
+//! Sends a claim until the database answers, and handles the answer.
+//!
+//! A call that fails may still have committed. Every retry therefore sends the same claim, which the database recognizes,
+//! and a claim is abandoned only when no earlier attempt can be granted any more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::blocked::{BlockedRuns, log_blocked};
+use super::turns::ClaimTurns;
+use crate::clock::{Backoff, BootInstant};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::{JobRegistry, ZoneRules, max_reruns};
+use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
+use crate::events::{self, RunLabel};
+use crate::job::{Job, Overlap};
+use crate::lock::{FencingToken, Owner};
+use crate::run::{Assignment, StopLevel};
+use crate::store::{BlockedOutcome, Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
+use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
+
+/// How long after it was sent a claim can still be granted. The database refuses one that arrives after the caller's
+/// timeout, at most 10 s, and the row locks that it may wait for time out within the rest.
+const MAX_IN_FLIGHT: Duration = Duration::from_secs(15);
+
+/// How long a job that may run offline waits for an answer, for example behind a stalled SQLite writer.
+const OFFLINE_AFTER: Duration = Duration::from_secs(2);
+
+pub(crate) struct Claimer {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub runs: Arc<dyn Runs>,
+    pub jobs: Arc<JobRegistry>,
+    pub zones: Arc<ZoneRules>,
+    pub turns: Arc<ClaimTurns>,
+    pub blocked: Arc<BlockedRuns>,
+}
+
+/// A claim and the state of its retries.
+pub(super) struct PendingClaim {
+    pub claim: Claim,
+    /// The highest token seen before the first attempt. The token of a valid grant is higher.
+    pub token_floor: FencingToken,
+    pub may_run_offline: bool,
+    late_from: BootInstant,
+    /// When the last attempt was sent that may have committed without an answer.
+    in_doubt_since: Option<BootInstant>,
+    backoff: Backoff,
+}
+
+pub(super) enum ClaimOutcome {
+    Answered(Claimed),
+    /// The claim was not granted and is not retried. Catch-up decides what becomes of the trigger.
+    Abandoned,
+    /// An upgrade began before the claim was granted. The trigger is dispatched again afterwards.
+    Deferred,
+    /// The database is unreachable and the job may run without it.
+    RunOffline,
+}
+
+impl Claimer {
+    pub(super) fn begin(&self, claim: Claim) -> PendingClaim {
+        PendingClaim {
+            claim,
+            token_floor: self.db.restore.highest_token(),
+            may_run_offline: false,
+            late_from: BootInstant::now(),
+            in_doubt_since: None,
+            backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(2)),
+        }
+    }
+
+    pub(super) fn begin_scheduled(&self, due: &DueTrigger) -> PendingClaim {
+        PendingClaim {
+            may_run_offline: due.job.runs_alone(),
+            late_from: BootInstant::now() + due.time_until_due(self.ctx.clock.now()),
+            ..self.begin(self.scheduled_claim(due))
+        }
+    }
+
+    fn scheduled_claim(&self, due: &DueTrigger) -> Claim {
+        new_claim(&self.ctx, &due.job, self.ctx.host.trigger(&due.job, due.scheduled_at), TriggerKind::Schedule)
+    }
+
+    /// Returns the triggers that no host has claimed, with one query. After an error it returns all of them.
+    pub(super) async fn unclaimed(&self, group: &[DueTrigger]) -> Vec<DueTrigger> {
+        let triggers: Vec<_> = group.iter().map(|due| self.ctx.host.trigger(&due.job, due.scheduled_at)).collect();
+        let unclaimed = self.db.health.observe(self.runs.unclaimed(&triggers).await).unwrap_or(triggers);
+        let is_unclaimed = |due: &&DueTrigger| {
+            unclaimed.iter().any(|trigger| trigger.job == due.job.name && trigger.scheduled_at == due.scheduled_at)
+        };
+        group.iter().filter(is_unclaimed).cloned().collect()
+    }
+
+    /// Retries until the database answers, the trigger is stale or the daemon stops. Updates `due` after a reload.
+    pub(super) async fn send_until_answered(&self, pending: &mut PendingClaim, due: &mut DueTrigger) -> ClaimOutcome {
+        loop {
+            if self.ctx.stop_level() >= StopLevel::Terminate {
+                return ClaimOutcome::Abandoned;
+            }
+            // A claim that may have been granted can be neither deferred nor changed. The executor checks its definition.
+            if pending.in_doubt_since.is_none() {
+                if self.ctx.is_quiescing() {
+                    return ClaimOutcome::Deferred;
+                }
+                if let Some(outcome) = self.follow_reload(pending, due) {
+                    return outcome;
+                }
+            }
+            // If an earlier attempt was granted, it is the same run, and is found when the offline run is recorded.
+            let is_unanswered = || BootInstant::now().since(pending.late_from) > OFFLINE_AFTER;
+            if pending.may_run_offline && (!self.db.health.is_reachable() || is_unanswered()) && !self.ctx.is_stopping()
+            {
+                return ClaimOutcome::RunOffline;
+            }
+            match self.should_send(pending, due).await {
+                Some(false) => return ClaimOutcome::Abandoned,
+                Some(true) => {
+                    if let Some(answer) = self.send(pending).await {
+                        return ClaimOutcome::Answered(answer);
+                    }
+                }
+                None => {}
+            }
+            self.back_off(pending).await;
+        }
+    }
+
+    /// Returns the trigger with its job's current definition; `None` if this host must no longer run it.
+    pub(super) fn revalidate(&self, due: &DueTrigger) -> Option<DueTrigger> {
+        Some(DueTrigger { job: self.jobs.revalidate(&due.job, due.scheduled_at)?, ..*due })
+    }
+
+    /// Updates the trigger and its claim to the job's current definition. Returns an outcome if the claim must not be sent.
+    fn follow_reload(&self, pending: &mut PendingClaim, due: &mut DueTrigger) -> Option<ClaimOutcome> {
+        if pending.claim.kind == TriggerKind::Manual {
+            // The request stays open and is considered again, with its parameters, under the new definition.
+            return (!self.jobs.is_current(&due.job)).then_some(ClaimOutcome::Abandoned);
+        }
+        let Some(current) = self.revalidate(due) else {
+            events::trigger_dropped(&due.job.name, due.scheduled_at);
+            return Some(ClaimOutcome::Abandoned);
+        };
+        if Arc::ptr_eq(&current.job, &due.job) {
+            return None;
+        }
+        let added_splay = current.job.start_delay.saturating_sub(due.job.start_delay);
+        pending.claim = self.scheduled_claim(&current);
+        pending.may_run_offline &= current.job.runs_alone();
+        pending.late_from = pending.late_from + added_splay;
+        *due = current;
+        let by = due.time_until_due(self.ctx.clock.now());
+        (!added_splay.is_zero() && !by.is_zero()).then_some(ClaimOutcome::Answered(Claimed::TooEarly { by }))
+    }
+
+    /// Whether to send the claim (again) or to abandon it; `None` if that cannot be decided yet.
+    async fn should_send(&self, pending: &PendingClaim, due: &DueTrigger) -> Option<bool> {
+        let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
+        if !is_wanted && !self.may_be_granted(pending).await? {
+            return Some(false);
+        }
+        match pending.claim.kind {
+            TriggerKind::Schedule => self.zones.confirm_trigger(&due.job, due.scheduled_at).await,
+            _ => Some(true),
+        }
+    }
+
+    /// Whether the trigger is past its `start_deadline`, or has been held up and a newer one exists.
+    fn is_stale(&self, pending: &PendingClaim, due: &DueTrigger) -> bool {
+        let is_held_up = || {
+            !self.db.health.is_reachable()
+                || !self.db.restore.may_claim()
+                || self.ctx.clock.now() - due.due_at() > MAX_DISPATCH_DELAY
+        };
+        BootInstant::now().since(pending.late_from) > due.job.start_deadline
+            // Scheduled triggers do not supersede a manual one.
+            || pending.claim.kind != TriggerKind::Manual && is_held_up() && self.turns.is_superseded(due)
+    }
+
+    /// Whether the trigger is claimed, possibly by an unanswered attempt of this host; `None` if that is not known yet.
+    async fn may_be_granted(&self, pending: &PendingClaim) -> Option<bool> {
+        let Some(age) = pending.in_doubt_since.map(|sent| BootInstant::now().since(sent)) else { return Some(false) };
+        // A stopping daemon does not wait for an answer about a lock that has expired anyway.
+        if self.ctx.is_stopping() && age >= pending.claim.claimant.ttl.get() {
+            return Some(false);
+        }
+        let unclaimed = self.runs.unclaimed(std::slice::from_ref(&pending.claim.trigger)).await;
+        let is_claimed = self.db.health.observe(unclaimed)?.is_empty();
+        (is_claimed || age > MAX_IN_FLIGHT).then_some(is_claimed)
+    }
+
+    async fn send(&self, pending: &mut PendingClaim) -> Option<Claimed> {
+        if !self.db.restore.may_claim() {
+            return None;
+        }
+        pending.claim.claimant.expected_now = self.ctx.clock.expected();
+        let sent = BootInstant::now();
+        let answer = self.runs.claim(&pending.claim).await;
+        if answer.as_ref().is_err_and(|error| error.is_unknown()) {
+            pending.in_doubt_since = Some(sent);
+        }
+        self.db.health.observe(answer)
+    }
+
+    async fn back_off(&self, pending: &mut PendingClaim) {
+        let level = self.ctx.stop_level();
+        tokio::select! {
+            () = tokio::time::sleep(pending.backoff.next_jittered()) => {}
+            () = self.ctx.handover.quiescing(), if pending.in_doubt_since.is_none() => {}
+            () = self.ctx.stop_level_reached(|new| new > level) => {}
+        }
+    }
+
+    /// Returns the run to start if the claim was granted. Logs any other answer and wakes the task that follows it up.
+    pub(super) fn handle_answer(
+        &self,
+        due: &DueTrigger,
+        claim: &Claim,
+        answer: Claimed,
+    ) -> Option<(Assignment, Grant)> {
+        match answer {
+            Claimed::Granted(grant) => return Some((assignment(&self.ctx, &self.jobs, &due.job, claim), grant)),
+            Claimed::AlreadyClaimed { run, host, .. } => {
+                events::run_claimed_elsewhere(&claim.trigger, run, host.as_deref());
+            }
+            Claimed::Held { holder, became } => {
+                log_blocked(label(claim), holder.as_ref(), became);
+                if !matches!(became, BlockedOutcome::Skipped(_)) {
+                    self.blocked.track(claim);
+                }
+                self.ctx.wakeups.waiting_runs.notify_one();
+            }
+            Claimed::Paused => log_unclaimed(due, "the job is paused"),
+            Claimed::Forgotten => log_unclaimed(due, "the trigger is older than the retained history"),
+            Claimed::Settled => log_unclaimed(due, "catch-up has already handled the trigger"),
+            // There may be no other host to take the trigger.
+            Claimed::TooLate | Claimed::Drained | Claimed::Restored => self.ctx.wakeups.catch_up.request(&due.job.name),
+            // The caller waits and claims again.
+            Claimed::TooEarly { .. } => {}
+        }
+        None
+    }
+}
+
+/// Builds the claim for the first attempt of a trigger, with a new run ID and lock owner.
+pub(super) fn new_claim(ctx: &Context, job: &Job, trigger: Trigger, kind: TriggerKind) -> Claim {
+    let claimant = Claimant {
+        host: ctx.host.name.clone(),
+        instance: ctx.instance,
+        owner: Owner::generate(&ctx.host.name, ctx.instance),
+        resource: job.resource_on(&ctx.host.name),
+        ttl: job.timing.ttl(),
+        expected_now: ctx.clock.expected(),
+    };
+    let when_held = match job.overlap {
+        Overlap::Skip => WhenHeld::Skip,
+        Overlap::Wait(wait) => WhenHeld::Wait(wait),
+        Overlap::Replace(wait) => WhenHeld::Replace(wait),
+    };
+    let (run, start_deadline, reruns_left) = (RunId::generate(), job.start_deadline, max_reruns(job));
+    Claim { run, trigger, attempt: 1, kind, claimant, when_held, start_deadline, reruns_left }
+}
+
+pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<Job>, claim: &Claim) -> Assignment {
+    Assignment {
+        run: claim.run,
+        job: job.clone(),
+        trigger: claim.trigger.clone(),
+        attempt: claim.attempt,
+        kind: claim.kind,
+        owner: claim.claimant.owner.clone(),
+        resource: claim.claimant.resource.clone(),
+        retries: 0,
+        particulars: ManualDetails::default(),
+        followers: jobs.current().downstream_of(job, &ctx.host),
+    }
+}
+
+pub(super) fn label(claim: &Claim) -> RunLabel<'_> {
+    let Claim { trigger, run, attempt, claimant, .. } = claim;
+    RunLabel { trigger, run: *run, attempt: *attempt, lock: &claimant.resource, token: None }
+}
+
+pub(super) fn log_unclaimed(due: &DueTrigger, why: &str) {
+    let job = due.job.name.as_str();
+    tracing::debug!(job, "Did not claim the trigger of job {job}: {why}.");
+}

@@ -1,0 +1,193 @@
+//! Takes a scheduled trigger from the scheduler to its run: rank the hosts, wait for a slot, claim, execute.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+use tokio::sync::OwnedMutexGuard;
+
+use super::admission::{Admission, Admitted};
+use super::claim::{ClaimOutcome, Claimer, log_unclaimed};
+use super::executor::Execute;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::membership::{Membership, Peer};
+use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
+use crate::job::RunOn;
+use crate::store::Claimed;
+use crate::trigger::{claim_delay, rank};
+
+pub(crate) struct Dispatcher {
+    ctx: Arc<Context>,
+    db: Arc<Database>,
+    membership: Arc<Membership>,
+    admission: Arc<Admission>,
+    claimer: Arc<Claimer>,
+    executor: Arc<dyn Execute>,
+    /// Triggers that an upgrade interrupted before their claim. They are dispatched again afterwards.
+    deferred: Mutex<Vec<DueTrigger>>,
+}
+
+impl Dispatcher {
+    pub(crate) fn new(
+        ctx: Arc<Context>,
+        db: Arc<Database>,
+        membership: Arc<Membership>,
+        admission: Arc<Admission>,
+        claimer: Arc<Claimer>,
+        executor: Arc<dyn Execute>,
+    ) -> Self {
+        Self { ctx, db, membership, admission, claimer, executor, deferred: Mutex::default() }
+    }
+
+    /// Starts a task for each trigger that this host ranks first for. The others get one after the delay of their rank,
+    /// if they are still unclaimed.
+    pub(crate) fn dispatch(self: &Arc<Self>, triggers: Vec<DueTrigger>) {
+        if self.membership.is_drained() {
+            // Other hosts take them, or catch-up reports them.
+            return triggers.iter().for_each(|due| log_unclaimed(due, "this host is drained"));
+        }
+        if !self.db.restore.may_claim() {
+            return self.ctx.wakeups.catch_up.request_all(triggers.iter().map(|due| &due.job.name));
+        }
+        let (peers, now) = (self.membership.eligible_peers(), self.ctx.clock.now());
+        let mut by_delay: BTreeMap<Duration, Vec<DueTrigger>> = BTreeMap::new();
+        for due in triggers {
+            self.claimer.turns.note_trigger(&due);
+            by_delay.entry(self.rank_delay(&due, &peers, now)).or_default().push(due);
+        }
+        for (delay, group) in by_delay {
+            self.ctx.tasks.spawn(self.clone().dispatch_after(delay, group));
+        }
+    }
+
+    /// Returns how long this host leaves a trigger to the hosts that rank before it. Those may dispatch it with a shorter
+    /// lead, so the delay counts from when all hosts have.
+    fn rank_delay(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>) -> Duration {
+        if due.job.placement.run_on == RunOn::Every {
+            return Duration::ZERO;
+        }
+        let Context { host, instance, .. } = &*self.ctx;
+        let rivals: Vec<_> =
+            peers.iter().filter(|peer| peer.host.may_run(&due.job)).map(|peer| peer.instance).collect();
+        match claim_delay(rank(&host.trigger(&due.job, due.scheduled_at), *instance, &rivals), rivals.len(), *instance)
+        {
+            Duration::ZERO => Duration::ZERO,
+            delay => due.time_until_all_dispatch(now) + delay,
+        }
+    }
+
+    async fn dispatch_after(self: Arc<Self>, delay: Duration, group: Vec<DueTrigger>) {
+        let unclaimed = async {
+            if delay.is_zero() {
+                return group.clone();
+            }
+            tokio::time::sleep(delay).await;
+            self.claimer.unclaimed(&group).await
+        };
+        let Some(mut group) = self.defer_on_upgrade(&group, unclaimed).await else { return };
+        // Of jobs that share a lock and a scheduled time, the same one would otherwise win every time.
+        fastrand::shuffle(&mut group);
+        group.sort_by_key(|due| due.scheduled_at);
+        for due in group {
+            self.ctx.tasks.spawn(self.clone().claim_and_run(due));
+        }
+    }
+
+    /// Claims a trigger and, if the claim is granted, runs the job to its end.
+    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger) {
+        if self.has_run_offline(&due) {
+            return;
+        }
+        let mut pending = self.claimer.begin_scheduled(&due);
+        // The database refuses a claim that is too early, but it does not know the splay, so that is waited for here.
+        let mut early_by =
+            if due.job.start_delay.is_zero() { Duration::ZERO } else { due.time_until_due(self.ctx.clock.now()) };
+        loop {
+            let ready = self.until_ready(&due, early_by);
+            let Some(Some((turn, admitted))) = self.defer_on_upgrade(std::slice::from_ref(&due), ready).await else {
+                return;
+            };
+            // The offline scheduler of a starting daemon may have run it meanwhile.
+            if self.has_run_offline(&due) {
+                return;
+            }
+            let outcome = self.claimer.send_until_answered(&mut pending, &mut due).await;
+            drop(turn);
+            match outcome {
+                // The slot is released, so that the trigger blocks nothing while it waits.
+                ClaimOutcome::Answered(Claimed::TooEarly { by }) => early_by = by,
+                ClaimOutcome::Answered(answer) => {
+                    if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer)
+                        && self.executor.verify(&assignment, &grant, pending.token_floor).await
+                    {
+                        self.executor.run(assignment, grant, admitted).await;
+                    }
+                    return;
+                }
+                ClaimOutcome::Abandoned => return self.ctx.wakeups.catch_up.request(&due.job.name),
+                ClaimOutcome::Deferred => return self.deferred.lock().push(due),
+                ClaimOutcome::RunOffline => {
+                    if self.executor.run_offline(&due, &pending.claim, admitted).await {
+                        return;
+                    }
+                    pending.may_run_offline = false;
+                    early_by = Duration::ZERO;
+                }
+            }
+        }
+    }
+
+    /// Waits until the trigger is due, has its job's turn and is admitted; `None` if it is given up. Cancel safe.
+    async fn until_ready(&self, due: &DueTrigger, early_by: Duration) -> Option<(OwnedMutexGuard<()>, Admitted)> {
+        if !self.admission.until_due(due, early_by).await {
+            return None;
+        }
+        // A newer trigger displaces this one only once it is late or the database is unreachable.
+        let displaceable = async {
+            tokio::select! {
+                () = tokio::time::sleep(MAX_DISPATCH_DELAY.to_std().unwrap_or_default()) => {}
+                () = self.db.health.until_unreachable() => {}
+            }
+        };
+        let Some(turn) = self.claimer.turns.acquire(due, displaceable).await else {
+            self.ctx.wakeups.catch_up.request(&due.job.name);
+            return None;
+        };
+        Some((turn, self.admission.admit(due).await?))
+    }
+
+    fn has_run_offline(&self, due: &DueTrigger) -> bool {
+        due.job.runs_alone() && self.executor.has_run_offline(&self.ctx.host.trigger(&due.job, due.scheduled_at))
+    }
+
+    /// Runs a trigger without a claim, while a starting daemon has not reached the database yet.
+    pub(crate) fn dispatch_offline(self: &Arc<Self>, due: DueTrigger) {
+        let this = self.clone();
+        self.ctx.tasks.spawn(async move {
+            let Some(admitted) = this.admission.admit(&due).await else { return };
+            let Some(due) = this.claimer.revalidate(&due).filter(|due| due.job.runs_alone()) else { return };
+            if !this.executor.run_offline(&due, &this.claimer.begin_scheduled(&due).claim, admitted).await {
+                this.ctx.wakeups.catch_up.request(&due.job.name);
+            }
+        });
+    }
+
+    /// Awaits a cancel-safe `step`, unless an upgrade begins first. Then it defers the triggers and returns `None`.
+    async fn defer_on_upgrade<T>(&self, triggers: &[DueTrigger], step: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.ctx.handover.quiescing() => {
+                self.deferred.lock().extend_from_slice(triggers);
+                None
+            }
+            output = step => Some(output),
+        }
+    }
+
+    pub(crate) fn take_deferred(&self) -> Vec<DueTrigger> {
+        std::mem::take(&mut self.deferred.lock())
+    }
+}

@@ -1,0 +1,153 @@
+//! Passes granted runs to the [`Runner`] and holds their slots until they end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use super::admission::Admitted;
+use super::claim::{assignment, label};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::JobRegistry;
+use crate::daemon::scheduler::DueTrigger;
+use crate::daemon::slots::{RunSlots, Slot};
+use crate::events::{self, RunLabel, Takeover};
+use crate::lock::FencingToken;
+use crate::run::{Assignment, DetachedRun, NO_ROOM, OfflineStart, Runner, StopLevel, Supervised};
+use crate::store::{Claim, Grant};
+use crate::trigger::Trigger;
+
+/// The reason for requeueing a run whose job was edited or removed during its claim.
+const RELOADED: &str = "reloaded";
+
+/// How long the task of a finished offline run waits for it to be recorded. Recording continues in the background.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The stage after the claim. It is a trait so that dispatch can be tested without processes.
+///
+/// The futures must not be dropped: the run belongs to this host until they complete.
+#[async_trait]
+pub(crate) trait Execute: Send + Sync {
+    /// Whether the grant comes from a database that has lost no commits. Requeues the run if not.
+    async fn verify(&self, assignment: &Assignment, grant: &Grant, token_floor: FencingToken) -> bool;
+
+    /// Runs a job to its end. Requeues it if there is no slot or a reload has changed the job.
+    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted);
+
+    /// Runs a trigger under this host's file lock alone. Returns false if only the database can decide about the trigger.
+    async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool;
+
+    fn has_run_offline(&self, trigger: &Trigger) -> bool;
+}
+
+pub(crate) struct RunExecutor {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub slots: Arc<RunSlots>,
+    pub runner: Arc<Runner>,
+}
+
+#[async_trait]
+impl Execute for RunExecutor {
+    async fn verify(&self, assignment: &Assignment, grant: &Grant, token_floor: FencingToken) -> bool {
+        let verified = self.db.restore.verify_grant(grant.token, &assignment.owner, token_floor).await;
+        if let Err(reason) = verified {
+            self.runner.decline(assignment, grant, reason).await;
+        }
+        verified.is_ok()
+    }
+
+    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted) {
+        let slot = match admitted {
+            Admitted::WithSlot(slot) => Some(slot),
+            Admitted::LockHeld => self.slots.try_acquire(),
+        };
+        if slot.is_none() {
+            return self.runner.decline(&assignment, &grant, NO_ROOM).await;
+        }
+        if !self.jobs.is_current(&assignment.job) {
+            // The requeued run is taken under the new definition, if there is one.
+            self.runner.decline(&assignment, &grant, RELOADED).await;
+            return self.ctx.wakeups.waiting_runs.notify_one();
+        }
+        log_granted(&assignment, &grant);
+        let assignment = Arc::new(assignment);
+        self.hold_slot(&assignment, slot, self.runner.supervise(&assignment, &grant)).await;
+    }
+
+    async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
+        let Admitted::WithSlot(slot) = admitted else { return false };
+        if self.jobs.was_paused(&due.job.name, self.ctx.clock.now().max(due.scheduled_at)) {
+            return false;
+        }
+        let assignment = Arc::new(assignment(&self.ctx, &self.jobs, &due.job, claim));
+        let host_lock = match self.runner.begin_alone(&assignment, claim).await {
+            Ok(OfflineStart::Yes(host_lock)) => host_lock,
+            Ok(OfflineStart::HeldOff | OfflineStart::RanBefore) => return true,
+            // The holder is a run that the database knows.
+            Ok(OfflineStart::Held) => return false,
+            Err(error) => {
+                events::host_unlockable(label(claim), &error.to_string());
+                return false;
+            }
+        };
+        let run = self.runner.see_out_alone(&assignment, host_lock);
+        if self.hold_slot(&assignment, Some(slot), run).await == Supervised::GivenBack {
+            self.ctx.wakeups.catch_up.request(&due.job.name);
+        }
+        tokio::select! {
+            () = self.runner.alone.is_recorded(assignment.run) => {}
+            () = self.db.health.until_unreachable() => {}
+            () = tokio::time::sleep(RECORD_TIMEOUT) => {}
+            () = self.ctx.stop_level_reached(|level| level == StopLevel::Kill) => {}
+        }
+        true
+    }
+
+    fn has_run_offline(&self, trigger: &Trigger) -> bool {
+        self.runner.alone.has_run(trigger)
+    }
+}
+
+impl RunExecutor {
+    /// Resumes supervising a run that was detached for an upgrade, in a task of its own.
+    pub(crate) fn resume(self: &Arc<Self>, run: DetachedRun) {
+        // If the new version has fewer slots than there are runs, the rest continue without one.
+        let (this, slot) = (self.clone(), self.slots.try_acquire());
+        self.ctx.tasks.spawn(async move {
+            let assignment = run.assignment().clone();
+            this.hold_slot(&assignment, slot, this.runner.resume(run)).await;
+        });
+    }
+
+    async fn hold_slot(
+        &self,
+        assignment: &Assignment,
+        slot: Option<Slot>,
+        run: impl Future<Output = Supervised>,
+    ) -> Supervised {
+        let active = self.slots.track(&assignment.job);
+        let outcome = run.await;
+        drop((active, slot));
+        // After a requeue, polling at once would only take the same run again.
+        if outcome == Supervised::Ended {
+            self.ctx.wakeups.waiting_runs.notify_one();
+        }
+        outcome
+    }
+}
+
+fn log_granted(assignment: &Assignment, grant: &Grant) {
+    let Assignment { trigger, run, attempt, resource, .. } = assignment;
+    let label = RunLabel { trigger, run: *run, attempt: *attempt, lock: resource, token: Some(grant.token) };
+    // A lock that was released by force had no holder to take it from.
+    match grant.taken_from.as_ref().filter(|previous| previous.owner.forced_by().is_none()) {
+        None => events::lock_acquired(label, grant.valid_until.remaining()),
+        Some(previous) => {
+            let held = (previous.expired_at - previous.acquired_at).to_std().unwrap_or_default();
+            events::lock_taken_over(label, Takeover { holder: &previous.owner, holder_token: previous.token, held });
+        }
+    }
+}

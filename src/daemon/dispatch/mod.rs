@@ -1,0 +1,26 @@
+//! Turns triggers into running jobs: wait for a run slot, claim, execute.
+//!
+//! Work comes from three sources: `dispatcher` takes scheduled triggers, `manual` takes `cronlatch trigger` requests,
+//! and `waiting` takes runs that are queued in the database. They share the later stages: `admission` (a run slot),
+//! `claim` (the retry loop) and `executor` (supervision until the run ends).
+
+mod admission;
+mod blocked;
+mod claim;
+mod dispatcher;
+mod executor;
+mod manual;
+mod turns;
+mod waiting;
+
+pub(crate) use admission::Admission;
+pub(crate) use blocked::{BlockedRuns, BlockedRunsSnapshot};
+pub(crate) use claim::Claimer;
+pub(crate) use dispatcher::Dispatcher;
+pub(crate) use executor::RunExecutor;
+pub(crate) use manual::ManualTriggers;
+pub(crate) use turns::ClaimTurns;
+pub(crate) use waiting::WaitingRuns;
+
+#[cfg(test)]
+mod tests;

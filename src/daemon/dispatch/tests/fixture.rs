@@ -1,0 +1,211 @@
+//! A dispatcher with a scripted database and an executor that only records runs.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+
+use crate::clock::{BootInstant, Expected};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::dispatch::admission::Admitted;
+use crate::daemon::dispatch::executor::Execute;
+use crate::daemon::dispatch::{Admission, Claimer, Dispatcher};
+use crate::daemon::jobs::{JobRegistry, ZoneRules};
+use crate::daemon::membership::Membership;
+use crate::daemon::scheduler::DueTrigger;
+use crate::daemon::slots::RunSlots;
+use crate::daemon::test_support::{at_ms, context, database, job_set, ms_of, sleep_until};
+use crate::fleet::HostName;
+use crate::job::{Job, JobName};
+use crate::lock::{FencingToken, Owner, PublicOwner, Resource};
+use crate::run::{Assignment, SpawnBackoff};
+use crate::store::*;
+use crate::trigger::{RunId, Trigger};
+
+/// How long every job runs.
+pub(super) const RUN_TIME: Duration = Duration::from_secs(1);
+
+pub(super) struct Fixture {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub membership: Arc<Membership>,
+    pub slots: Arc<RunSlots>,
+    pub dispatcher: Arc<Dispatcher>,
+    fake: Arc<Fake>,
+}
+
+impl Fixture {
+    /// Returns a host with one run slot.
+    pub(super) fn new(jobs: impl IntoIterator<Item = Job>) -> Self {
+        let ctx = context();
+        let (db, jobs) = (database(&ctx), Arc::new(JobRegistry::new(ctx.clone(), job_set(jobs))));
+        let (membership, slots) = (Arc::new(Membership::new(ctx.clone())), Arc::new(RunSlots::new(1)));
+        let fake = Arc::new(Fake { ctx: ctx.clone(), script: Mutex::default() });
+        let claimer = Claimer {
+            ctx: ctx.clone(),
+            db: db.clone(),
+            runs: fake.clone(),
+            jobs: jobs.clone(),
+            zones: Arc::new(ZoneRules::new(ctx.clone(), db.clone(), jobs.clone())),
+            turns: Arc::default(),
+            blocked: Arc::default(),
+        };
+        let admission =
+            Admission::new(ctx.clone(), db.health.clone(), fake.clone(), slots.clone(), SpawnBackoff::default());
+        let dispatcher = Dispatcher::new(
+            ctx.clone(),
+            db.clone(),
+            membership.clone(),
+            admission.into(),
+            claimer.into(),
+            fake.clone(),
+        );
+        Self { ctx, db, jobs, membership, slots, dispatcher: Arc::new(dispatcher), fake }
+    }
+
+    pub(super) fn script(&self) -> parking_lot::MutexGuard<'_, Script> {
+        self.fake.script.lock()
+    }
+
+    pub(super) fn trigger(&self, job: &str, scheduled_ms: i64) -> DueTrigger {
+        let job = self.jobs.current().find(&JobName::new(job).unwrap()).unwrap().clone();
+        DueTrigger { job, scheduled_at: at_ms(scheduled_ms) }
+    }
+
+    pub(super) fn dispatch(&self, job: &str, scheduled_ms: i64) {
+        self.dispatcher.dispatch(vec![self.trigger(job, scheduled_ms)]);
+    }
+
+    pub(super) async fn until(&self, ms: i64) {
+        sleep_until(&self.ctx, ms).await;
+    }
+
+    /// Waits for all dispatch tasks, and returns what was executed, such as `run job@1000 at 1250`.
+    pub(super) async fn finish(&self) -> Vec<String> {
+        self.ctx.tasks.close();
+        tokio::time::timeout(Duration::from_secs(3_600), self.ctx.tasks.wait()).await.expect("the tasks end");
+        self.script().executed.clone()
+    }
+
+    pub(super) fn claim_times(&self) -> Vec<i64> {
+        self.script().claims.iter().map(|(at, _)| *at).collect()
+    }
+
+    pub(super) fn needs_catch_up(&self) -> Vec<String> {
+        self.ctx.wakeups.catch_up.outstanding().iter().map(ToString::to_string).collect()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Script {
+    /// The answers to the next claims. Later claims are granted.
+    pub answers: VecDeque<Result<Claimed, StoreError>>,
+    /// While set, every call fails without reaching the database.
+    pub is_down: bool,
+    /// Whether the lookup finds every trigger claimed.
+    pub is_claimed: bool,
+    pub held_lock: Option<Resource>,
+    pub rejects_grants: bool,
+    pub refuses_offline_runs: bool,
+    pub claims: Vec<(i64, Claim)>,
+    pub lookups: usize,
+    executed: Vec<String>,
+}
+
+struct Fake {
+    ctx: Arc<Context>,
+    script: Mutex<Script>,
+}
+
+impl Fake {
+    fn connect(&self) -> Result<parking_lot::MutexGuard<'_, Script>, StoreError> {
+        Some(self.script.lock()).filter(|script| !script.is_down).ok_or_else(|| StoreError::Unusable("down".to_owned()))
+    }
+
+    async fn execute(&self, how: &str, trigger: &Trigger, admitted: Admitted) {
+        let slot = if matches!(admitted, Admitted::LockHeld) { " without a slot" } else { "" };
+        let (scheduled, now) = (ms_of(trigger.scheduled_at), ms_of(self.ctx.clock.now()));
+        self.script.lock().executed.push(format!("{how} {}@{scheduled} at {now}{slot}", trigger.job));
+        tokio::time::sleep(RUN_TIME).await;
+        drop(admitted);
+    }
+}
+
+#[async_trait]
+impl Execute for Fake {
+    async fn verify(&self, _: &Assignment, _: &Grant, _: FencingToken) -> bool {
+        !self.script.lock().rejects_grants
+    }
+
+    async fn run(&self, assignment: Assignment, _: Grant, admitted: Admitted) {
+        self.execute("run", &assignment.trigger, admitted).await;
+    }
+
+    async fn run_offline(&self, _: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
+        if self.script.lock().refuses_offline_runs {
+            return false;
+        }
+        self.execute("offline", &claim.trigger, admitted).await;
+        true
+    }
+
+    fn has_run_offline(&self, _: &Trigger) -> bool {
+        false
+    }
+}
+
+#[rustfmt::skip]
+#[async_trait]
+impl Runs for Fake {
+    async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+        let now = self.ctx.clock.now();
+        let mut script = self.connect()?;
+        script.claims.push((ms_of(now), claim.clone()));
+        let (token, valid_until) = (FencingToken::new(1), BootInstant::NEVER);
+        let grant = Grant { token, acquired_at: now, expires_at: now, valid_until, taken_from: None };
+        script.answers.pop_front().unwrap_or(Ok(Claimed::Granted(grant)))
+    }
+
+    async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
+        let mut script = self.connect()?;
+        script.lookups += 1;
+        Ok(if script.is_claimed { Vec::new() } else { triggers.to_vec() })
+    }
+
+    async fn start(&self, _: &RunKey, _: DateTime<Utc>) -> Result<bool, StoreError> { unreachable!() }
+    async fn finish(&self, _: &RunKey, _: &RunResult, _: &[DownstreamJob]) -> Result<Finished, StoreError> { unreachable!() }
+    async fn retry(&self, _: &RunKey, _: &RunResult, _: RunId, _: Duration) -> Result<Retried, StoreError> { unreachable!() }
+    async fn give_back(&self, _: &RunKey, _: &str) -> Result<bool, StoreError> { unreachable!() }
+    async fn waiting(&self, _: &HostName) -> Result<Vec<WaitingRun>, StoreError> { unreachable!() }
+    async fn take(&self, _: RunId, _: &Claimant) -> Result<Taken, StoreError> { unreachable!() }
+    async fn adopt(&self, _: &Claim, _: DateTime<Utc>) -> Result<Taken, StoreError> { unreachable!() }
+    async fn recover(&self, _: Option<Expected>) -> Result<Recovered, StoreError> { unreachable!() }
+    async fn prune(&self, _: &Retention) -> Result<Pruned, StoreError> { unreachable!() }
+    async fn missed(&self, _: &RunFilter) -> Result<Vec<MissedRow>, StoreError> { unreachable!() }
+    async fn rows_of(&self, _: &[RunId]) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
+    async fn newest_of_each(&self, _: &[JobName], _: u32) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
+    async fn history(&self, _: &RunFilter) -> Result<Vec<RunRow>, StoreError> { unreachable!() }
+}
+
+#[rustfmt::skip]
+#[async_trait]
+impl Locks for Fake {
+    async fn locks(&self) -> Result<Vec<LockRow>, StoreError> {
+        let (at, owner, token) = (at_ms(0), PublicOwner::of("other"), FencingToken::new(1));
+        let (held, remaining) = (Duration::ZERO, Duration::from_secs(60));
+        let holder = |resource| Holder { resource, owner, token, acquired_at: at, expires_at: at, held, remaining, run: None };
+        let row = |holder| LockRow { holder, renewed_at: at, released_at: None };
+        Ok(self.connect()?.held_lock.clone().map(holder).map(row).into_iter().collect())
+    }
+
+    async fn acquire(&self, _: &Acquire) -> Result<Acquired, StoreError> { unreachable!() }
+    async fn renew(&self, _: &[Renewal], _: Duration) -> Result<Vec<Renewed>, StoreError> { unreachable!() }
+    async fn release(&self, _: &Resource, _: &Owner, _: Option<FencingToken>) -> Result<Released, StoreError> { unreachable!() }
+    async fn lock(&self, _: &Resource) -> Result<Option<LockRow>, StoreError> { unreachable!() }
+    async fn between_writes(&self) -> BetweenWrites<'_> { unreachable!() }
+}

@@ -1,0 +1,224 @@
+//! Takes runs that wait in the database: blocked and requeued runs, catch-up runs, reruns and downstream jobs.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use chrono::TimeDelta;
+
+use super::admission::{Admission, Admitted};
+use super::blocked::{BlockedRuns, log_blocked};
+use super::claim::{assignment, label, new_claim};
+use super::executor::Execute;
+use crate::clock::BootInstant;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::{JobRegistry, ZoneRules, accepts_parameters};
+use crate::daemon::membership::Membership;
+use crate::daemon::slots::{RunSlots, Slot};
+use crate::job::Job;
+use crate::lock::FencingToken;
+use crate::run::{Assignment, StopLevel};
+use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
+use crate::trigger::Origin;
+
+/// The polling interval while this host expects a change. Otherwise it polls when woken: by the request poller, each
+/// second while any run waits, and by each run that ends here.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Allows for the error in this host's estimate of the database clock.
+const CLOCK_ERROR: TimeDelta = TimeDelta::seconds(1);
+
+pub(crate) struct WaitingRuns {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub zones: Arc<ZoneRules>,
+    pub membership: Arc<Membership>,
+    pub slots: Arc<RunSlots>,
+    pub admission: Arc<Admission>,
+    pub blocked: Arc<BlockedRuns>,
+    pub executor: Arc<dyn Execute>,
+    /// Receives the number of waiting runs at each poll, for metrics.
+    pub waiting_runs: Arc<AtomicUsize>,
+}
+
+#[derive(Default)]
+struct PollState {
+    /// Attempts that may have been granted without an answer. Each keeps its slot and is repeated with the same owner.
+    in_doubt: Vec<Attempt>,
+    /// A place in the queue for slots, kept across polls so that new triggers cannot starve waiting runs.
+    queued: Option<Pin<Box<dyn Future<Output = Slot> + Send>>>,
+    /// A slot for the next attempt of this poll.
+    spare: Option<Slot>,
+}
+
+struct Attempt {
+    waiting: WaitingRun,
+    job: Arc<Job>,
+    claim: Claim,
+    slot: Slot,
+    token_floor: FencingToken,
+    first_sent: BootInstant,
+    /// An unanswered call may still be in flight, so a later error settles nothing.
+    is_in_doubt: bool,
+}
+
+impl WaitingRuns {
+    /// Polls until the daemon stops and no attempt is in doubt. Not cancel safe: a run may have been granted.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let mut state = PollState::default();
+        loop {
+            let level = self.ctx.stop_level();
+            if level != StopLevel::No {
+                // There is no point in waiting for an answer about a lock that has expired.
+                state.in_doubt.retain(|it| BootInstant::now().since(it.first_sent) < it.claim.claimant.ttl.get());
+                if level >= StopLevel::Terminate || state.in_doubt.is_empty() {
+                    return;
+                }
+            }
+            if self.ctx.is_quiescing() && state.in_doubt.is_empty() {
+                if self.ctx.handover.pause().await {
+                    return;
+                }
+                continue;
+            }
+            let has_failed = self.db.health.observe(self.poll(&mut state).await).is_none();
+            let expects_change = has_failed || !state.in_doubt.is_empty() || !self.blocked.is_empty();
+            state.spare = None;
+            tokio::select! {
+                Some(slot) = async { Some(state.queued.as_mut()?.await) } => {
+                    (state.spare, state.queued) = (Some(slot), None);
+                }
+                () = tokio::time::sleep(INTERVAL), if expects_change => {}
+                () = self.ctx.wakeups.waiting_runs.notified() => {}
+                () = self.ctx.handover.quiescing(), if state.in_doubt.is_empty() => {}
+                () = self.ctx.stop_level_reached(|new| new != level) => {}
+            }
+        }
+    }
+
+    async fn poll(&self, state: &mut PollState) -> Result<(), StoreError> {
+        // These come first and regardless of the list: a run that was granted to this host is no longer listed.
+        let mut result = Ok(());
+        for attempt in std::mem::take(&mut state.in_doubt) {
+            result = self.send(attempt, &mut state.in_doubt, &mut None).await.and(result);
+        }
+        result?;
+        if self.is_winding_down() || !self.db.restore.may_claim() {
+            return Ok(());
+        }
+        let waiting = self.db.store.waiting(&self.ctx.host.name).await?;
+        self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
+        self.blocked.log_ended(&*self.db.store, &waiting).await?;
+        self.cancel_obsolete(&waiting).await?;
+        if self.membership.is_drained() || !self.admission.can_spawn() {
+            return Ok(());
+        }
+        let mut result = Ok(());
+        for run in waiting.into_iter().take_while(|_| !self.is_winding_down()) {
+            let Some(attempt) = self.prepare(run, state) else { continue };
+            match self.send(attempt, &mut state.in_doubt, &mut state.spare).await {
+                Ok(()) | Err(StoreError::Busy { .. }) => {}
+                // One error may concern only its run; a second one points to the database.
+                Err(error) if result.is_err() => return Err(error),
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    fn is_winding_down(&self) -> bool {
+        self.ctx.is_stopping() || self.ctx.is_quiescing()
+    }
+
+    /// Returns an attempt if the run has not expired, this host may run its job and a slot is free.
+    fn prepare(&self, waiting: WaitingRun, state: &mut PollState) -> Option<Attempt> {
+        if waiting.wait_until <= self.ctx.clock.now() {
+            // Until recovery ends it, it keeps the job's next trigger from waiting.
+            self.ctx.wakeups.expired_run.notify_one();
+            return None;
+        }
+        let may_run = |job: &&Arc<Job>| {
+            self.jobs.why_obsolete(&waiting).is_none()
+                && self.ctx.host.may_run(job)
+                && (waiting.trigger.origin == Origin::schedule() || accepts_parameters(job, &waiting.particulars))
+        };
+        let job = self.jobs.current().enabled(&waiting.trigger.job).filter(may_run).cloned()?;
+        let Some(slot) = state.spare.take().or_else(|| self.slots.try_acquire()) else {
+            let place = self.slots.enqueue();
+            state.queued.get_or_insert_with(|| Box::pin(place));
+            return None;
+        };
+        let claim = new_claim(&self.ctx, &job, waiting.trigger.clone(), waiting.kind);
+        let claim = Claim { run: waiting.run, attempt: waiting.attempt, ..claim };
+        let (token_floor, first_sent) = (self.db.restore.highest_token(), BootInstant::now());
+        Some(Attempt { waiting, job, claim, slot, token_floor, first_sent, is_in_doubt: false })
+    }
+
+    /// Tries to take a run. An unanswered attempt goes to `in_doubt`. The slot of a refused one goes to `spare`, so that
+    /// the runs behind it do not lose their place in the queue.
+    async fn send(
+        &self,
+        mut attempt: Attempt,
+        in_doubt: &mut Vec<Attempt>,
+        spare: &mut Option<Slot>,
+    ) -> Result<(), StoreError> {
+        attempt.claim.claimant.expected_now = self.ctx.clock.expected();
+        let result = match self.db.store.take(attempt.claim.run, &attempt.claim.claimant).await {
+            Ok(Taken::Granted(grant)) => {
+                self.start(attempt, grant);
+                return Ok(());
+            }
+            Err(error) if attempt.is_in_doubt || error.is_unknown() => {
+                in_doubt.push(Attempt { is_in_doubt: true, ..attempt });
+                return Err(error);
+            }
+            // The run waited to replace another, and a third one holds the lock now.
+            Ok(Taken::Skipped(reason, holder)) => {
+                log_blocked(label(&attempt.claim), Some(&holder), BlockedOutcome::Skipped(reason));
+                Ok(())
+            }
+            Ok(Taken::Held(_) | Taken::NotNow | Taken::Gone) => Ok(()),
+            Err(error) => Err(error),
+        };
+        *spare = Some(attempt.slot);
+        result
+    }
+
+    fn start(&self, Attempt { waiting, job, claim, slot, token_floor, .. }: Attempt, grant: Grant) {
+        let WaitingRun { retries, particulars, .. } = waiting;
+        let assignment = Assignment { retries, particulars, ..assignment(&self.ctx, &self.jobs, &job, &claim) };
+        let executor = self.executor.clone();
+        self.ctx.tasks.spawn(async move {
+            if executor.verify(&assignment, &grant, token_floor).await {
+                executor.run(assignment, grant, Admitted::WithSlot(slot)).await;
+            }
+        });
+    }
+
+    /// Cancels obsolete runs, which would otherwise block newer triggers from waiting. While hosts disagree about a job,
+    /// its runs are left to the hosts whose definition still wants them.
+    async fn cancel_obsolete(&self, waiting: &[WaitingRun]) -> Result<(), StoreError> {
+        for run in waiting.iter().filter(|run| self.jobs.why_obsolete(run).is_some()) {
+            let (jobs, name) = (self.jobs.current(), &run.trigger.job);
+            let (Some(job), Some(digest)) = (jobs.enabled(name), jobs.digest_of(name)) else { continue };
+            // A run scheduled since this host loaded the job comes from another definition, even if the database does not
+            // show one: its host may not have registered it yet, or may look dead after an outage.
+            if run.trigger.scheduled_at > self.jobs.history(name).since + CLOCK_ERROR {
+                continue;
+            }
+            // Another host may have scheduled the run by time zone rules that this one has not read yet.
+            if self.zones.has_final_triggers(job, run.trigger.scheduled_at).await
+                && self.db.store.all_hosts_have(name, digest).await?
+                && Arc::ptr_eq(&jobs, &self.jobs.current())
+                && let Some(why) = self.jobs.why_obsolete(run)
+            {
+                let cancel = Cancel { by: self.ctx.host.name.to_string(), reason: Some(why.to_owned()) };
+                self.db.store.request_cancel(run.run, &cancel).await?;
+            }
+        }
+        Ok(())
+    }
+}

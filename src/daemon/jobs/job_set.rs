@@ -1,0 +1,155 @@
+//! An immutable set of jobs, as loaded from the configuration.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::daemon::host::Host;
+use crate::job::{Job, JobName, OnCrash};
+use crate::store::{DownstreamJob, JobRegistration, Watched};
+use crate::trigger::RunId;
+
+/// The jobs of one reading of the configuration.
+#[derive(Clone, Debug, Default)]
+pub struct JobSet {
+    jobs: BTreeMap<JobName, Entry>,
+    /// For each job, the enabled jobs that name it in `after`.
+    downstream: BTreeMap<JobName, Vec<Arc<Job>>>,
+    /// The digest of all job definitions.
+    pub digest: String,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    job: Arc<Job>,
+    digest: String,
+}
+
+impl JobSet {
+    /// Creates a set from jobs and the digests of their definitions.
+    pub fn new(jobs: impl IntoIterator<Item = (Arc<Job>, String)>, digest: String) -> Self {
+        let entry = |(job, digest): (Arc<Job>, String)| (job.name.clone(), Entry { job, digest });
+        let jobs: BTreeMap<_, _> = jobs.into_iter().map(entry).collect();
+        let mut downstream: BTreeMap<JobName, Vec<Arc<Job>>> = BTreeMap::new();
+        for job in jobs.values().map(|entry| &entry.job).filter(|job| job.enabled) {
+            for upstream in &job.after {
+                downstream.entry(upstream.clone()).or_default().push(job.clone());
+            }
+        }
+        Self { jobs, downstream, digest }
+    }
+
+    /// Returns the number of jobs, including disabled ones.
+    pub fn len(&self) -> usize {
+        self.jobs.len()
+    }
+
+    /// Returns whether the set has no jobs.
+    pub fn is_empty(&self) -> bool {
+        self.jobs.is_empty()
+    }
+
+    /// Returns the names of all jobs, including disabled ones.
+    pub fn names(&self) -> impl Iterator<Item = &JobName> {
+        self.jobs.keys()
+    }
+
+    /// Returns a job, even if it is disabled.
+    pub fn find(&self, name: &JobName) -> Option<&Arc<Job>> {
+        self.jobs.get(name).map(|entry| &entry.job)
+    }
+
+    /// Returns the enabled jobs.
+    pub fn jobs(&self) -> impl Iterator<Item = &Arc<Job>> {
+        self.jobs.values().map(|entry| &entry.job).filter(|job| job.enabled)
+    }
+
+    pub(crate) fn enabled(&self, name: &JobName) -> Option<&Arc<Job>> {
+        self.find(name).filter(|job| job.enabled)
+    }
+
+    pub(crate) fn enabled_names(&self) -> impl Iterator<Item = &JobName> {
+        self.jobs().map(|job| &job.name)
+    }
+
+    pub(crate) fn digest_of(&self, name: &JobName) -> Option<&String> {
+        self.jobs.get(name).map(|entry| &entry.digest)
+    }
+
+    pub(crate) fn runnable_on(&self, host: &Host) -> Vec<Arc<Job>> {
+        self.jobs().filter(|job| host.may_run(job)).cloned().collect()
+    }
+
+    /// Returns the jobs that are new or differ from their definition in `old`.
+    pub(crate) fn edited_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = &'a JobName> {
+        self.names().filter(|name| self.digest_of(name) != old.digest_of(name))
+    }
+
+    /// Moves the jobs to the cluster's time zone rules, and returns the names of those that it changed.
+    pub(crate) fn follow_shared_rules(set: &mut Arc<Self>) -> Vec<JobName> {
+        let moved = |job: &Arc<Job>| Some(Job { schedule: job.schedule.by_shared_rules()?, ..Job::clone(job) });
+        let mut changed = Vec::new();
+        for job in set.jobs().filter_map(moved).collect::<Vec<_>>() {
+            changed.push(job.name.clone());
+            if let Some(entry) = Arc::make_mut(set).jobs.get_mut(&job.name) {
+                entry.job = Arc::new(job);
+            }
+        }
+        changed
+    }
+
+    /// Returns the runs to queue when `job` succeeds on `host`.
+    pub(crate) fn downstream_of(&self, job: &Job, host: &Host) -> Vec<DownstreamJob> {
+        let downstream = |job: &Arc<Job>| DownstreamJob {
+            run: RunId::generate(),
+            job: job.name.clone(),
+            upstreams: job.after.clone(),
+            resource: job.resource_on(&host.name),
+            start_deadline: job.start_deadline,
+            reruns_left: max_reruns(job),
+        };
+        self.downstream.get(&job.name).into_iter().flatten().map(downstream).collect()
+    }
+
+    /// Describes the jobs for the database. An edited job reports the longer of its old and new splay, because a trigger
+    /// of the `old` definition may still be pending.
+    pub(crate) fn registrations(&self, host: &Host, old: &Self) -> Vec<JobRegistration> {
+        let registration = |Entry { job, digest }: &Entry| JobRegistration {
+            job: job.name.clone(),
+            digest: digest.clone(),
+            target: host.target(job),
+            serves: host.accounts_for(job),
+            start_delay: job.start_delay.max(old.find(&job.name).map_or(Duration::ZERO, |old| old.start_delay)),
+            schedule: job.enabled.then(|| job.schedule.to_stored()),
+        };
+        self.jobs.values().map(registration).collect()
+    }
+
+    /// Returns each job's `alert_if_no_success`, if this host accounts for the job.
+    pub(crate) fn watched(&self, host: &Host) -> Vec<Watched> {
+        let watched = |Entry { job, .. }: &Entry| Watched {
+            job: job.name.clone(),
+            target: host.target(job),
+            alert_after: job.alert_if_no_success.filter(|_| job.enabled && host.accounts_for(job)),
+        };
+        self.jobs.values().map(watched).collect()
+    }
+
+    /// Returns the greatest age at which a trigger of any job can still start.
+    pub(crate) fn max_trigger_age(&self) -> Duration {
+        let age = |Entry { job, .. }: &Entry| job.catch_up_max_age.max(job.start_deadline) + job.start_delay;
+        self.jobs.values().map(age).max().unwrap_or_default()
+    }
+
+    pub(crate) fn longest_ttl(&self, at_least: Duration) -> Duration {
+        self.jobs.values().map(|entry| entry.job.timing.ttl().get()).fold(at_least, Duration::max)
+    }
+}
+
+/// Returns how many times a run of the job is repeated after its host crashes.
+pub(crate) fn max_reruns(job: &Job) -> u32 {
+    match job.on_crash {
+        OnCrash::Record => 0,
+        OnCrash::Rerun { max } => max,
+    }
+}

@@ -1,0 +1,20 @@
+//! The jobs that this daemon has loaded.
+//!
+//! A `job_set` is one reading of the configuration. The `registry` holds the current one, and `registration` applies
+//! reloads and records the jobs in the database. `time_zones` keeps their schedules on the cluster's rules.
+
+mod definitions;
+mod job_set;
+mod registration;
+mod registry;
+mod time_zones;
+
+#[cfg(test)]
+pub(crate) use definitions::PreviousDefinition;
+pub(crate) use definitions::{DefinitionHistory, DefinitionsSnapshot};
+pub use job_set::JobSet;
+pub(crate) use job_set::max_reruns;
+pub(crate) use registration::Registrar;
+pub use registry::ConfigValidity;
+pub(crate) use registry::{JobRegistry, accepts_parameters};
+pub(crate) use time_zones::ZoneRules;

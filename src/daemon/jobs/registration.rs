@@ -1,0 +1,79 @@
+//! Records this daemon's jobs in the database: at startup, after a reload and after a database restore.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+
+use super::job_set::JobSet;
+use super::registry::JobRegistry;
+use super::time_zones::ZoneRules;
+use crate::clock::{Backoff, BootInstant};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::events;
+use crate::store::StoreError;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Registrar {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub zones: Arc<ZoneRules>,
+}
+
+impl Registrar {
+    /// Registers `new` in place of `old`. The triggers of new jobs are accounted for from `since` on.
+    pub(crate) async fn register(&self, new: &JobSet, old: &JobSet, since: BootInstant) -> Result<(), StoreError> {
+        let Context { host, instance, .. } = &*self.ctx;
+        self.zones.synchronize().await?;
+        let known_for = BootInstant::now().since(since);
+        self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
+        self.db.store.watch(&new.watched(host)).await
+    }
+
+    /// Registers all jobs again, because a restored database may have forgotten them.
+    pub(crate) async fn register_after_restore(&self) -> Result<(), StoreError> {
+        let jobs = self.jobs.current();
+        self.register(&jobs, &jobs, BootInstant::now()).await?;
+        self.jobs.set_registered(jobs.clone());
+        self.ctx.wakeups.catch_up.request_all(jobs.enabled_names());
+        Ok(())
+    }
+
+    /// Applies reloads and calls `on_applied` after each. A reload takes effect at once, even if the database is
+    /// unreachable and earlier ones are still waiting to be registered.
+    pub(crate) async fn apply_reloads(&self, reloads: &mut mpsc::Receiver<Arc<JobSet>>, on_applied: impl Fn()) {
+        let (applied, mut unregistered) = mpsc::unbounded_channel();
+        let apply = async {
+            while let Some(mut new) = reloads.recv().await {
+                // An upgrade waits for this guard, so it cannot start before the reload is registered.
+                let work = self.ctx.handover.begin_work().await;
+                JobSet::follow_shared_rules(&mut new);
+                events::count_jobs(new.names());
+                events::daemon_reloaded(new.len(), &new.digest);
+                let old = self.jobs.replace(&new);
+                on_applied();
+                // The receiver lives as long as this future.
+                applied.send((new, old, BootInstant::now(), work)).ok();
+            }
+        };
+        let register = async {
+            while let Some((new, old, applied_at, _work)) = unregistered.recv().await {
+                self.register_reload(new, &old, applied_at).await;
+            }
+        };
+        tokio::join!(apply, register);
+    }
+
+    async fn register_reload(&self, new: Arc<JobSet>, old: &JobSet, applied_at: BootInstant) {
+        self.db.restore.until_not_behind().await;
+        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+        while self.db.health.on_error(self.register(&new, old, applied_at).await).is_none() {
+            tokio::time::sleep(backoff.next_jittered()).await;
+        }
+        self.jobs.set_registered(new.clone());
+        // Catch-up accounts for triggers that were about to be claimed when their job was edited.
+        self.ctx.wakeups.catch_up.request_all(new.edited_since(old));
+    }
+}

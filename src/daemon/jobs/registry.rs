@@ -1,0 +1,167 @@
+//! Holds the current jobs, and checks work that has waited against them.
+//!
+//! A reload can arrive while a trigger waits for its rank, a run slot, the database or its lock. Pauses, drains and
+//! cancellations need no such check, because the claim itself tests them in the database.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::definitions::{DefinitionHistory, Definitions, DefinitionsSnapshot};
+use super::job_set::JobSet;
+use crate::daemon::context::Context;
+use crate::job::{Job, JobName, OnCrash, judge_parameters};
+use crate::store::{PausedJob, WaitingRun};
+use crate::trigger::{ManualDetails, Origin, TriggerKind};
+
+#[derive(Debug)]
+pub(crate) struct JobRegistry {
+    ctx: Arc<Context>,
+    current: watch::Sender<Arc<JobSet>>,
+    /// The last set that was recorded in the database. Catch-up uses it, or it would mistake an edit for missed triggers.
+    registered: Mutex<Arc<JobSet>>,
+    definitions: Mutex<Definitions>,
+    /// The pauses as of the last heartbeat, for offline runs.
+    pauses: Mutex<Vec<PausedJob>>,
+}
+
+impl JobRegistry {
+    pub(crate) fn new(ctx: Arc<Context>, jobs: Arc<JobSet>) -> Self {
+        Self {
+            ctx,
+            current: watch::Sender::new(jobs.clone()),
+            registered: Mutex::new(jobs),
+            definitions: Mutex::new(Definitions::new(DateTime::UNIX_EPOCH)),
+            pauses: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn current(&self) -> Arc<JobSet> {
+        self.current.borrow().clone()
+    }
+
+    pub(crate) fn watch(&self) -> watch::Receiver<Arc<JobSet>> {
+        self.current.subscribe()
+    }
+
+    /// Makes `jobs` current and returns the previous set.
+    pub(crate) fn replace(&self, jobs: &Arc<JobSet>) -> Arc<JobSet> {
+        let old = self.current.send_replace(jobs.clone());
+        self.definitions.lock().record_reload(&old, jobs, self.ctx.clock.now());
+        old
+    }
+
+    /// Moves the current jobs to the cluster's time zone rules, and returns the names of those that it changed.
+    pub(super) fn follow_shared_rules(&self) -> Vec<JobName> {
+        let mut changed = Vec::new();
+        self.current.send_if_modified(|jobs| {
+            changed = JobSet::follow_shared_rules(jobs);
+            !changed.is_empty()
+        });
+        changed
+    }
+
+    /// Returns the registered jobs, moved to the time zone rules that were read last.
+    pub(crate) fn registered(&self) -> Arc<JobSet> {
+        let mut jobs = self.registered.lock();
+        JobSet::follow_shared_rules(&mut jobs);
+        jobs.clone()
+    }
+
+    pub(crate) fn registered_digest(&self) -> String {
+        self.registered.lock().digest.clone()
+    }
+
+    pub(super) fn set_registered(&self, jobs: Arc<JobSet>) {
+        *self.registered.lock() = jobs;
+    }
+
+    pub(crate) fn history(&self, job: &JobName) -> DefinitionHistory {
+        self.definitions.lock().history(job)
+    }
+
+    pub(crate) fn start_history(&self, at: DateTime<Utc>) {
+        *self.definitions.lock() = Definitions::new(at);
+    }
+
+    pub(crate) fn history_snapshot(&self) -> DefinitionsSnapshot {
+        self.definitions.lock().snapshot(&self.current())
+    }
+
+    pub(crate) fn restore_history(&self, snapshot: DefinitionsSnapshot) {
+        *self.definitions.lock() = Definitions::from_snapshot(snapshot, &self.current(), self.ctx.clock.now());
+    }
+
+    pub(crate) fn set_pauses(&self, pauses: Vec<PausedJob>) {
+        *self.pauses.lock() = pauses;
+    }
+
+    /// Whether a pause that was known at the last heartbeat still applies at `at`.
+    pub(crate) fn was_paused(&self, job: &JobName, at: DateTime<Utc>) -> bool {
+        let applies = |pause: &PausedJob| pause.job == job.as_str() && pause.until.is_none_or(|until| until > at);
+        self.pauses.lock().iter().any(applies)
+    }
+
+    /// Returns the current definition for a trigger of `job`, or `None` if this host must no longer run the trigger: the
+    /// job was removed, disabled or moved, or its schedule no longer includes this time.
+    pub(crate) fn revalidate(&self, job: &Arc<Job>, scheduled_at: DateTime<Utc>) -> Option<Arc<Job>> {
+        let current = self.current().enabled(&job.name).cloned()?;
+        let still_applies = || {
+            self.ctx.host.may_run(&current)
+                && current.placement.run_on == job.placement.run_on
+                && current.schedule.has_trigger_at(scheduled_at)
+        };
+        (Arc::ptr_eq(&current, job) || still_applies()).then_some(current)
+    }
+
+    /// Whether a job is still enabled and would be executed exactly as this definition says.
+    pub(crate) fn is_current(&self, job: &Arc<Job>) -> bool {
+        // The serialized form is what a running job needs: everything except the schedule.
+        let execution = |job: &Job| serde_json::to_value(job).ok();
+        self.current().enabled(&job.name).is_some_and(|now| Arc::ptr_eq(now, job) || execution(now) == execution(job))
+    }
+
+    /// Returns why a run that waits in the database must not start under its job's current definition.
+    pub(crate) fn why_obsolete(&self, waiting: &WaitingRun) -> Option<&'static str> {
+        let (jobs, host, trigger) = (self.current(), &self.ctx.host, &waiting.trigger);
+        let job = jobs.enabled(&trigger.job).filter(|job| host.may_run(job))?;
+        match waiting.kind {
+            TriggerKind::Rerun if job.on_crash == OnCrash::Record => Some("the job no longer has on_crash = \"rerun\""),
+            TriggerKind::Schedule | TriggerKind::CatchUp
+                if trigger.origin == Origin::schedule()
+                    && !(job.schedule.has_trigger_at(trigger.scheduled_at) && trigger.target == host.target(job)) =>
+            {
+                Some("the job's schedule no longer includes this time")
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether this definition accepts the parameters of a manual trigger. Another host may have a newer one that does.
+pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
+    judge_parameters(&job.parameters, &details.parameters).is_ok()
+}
+
+/// Whether the configuration files were valid when they were last read. Clones share the flag.
+#[derive(Clone, Debug)]
+pub struct ConfigValidity(Arc<AtomicBool>);
+
+impl ConfigValidity {
+    pub(crate) fn valid() -> Self {
+        Self(Arc::new(AtomicBool::new(true)))
+    }
+
+    /// Records the result of reading the files.
+    pub fn set(&self, is_valid: bool) {
+        self.0.store(is_valid, Ordering::Relaxed);
+    }
+
+    /// Returns whether the files were valid.
+    pub fn get(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,143 @@
+//! Creates the long-lived components and connects them to each other.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use crate::clock::LoopWatchdog;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::dispatch::{
+    Admission, BlockedRuns, ClaimTurns, Claimer, Dispatcher, ManualTriggers, RunExecutor, WaitingRuns,
+};
+use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
+use crate::daemon::membership::{Heartbeat, Membership};
+use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
+use crate::daemon::requests::RequestPoller;
+use crate::daemon::scheduler::Scheduler;
+use crate::daemon::slots::RunSlots;
+use crate::events;
+use crate::lease::RenewerHandle;
+use crate::run::{HostLocks, Notifier, OfflineRuns, Runner};
+use crate::shim::Spawner;
+use crate::store::SharedStore;
+
+/// Only `lifecycle` sees this struct. Each component holds just the handles that it is given below.
+pub(super) struct Components {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub registrar: Registrar,
+    pub membership: Arc<Membership>,
+    pub heartbeat: Heartbeat,
+    pub slots: Arc<RunSlots>,
+    pub scheduler: Arc<Scheduler>,
+    pub dispatcher: Arc<Dispatcher>,
+    pub manual: Arc<ManualTriggers>,
+    pub waiting: Arc<WaitingRuns>,
+    pub claimer: Arc<Claimer>,
+    pub executor: Arc<RunExecutor>,
+    pub runner: Arc<Runner>,
+    pub status: Arc<StatusReporter>,
+}
+
+/// Builds a struct from clones of the local variables that have its fields' names.
+macro_rules! wire {
+    ($component:ident { $($handle:ident),+ }) => { $component { $($handle: $handle.clone()),+ } };
+}
+
+impl Components {
+    pub(super) fn new(
+        ctx: Context,
+        store: SharedStore,
+        jobs: Arc<JobSet>,
+        spawner: Spawner,
+        renewer: RenewerHandle,
+        blocked: BlockedRuns,
+    ) -> Self {
+        events::identify(&ctx.host.name, ctx.instance);
+        events::count_jobs(jobs.names());
+        let (scheduler, heartbeat) = (LoopWatchdog::new(), LoopWatchdog::new());
+        let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.pulse().clone() };
+        let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
+
+        let ctx = Arc::new(ctx);
+        let db = Arc::new(Database::new(ctx.clone(), store.clone()));
+        let jobs = Arc::new(JobRegistry::new(ctx.clone(), jobs));
+        let zones = Arc::new(ZoneRules::new(ctx.clone(), db.clone(), jobs.clone()));
+        let registrar = wire!(Registrar { ctx, db, jobs, zones });
+        let membership = Arc::new(Membership::new(ctx.clone()));
+        let slots = Arc::new(RunSlots::new(ctx.options.max_running_jobs));
+        let heartbeat = Heartbeat::new(registrar.clone(), membership.clone(), slots.clone());
+        let scheduler = Arc::new(Scheduler::new(ctx.clone(), jobs.watch()));
+
+        let (runs, turns, blocked) = (store.clone(), Arc::<ClaimTurns>::default(), Arc::new(blocked));
+        let (notifier, waiting_runs) = (&runner.notices, Arc::<AtomicUsize>::default());
+        let admission = Admission::new(ctx.clone(), db.health.clone(), store, slots.clone(), runner.exhaustion.clone());
+        let admission = Arc::new(admission);
+        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, turns, blocked }));
+        let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner }));
+        let manual =
+            Arc::new(wire!(ManualTriggers { ctx, db, jobs, membership, admission, claimer, executor, notifier }));
+        let waiting =
+            wire!(WaitingRuns { ctx, db, jobs, zones, membership, slots, admission, blocked, executor, waiting_runs });
+        let dispatcher =
+            Dispatcher::new(ctx.clone(), db.clone(), membership.clone(), admission, claimer.clone(), executor.clone());
+
+        let (config_validity, systemd) = (ConfigValidity::valid(), Arc::new(SystemdNotifier::from_environment()));
+        let status = wire!(StatusReporter {
+            ctx,
+            db,
+            jobs,
+            membership,
+            scheduler,
+            slots,
+            waiting_runs,
+            config_validity,
+            watchdogs,
+            systemd
+        });
+        let (dispatcher, waiting, status) = (Arc::new(dispatcher), Arc::new(waiting), Arc::new(status));
+        Self {
+            ctx,
+            db,
+            jobs,
+            registrar,
+            membership,
+            heartbeat,
+            slots,
+            scheduler,
+            dispatcher,
+            manual,
+            waiting,
+            claimer,
+            executor,
+            runner,
+            status,
+        }
+    }
+
+    pub(super) fn request_poller(&self) -> RequestPoller<'_> {
+        let Self { ctx, db, jobs, membership, slots, runner, .. } = self;
+        RequestPoller { ctx, db, jobs, membership, slots, cancellations: &runner.stops }
+    }
+}
+
+fn new_runner(ctx: &Context, store: &SharedStore, spawner: Spawner, renewer: RenewerHandle) -> Runner {
+    let (spawner, state_dir) = (Arc::new(spawner), ctx.options.state_dir.as_deref());
+    Runner {
+        host: ctx.host.name.clone(),
+        instance: ctx.instance,
+        store: store.clone(),
+        keeper: renewer,
+        notices: Notifier::new(ctx.host.name.clone(), store.clone(), spawner.clone()),
+        spawner,
+        exhaustion: Default::default(),
+        stops: Default::default(),
+        outputs: Default::default(),
+        clock: ctx.clock.clone(),
+        stop: ctx.watch_stop_level(),
+        handover: ctx.handover.clone(),
+        host_locks: HostLocks::new(state_dir),
+        alone: OfflineRuns::new(state_dir),
+    }
+}

@@ -1,0 +1,174 @@
+//! The state that a daemon passes to its next version.
+//!
+//! The new binary is executed in the same process and keeps the instance ID, so no database row changes owner. The
+//! serialized names are a stored format that every release must read.
+
+use std::io;
+use std::os::fd::OwnedFd;
+
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use super::components::Components;
+use crate::clock::{BootInstant, ClockSnapshot};
+use crate::daemon::dispatch::BlockedRunsSnapshot;
+use crate::daemon::jobs::DefinitionsSnapshot;
+use crate::daemon::scheduler::DueTrigger;
+use crate::events;
+use crate::fleet::{HostName, InstanceId};
+use crate::job::JobName;
+use crate::run::{DetachedRun, RunSnapshot};
+use crate::shim::{DescriptorNumber, Descriptors, InheritedState, SpawnerSnapshot, Successor};
+
+/// The format version of [`HandoverState`]. Daemons with different versions refuse an in-place upgrade and must be
+/// restarted instead.
+pub const STATE_VERSION: u32 = 1;
+
+/// Everything that a daemon knows and the database does not.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HandoverState {
+    host: HostName,
+    pub(super) instance: InstanceId,
+    pub(super) clock: ClockSnapshot,
+    #[serde(flatten)]
+    pub(super) scheduling: SchedulingState,
+    #[serde(rename = "held_off")]
+    pub(super) blocked: BlockedRunsSnapshot,
+    pub(super) spawner: SpawnerSnapshot,
+    pub(super) runs: Vec<RunSnapshot>,
+    /// The HTTP listener's address and socket.
+    #[serde(default, rename = "door")]
+    listener: Option<(String, DescriptorNumber)>,
+}
+
+/// The part of the state that is needed only once the database has answered.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct SchedulingState {
+    /// `None` if the new binary could not be executed and the same version continues.
+    #[serde(rename = "from")]
+    previous_version: Option<String>,
+    #[serde(rename = "since")]
+    upgrade_started_at: BootInstant,
+    #[serde(rename = "handed_out")]
+    dispatched_through: DateTime<Utc>,
+    #[serde(rename = "put_by")]
+    deferred: Vec<DeferredTrigger>,
+    #[serde(rename = "unsettled")]
+    needs_catch_up: Vec<JobName>,
+    definitions: DefinitionsSnapshot,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct DeferredTrigger {
+    job: JobName,
+    digest: String,
+    #[serde(rename = "at")]
+    scheduled_at: DateTime<Utc>,
+}
+
+impl SchedulingState {
+    /// Dispatches the deferred triggers and returns the time from which scheduling continues.
+    pub(super) fn resume(mut self, parts: &Components, runs: usize) -> DateTime<Utc> {
+        let (jobs, mut due) = (parts.jobs.current(), Vec::new());
+        parts.jobs.restore_history(self.definitions);
+        for DeferredTrigger { job, digest, scheduled_at } in self.deferred {
+            match jobs.enabled(&job).filter(|_| jobs.digest_of(&job) == Some(&digest)) {
+                Some(job) => due.push(DueTrigger { job: job.clone(), scheduled_at }),
+                // The job was edited or removed during the upgrade.
+                None => self.needs_catch_up.push(job),
+            }
+        }
+        parts.ctx.wakeups.catch_up.request_all(&self.needs_catch_up);
+        parts.dispatcher.dispatch(due);
+        if let Some(previous) = &self.previous_version {
+            let duration = BootInstant::now().since(self.upgrade_started_at);
+            events::daemon_upgraded(previous, env!("CARGO_PKG_VERSION"), runs, duration);
+        }
+        self.dispatched_through
+    }
+}
+
+/// A quiesced daemon's state, and the binary that is to take it over.
+#[derive(Debug)]
+pub struct PreparedUpgrade {
+    successor: Successor,
+    state: InheritedState<HandoverState>,
+}
+
+impl PreparedUpgrade {
+    pub(super) fn new(parts: &Components, successor: Successor, started_at: BootInstant) -> io::Result<Self> {
+        let (ctx, jobs, mut descriptors) = (&parts.ctx, parts.jobs.current(), Descriptors::default());
+        // This is the only step that can fail, so it comes before anything is taken from the components.
+        let spawner = parts.runner.spawner.leave(&mut descriptors)?;
+        let runs = ctx.handover.take().into_iter().filter_map(|run| snapshot_run(run, &mut descriptors)).collect();
+        let deferred = |DueTrigger { job, scheduled_at }| {
+            Some(DeferredTrigger { digest: jobs.digest_of(&job.name)?.clone(), job: job.name.clone(), scheduled_at })
+        };
+        let scheduling = SchedulingState {
+            previous_version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+            upgrade_started_at: started_at,
+            dispatched_through: parts.scheduler.dispatched_through(),
+            deferred: parts.dispatcher.take_deferred().into_iter().filter_map(deferred).collect(),
+            needs_catch_up: ctx.wakeups.catch_up.outstanding(),
+            definitions: parts.jobs.history_snapshot(),
+        };
+        let (host, instance, clock) = (ctx.host.name.clone(), ctx.instance, ctx.clock.snapshot());
+        let blocked = parts.claimer.blocked.snapshot();
+        let state = HandoverState { host, instance, clock, scheduling, blocked, spawner, runs, listener: None };
+        Ok(Self { successor, state: InheritedState { told: state, descriptors } })
+    }
+
+    /// Passes the HTTP listener on. Clients that connect during the upgrade wait, and no other program can take the address.
+    pub fn pass_listener(&mut self, listen: String, socket: OwnedFd) {
+        self.state.told.listener = Some((listen, self.state.descriptors.keep(socket)));
+    }
+
+    /// Cancels the upgrade and returns the state for [`Daemon::from_handover`](crate::daemon::Daemon::from_handover).
+    pub fn abort(mut self) -> InheritedState<HandoverState> {
+        self.state.told.scheduling.previous_version = None;
+        self.state
+    }
+
+    /// Executes the new binary in this process. Returns only if that fails, with the error and the state to continue from.
+    pub fn exec(self) -> (io::Error, InheritedState<HandoverState>) {
+        (self.successor.take_over(&self.state), self.abort())
+    }
+}
+
+impl InheritedState<HandoverState> {
+    /// Takes the previous version's HTTP listener: its configured address and its socket.
+    pub fn take_listener(&mut self) -> Option<(String, OwnedFd)> {
+        let (listen, number) = self.told.listener.take()?;
+        Some((listen, self.descriptors.take(number).ok()?))
+    }
+}
+
+fn snapshot_run(run: DetachedRun, descriptors: &mut Descriptors) -> Option<RunSnapshot> {
+    let (id, trigger) = (run.assignment().run, run.assignment().trigger.clone());
+    match run.leave(descriptors) {
+        Ok(Some(run)) => return Some(run),
+        Ok(None) => tracing::error!(
+            run = %id,
+            "Cannot hand over the run of job {trigger} because its shim has exited. Its lock will expire."
+        ),
+        Err(error) => tracing::error!(
+            run = %id,
+            "Cannot hand over the run of job {trigger} to the new version, so it will be stopped: {error}"
+        ),
+    }
+    None
+}
+
+pub(super) fn adopt_runs(parts: &Components, runs: Vec<RunSnapshot>, mut descriptors: Descriptors) {
+    for run in runs {
+        let (id, trigger) = (run.assignment().run, run.assignment().trigger.clone());
+        match parts.runner.take_on(run, &mut descriptors) {
+            Ok(run) => parts.executor.resume(run),
+            Err(error) => tracing::error!(
+                run = %id,
+                "Cannot adopt the run of job {trigger} after the upgrade. The job will be stopped and its lock will \
+                 expire. Cause: {error}"
+            ),
+        }
+    }
+}

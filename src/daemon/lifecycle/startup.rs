@@ -1,0 +1,132 @@
+//! Connects to the database, migrates it, registers the jobs and sends the first heartbeat.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use tokio::time::{sleep, timeout};
+
+use super::components::Components;
+use super::handover::SchedulingState;
+use super::shutdown::{EXTENSION, EXTENSION_INTERVAL};
+use crate::clock::{Backoff, BootInstant};
+use crate::daemon::membership::HeartbeatReply;
+use crate::daemon::monitoring::SystemdNotifier;
+use crate::daemon::scheduler::MAX_SLEEP;
+use crate::events;
+use crate::store::StoreError;
+
+/// Jobs that may run offline start after this long, even if no call has failed yet.
+const OFFLINE_AFTER: Duration = Duration::from_secs(10);
+
+pub(super) struct Connected {
+    heartbeat: HeartbeatReply,
+    /// The triggers of new jobs count as missed from this time on.
+    registered_at: BootInstant,
+}
+
+/// What the long-running tasks start from.
+pub(super) struct Start {
+    pub schedule_from: DateTime<Utc>,
+    pub heartbeat: HeartbeatReply,
+}
+
+/// Retries until the daemon is connected or meets a permanent error. Meanwhile it runs the jobs that may run offline.
+pub(super) async fn connect(parts: &Components) -> Result<Connected, StoreError> {
+    let run_offline = async {
+        timeout(OFFLINE_AFTER, parts.db.health.until_unreachable()).await.ok();
+        parts.scheduler.run_offline(|due| parts.dispatcher.dispatch_offline(due)).await
+    };
+    tokio::select! {
+        connected = connect_with_retries(parts) => connected,
+        never = run_offline => match never {},
+        never = parts.db.health.log_reminders() => match never {},
+    }
+}
+
+async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreError> {
+    let (status, systemd) = (&parts.status, &parts.status.systemd);
+    parts.runner.alone.take_on().await;
+    let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+    let mut registered_at = None;
+    loop {
+        status.watchdogs.scheduler.expect_within(MAX_SLEEP);
+        systemd.feed_watchdog();
+        match try_connect(parts, &mut registered_at).await {
+            Ok(Some(connected)) => {
+                status.report_running();
+                systemd.ready();
+                return Ok(connected);
+            }
+            Ok(None) => status.report_behind(),
+            Err(error) if error.is_transient() => {
+                parts.db.health.record_failure(&error);
+                systemd.status(&format!("Waiting for the database: {error}"));
+            }
+            Err(error) => return Err(error),
+        }
+        // An outage must neither block `systemctl start` and the boot nor use up systemd's start limit.
+        systemd.ready();
+        sleep(backoff.next_jittered()).await;
+    }
+}
+
+/// Returns `None` if the database is missing commits. Jobs are not registered then, because that moves their watermarks.
+/// `registered_at` keeps the time at which the first attempt got that far.
+async fn try_connect(
+    parts: &Components,
+    registered_at: &mut Option<BootInstant>,
+) -> Result<Option<Connected>, StoreError> {
+    let Components { ctx, db, registrar, .. } = parts;
+    if ctx.options.migrate {
+        tokio::select! {
+            migrated = db.store.migrate() => migrated.map(drop)?,
+            never = report_migration(&parts.status.systemd) => match never {},
+        }
+    }
+    db.store.check_schema().await?;
+    db.store.name_cluster().await?;
+    let token_floor = db.restore.highest_token();
+    db.restore.check_counter(&db.store.counter().await?, token_floor, registrar.register_after_restore()).await?;
+    let registered_at = *registered_at.get_or_insert_with(BootInstant::now);
+    if !db.restore.is_behind() {
+        let jobs = parts.jobs.current();
+        registrar.register(&jobs, &jobs, registered_at).await?;
+    }
+    parts.request_poller().apply_drains(db.store.drains().await?);
+    let heartbeat = parts.heartbeat.beat().await?;
+    Ok((!db.restore.is_behind()).then_some(Connected { heartbeat, registered_at }))
+}
+
+/// Keeps systemd from interrupting a migration, which would have to start again. The migration has its own timeout.
+async fn report_migration(systemd: &SystemdNotifier) -> Infallible {
+    loop {
+        sleep(EXTENSION_INTERVAL).await;
+        systemd.status("Migrating the database schema");
+        systemd.extend_timeout(EXTENSION);
+        systemd.feed_watchdog();
+    }
+}
+
+/// Dispatches the triggers that became due during startup, or that the previous version deferred.
+pub(super) fn begin_scheduling(
+    parts: &Components,
+    connected: Connected,
+    inherited: Option<(SchedulingState, usize)>,
+) -> Start {
+    let Connected { heartbeat, registered_at } = connected;
+    if let Some((state, runs)) = inherited {
+        // The previous version's triggers may still be unclaimed, just as another daemon's.
+        return Start {
+            schedule_from: state.resume(parts, runs),
+            heartbeat: HeartbeatReply { is_only_daemon: false, ..heartbeat },
+        };
+    }
+    let jobs = parts.jobs.current();
+    events::daemon_started(env!("CARGO_PKG_VERSION"), jobs.len(), &parts.ctx.options.database, &jobs.digest);
+    let (due, schedule_from) = parts.scheduler.due_during_startup(registered_at);
+    parts.dispatcher.dispatch(due);
+    parts.jobs.start_history(schedule_from);
+    parts.ctx.wakeups.catch_up.request_all(jobs.enabled_names());
+    Start { schedule_from, heartbeat }
+}

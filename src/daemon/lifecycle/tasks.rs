@@ -1,0 +1,122 @@
+//! Runs the daemon's long-running tasks until it stops or upgrades.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout_at};
+
+use super::components::Components;
+use super::handover::PreparedUpgrade;
+use super::shutdown::{ControlMessage, Shutdown};
+use super::startup::Start;
+use super::upgrade;
+use crate::daemon::jobs::JobSet;
+use crate::daemon::maintenance::{
+    CatchUp, OfflineRecorder, Recovery, alert_overdue_jobs, index_history, prune_history,
+};
+use crate::daemon::membership::HeartbeatReply;
+use crate::daemon::monitoring::send_health_pings;
+use crate::events;
+use crate::run::Alarm;
+
+/// How long shutdown waits for a heartbeat in progress, which may never be answered.
+const LAST_HEARTBEAT: Duration = Duration::from_secs(2);
+
+/// How a daemon ended without an error.
+#[derive(Debug)]
+pub enum DaemonExit {
+    /// It has shut down.
+    Stopped,
+    /// It is ready for an in-place upgrade; call [`PreparedUpgrade::exec`].
+    Departs(Box<PreparedUpgrade>),
+}
+
+pub(super) enum Exit {
+    Drained { exit_by: Instant },
+    Upgrade(Box<PreparedUpgrade>),
+}
+
+pub(super) async fn run(
+    parts: &Components,
+    start: Start,
+    shutdown: &mut Shutdown<'_>,
+    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+) -> Exit {
+    // Spawned, because shutdown must wait for it: it may have a claim in flight.
+    parts.ctx.tasks.spawn(parts.waiting.clone().run());
+    let schedule = async {
+        let dispatch = |due| parts.dispatcher.dispatch(due);
+        parts.scheduler.run(start.schedule_from, Alarm::new(), || parts.status.on_tick(), dispatch).await;
+        pending::<Infallible>().await
+    };
+    tokio::select! {
+        exit = handle_control_messages(parts, shutdown) => exit,
+        never = schedule => match never {},
+        never = run_background_tasks(parts, start.heartbeat, reloads) => match never {},
+    }
+}
+
+async fn handle_control_messages(parts: &Components, shutdown: &mut Shutdown<'_>) -> Exit {
+    let signal = loop {
+        match shutdown.next_message().await {
+            ControlMessage::State => parts.status.log_state(),
+            ControlMessage::Stop(signal) => break signal,
+            ControlMessage::Upgrade => tokio::select! {
+                biased;
+                signal = shutdown.next_stop_signal() => {
+                    upgrade::abort(parts);
+                    events::daemon_upgrade_refused("the daemon is shutting down");
+                    break signal;
+                }
+                prepared = upgrade::prepare(parts) => match prepared {
+                    Ok(prepared) => {
+                        parts.status.systemd.reloading();
+                        return Exit::Upgrade(Box::new(prepared));
+                    }
+                    Err(reason) => {
+                        events::daemon_upgrade_refused(&reason);
+                        upgrade::abort(parts);
+                    }
+                },
+            },
+        }
+    };
+    shutdown.begin(signal);
+    let exit_by = shutdown.drain().await;
+    timeout_at(exit_by.min(Instant::now() + LAST_HEARTBEAT), parts.heartbeat.until_idle()).await.ok();
+    Exit::Drained { exit_by }
+}
+
+/// These tasks continue during a drain, and end when the future is dropped.
+async fn run_background_tasks(
+    parts: &Components,
+    first_heartbeat: HeartbeatReply,
+    reloads: &mut mpsc::Receiver<Arc<JobSet>>,
+) -> Infallible {
+    let Components { ctx, db, jobs, registrar, membership, runner, status, .. } = parts;
+    let (zones, turns, offline_runs, notifier) =
+        (&registrar.zones, &parts.claimer.turns, &runner.alone, &runner.notices);
+    let (requests, (manual_sender, manual_requests)) = (parts.request_poller(), watch::channel(Vec::new()));
+    let recovery = Recovery { ctx, db, jobs, notifier };
+    let catch_up = CatchUp { ctx, db, jobs, zones, membership, turns, offline_runs, notifier };
+    let offline_recorder = OfflineRecorder { db, jobs, runner };
+    tokio::join!(
+        parts.heartbeat.run(&status.watchdogs.heartbeat),
+        recovery.run(),
+        catch_up.run(first_heartbeat),
+        offline_recorder.run(),
+        requests.run(manual_sender),
+        parts.manual.run(manual_requests),
+        alert_overdue_jobs(ctx, db, jobs, notifier),
+        send_health_pings(ctx, status),
+        prune_history(ctx, db, jobs, membership),
+        zones.poll(),
+        index_history(ctx, db),
+        registrar.apply_reloads(reloads, || status.systemd.ready()),
+        db.health.log_reminders(),
+    );
+    pending().await
+}

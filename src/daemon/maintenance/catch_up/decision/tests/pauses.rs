@@ -1,0 +1,110 @@
+//! What pauses and blackouts took.
+
+use super::*;
+
+#[test]
+fn triggers_during_a_pause_are_recorded_as_paused_and_never_run() {
+    let job = job(HOURLY, DAY);
+    let pauses = vec![Pause { from: clock("01:30:00"), until: Some(clock("05:30:00")) }];
+    let progress = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00"]) };
+    let plan = decided(&job, &progress, clock("05:40:00")).expect("there are gaps");
+    assert!(plan.late.is_empty());
+    let paused = (RangeKind::Paused, clock("02:00:00"), clock("05:00:00"), 4, MissedReason::Paused);
+    assert_eq!(only_range(&plan), paused);
+    // What is missing after it is caught up as ever.
+    let plan = decided(&job, &progress, clock("08:10:00")).expect("there are gaps");
+    assert_eq!(late(&plan), [clock("08:00:00")]);
+    let kinds: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.count)).collect();
+    assert_eq!(kinds, [(RangeKind::Paused, 4), (RangeKind::Missed, 2)]);
+}
+
+#[test]
+fn each_of_two_pauses_is_a_row_of_its_own() {
+    let job = job(HOURLY, DAY);
+    let pause = |from, until| Pause { from: clock(from), until: Some(clock(until)) };
+    let pauses = vec![pause("01:30:00", "02:30:00"), pause("03:30:00", "05:30:00")];
+    let progress = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00", "03:00:00"]) };
+    let plan = decided(&job, &progress, clock("05:45:00")).expect("there is something");
+    let paused = |from, to, count| (RangeKind::Paused, clock(from), clock(to), count);
+    let found: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.from, range.to, range.count)).collect();
+    assert_eq!(found, [paused("02:00:00", "02:00:00", 1), paused("04:00:00", "05:00:00", 2)]);
+    assert!(plan.late.is_empty());
+}
+
+#[test]
+fn an_ended_pause_is_recorded_while_another_continues() {
+    let job = job(HOURLY, DAY);
+    let over = Pause { from: clock("01:30:00"), until: Some(clock("02:30:00")) };
+    let pauses = vec![over, Pause { from: clock("03:30:00"), until: None }];
+    let progress = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00"]) };
+    let plan = decided(&job, &progress, clock("05:45:00")).expect("there is something");
+    let found: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.from, range.reason)).collect();
+    let missed = (RangeKind::Missed, clock("03:00:00"), MissedReason::Paused);
+    assert_eq!(found, [(RangeKind::Paused, clock("02:00:00"), MissedReason::Paused), missed]);
+    assert!(plan.late.is_empty() && plan.through <= clock("03:30:00"), "{plan:?}");
+}
+
+#[test]
+fn only_the_triggers_before_an_open_pause_are_recorded() {
+    let job = job(HOURLY, DAY);
+    for until in [None, Some(clock("09:00:00"))] {
+        let pauses = vec![Pause { from: clock("03:10:00"), until }];
+        let progress = JobProgress { pauses, ..progress(clock("01:30:00"), &[]) };
+        let plan = decided(&job, &progress, clock("06:10:00")).expect("there are gaps");
+        assert_eq!((plan.through, plan.late.len()), (clock("03:10:00"), 0));
+        let missed = (RangeKind::Missed, clock("02:00:00"), clock("03:00:00"), 2, MissedReason::Paused);
+        assert_eq!(only_range(&plan), missed);
+    }
+}
+
+#[test]
+fn triggers_in_a_blackout_are_recorded_and_never_run() {
+    let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
+    let mut job = job(HOURLY, DAY);
+    job.schedule = job.schedule.without(vec![dark]).expect("it leaves some");
+    let progress = progress(clock("00:30:00"), &["01:00:00", "04:00:00"]);
+    let plan = decided(&job, &progress, clock("04:30:00")).expect("there is something");
+    assert!(plan.late.is_empty());
+    let left_out = (RangeKind::Blackout, clock("02:00:00"), clock("03:00:00"), 2, MissedReason::Blackout);
+    assert_eq!(only_range(&plan), left_out);
+}
+
+#[test]
+fn the_watermark_passes_an_ended_pause_without_triggers() {
+    let daily = job("0 0 23 * * *", DAY);
+    let pauses = vec![Pause { from: clock("01:00:00"), until: Some(clock("02:00:00")) }];
+    let progress = JobProgress { pauses, ..progress(clock("00:30:00"), &[]) };
+    let plan = decided(&daily, &progress, clock("02:10:00")).expect("the watermark passes it");
+    assert!(plan.ranges.is_empty() && plan.through > clock("02:00:00"));
+}
+
+#[test]
+fn a_blackout_in_a_pause_is_recorded_once_it_has_ended() {
+    let mut job = job(HOURLY, DAY);
+    let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
+    job.schedule = job.schedule.without(vec![dark]).expect("it leaves some");
+    let pauses = vec![Pause { from: clock("00:40:00"), until: Some(clock("05:30:00")) }];
+    let paused = JobProgress { pauses, ..progress(clock("00:30:00"), &[]) };
+    let plan = decided(&job, &paused, clock("06:10:00")).expect("there is something");
+    let found: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.count)).collect();
+    assert_eq!(found, [(RangeKind::Blackout, 2), (RangeKind::Paused, 3)], "01, 04 and 05 in the pause");
+    assert_eq!(late(&plan), [clock("06:00:00")]);
+    let dark_now = progress(clock("00:30:00"), &["01:00:00"]);
+    assert!(decided(&job, &dark_now, clock("03:10:00")).is_none());
+}
+
+#[test]
+fn a_pause_that_ends_in_an_open_blackout_is_recorded_once_with_it() {
+    let mut job = job(HOURLY, DAY);
+    let dark = [("02:00:00", "03:30:00"), ("05:00:00", "09:00:00")];
+    let dark = dark.map(|(from, until)| Blackout::between(clock(from), clock(until)));
+    job.schedule = job.schedule.without(dark.into()).expect("they leave some");
+    let pauses = vec![Pause { from: clock("01:30:00"), until: Some(clock("06:30:00")) }];
+    let before = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00"]) };
+    let early = decided(&job, &before, clock("07:10:00"));
+    assert!(early.is_none(), "{early:?}");
+    let plan = decided(&job, &before, clock("09:10:00")).expect("all is over");
+    let found: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.count)).collect();
+    assert_eq!(found, [(RangeKind::Blackout, 6), (RangeKind::Paused, 1)], "02, 03, 05 to 08; 04 in the pause");
+    assert_eq!(late(&plan), [clock("09:00:00")]);
+}

@@ -1,0 +1,226 @@
+//! Scans jobs for triggers without a run: on request, and all jobs about every ten minutes.
+
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+
+use super::decision::{Bounds, ScanKind, decide};
+use crate::clock::BootInstant;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::dispatch::ClaimTurns;
+use crate::daemon::host::Host;
+use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
+use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
+use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
+use crate::events;
+use crate::job::{self, Job, JobName, Overlap, RunOn};
+use crate::run::{NotificationEvent, Notifier, OfflineRuns};
+use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange, WaitingRun};
+use crate::trigger::MissedReason;
+
+/// Full scans are needed because requests are kept in memory only, by a host that may be gone.
+pub(crate) const MAX_FULL_SCAN_INTERVAL: Duration = Duration::from_secs(750);
+
+/// The delay after a full scan that could not finish some jobs.
+const FULL_SCAN_RETRY: Duration = Duration::from_secs(60);
+
+const JOBS_PER_QUERY: usize = 100;
+
+/// How long a scan waits, so that a trigger that was just abandoned is past [`MAX_DISPATCH_DELAY`] by a whole second.
+/// One scan then covers a whole outage, which yields at most one late run of a job.
+const SETTLE_TIME: Duration = Duration::from_secs(6);
+
+pub(crate) struct CatchUp<'a> {
+    pub ctx: &'a Context,
+    pub db: &'a Database,
+    pub jobs: &'a JobRegistry,
+    pub zones: &'a ZoneRules,
+    pub membership: &'a Membership,
+    pub turns: &'a ClaimTurns,
+    pub offline_runs: &'a OfflineRuns,
+    pub notifier: &'a Notifier,
+}
+
+impl CatchUp<'_> {
+    /// Scans until dropped. If it is dropped, a plan may have been applied without its events.
+    pub(crate) async fn run(&self, first_heartbeat: HeartbeatReply) {
+        let Self { ctx, db, .. } = *self;
+        let all_jobs = || self.jobs.current().enabled_names().cloned().collect();
+        let full_scan_interval = || MAX_FULL_SCAN_INTERVAL.mul_f64(0.6 + fastrand::f64() * 0.4);
+        // No other daemon can have a claim in flight, so there is no need to wait. Startup also requests a normal scan.
+        if first_heartbeat.is_only_daemon && db.restore.may_claim() {
+            let _work = ctx.handover.begin_work().await;
+            self.scan(&all_jobs(), ScanKind::Startup(first_heartbeat.database_time - MAX_DISPATCH_DELAY)).await;
+        }
+        let mut full_scan_at = BootInstant::now() + full_scan_interval();
+        loop {
+            let requested = tokio::select! {
+                biased;
+                () = full_scan_at.reached() => None,
+                jobs = ctx.wakeups.catch_up.begin_scan() => Some(jobs),
+            };
+            db.restore.until_may_claim().await;
+            db.health.until_reachable().await;
+            tokio::time::sleep(SETTLE_TIME).await;
+            let _work = ctx.handover.begin_work().await;
+            if let Some(jobs) = requested {
+                ctx.wakeups.catch_up.end_scan(&self.scan(&jobs, ScanKind::Requested).await);
+            } else {
+                // Unfinished jobs are not requested, because a requested scan assumes that a trigger was abandoned.
+                let is_complete = self.scan(&all_jobs(), ScanKind::Periodic).await.is_empty();
+                full_scan_at = BootInstant::now() + if is_complete { full_scan_interval() } else { FULL_SCAN_RETRY };
+            }
+        }
+    }
+
+    /// Returns the jobs that need another scan.
+    async fn scan(&self, names: &BTreeSet<JobName>, kind: ScanKind) -> BTreeSet<JobName> {
+        while self.ctx.clock.is_untrusted() || !self.db.restore.may_claim() {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        let (registered, peers) = (self.jobs.registered(), self.membership.eligible_peers());
+        // A host that cannot run a job leaves its triggers to one that can, if there is one.
+        let is_responsible = |job: &&Arc<Job>| {
+            self.ctx.host.accounts_for(job)
+                && (job.placement.run_on == RunOn::Every
+                    || self.membership.may_take(job)
+                    || !peers.iter().any(|peer| peer.host.may_run(job)))
+        };
+        let jobs = names.iter().filter_map(|name| registered.enabled(name)).filter(is_responsible);
+        // An offline run looks like a gap until it is recorded.
+        let (mut retry, jobs): (Vec<_>, Vec<_>) = jobs.partition(|job| self.offline_runs.concerns(&job.name));
+        for batch in jobs.chunks(JOBS_PER_QUERY) {
+            retry.extend(self.db.health.on_error(self.scan_batch(batch, kind).await).unwrap_or_else(|| batch.to_vec()));
+        }
+        retry.into_iter().map(|job| job.name.clone()).collect()
+    }
+
+    async fn scan_batch<'j>(&self, jobs: &[&'j Arc<Job>], kind: ScanKind) -> Result<Vec<&'j Arc<Job>>, StoreError> {
+        let query = |job: &&Arc<Job>| ProgressQuery { job: job.name.clone(), target: self.ctx.host.target(job) };
+        let progress = self.db.store.progress(&jobs.iter().map(query).collect::<Vec<_>>()).await?;
+        // After lost commits, triggers that ran would be recorded as missed.
+        if !self.db.restore.confirm_intact(None).await? {
+            return Ok(jobs.to_vec());
+        }
+        let job_of = |progress: &JobProgress| jobs.iter().copied().find(|job| job.name == progress.job);
+        // Most jobs need no plan. One blocking task finds the others, and a panic in one job does not affect the rest.
+        let planners: Vec<_> =
+            progress.into_iter().filter_map(|it| Some((self.planner(job_of(&it)?, kind), it))).collect();
+        let with_plan = spawn_blocking(move || {
+            let has_plan = |(plan, progress): &(_, JobProgress)| {
+                catch_unwind(AssertUnwindSafe(|| Planner::plan(plan, progress).is_some())).unwrap_or(false)
+            };
+            planners.into_iter().filter(has_plan).map(|(_, progress)| progress).collect::<Vec<_>>()
+        });
+        let (mut retry, mut failure, mut waiting) = (Vec::new(), None, None);
+        for progress in with_plan.await.unwrap_or_default() {
+            let Some(job) = job_of(&progress) else { continue };
+            match self.catch_up(job, progress, kind, &mut waiting).await {
+                Ok(true) => {}
+                Ok(false) => retry.push(job),
+                // One error may concern only its job; a second one points to the database.
+                Err(error) if failure.is_none() => failure = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+        failure.map_or(Ok(retry), Err).inspect(|_| self.db.health.record_success())
+    }
+
+    fn planner(&self, job: &Arc<Job>, kind: ScanKind) -> Planner {
+        // A fleet-wide job that no host can take is a failure; a per-host job on a drained host is not.
+        let drained = if job.placement.run_on == RunOn::Every { MissedReason::Drained } else { MissedReason::NoHost };
+        let bounds =
+            Bounds::of(job, self.ctx.clock.now(), kind).cannot_run(self.membership.is_drained().then_some(drained));
+        Planner { job: job.clone(), history: self.jobs.history(&job.name), host: self.ctx.host.clone(), bounds }
+    }
+
+    /// Plans and applies one job's catch-up. Returns false if the job needs another scan, for example because one of its
+    /// triggers was claimed meanwhile.
+    async fn catch_up(
+        &self,
+        job: &Arc<Job>,
+        progress: JobProgress,
+        kind: ScanKind,
+        waiting: &mut Option<Vec<WaitingRun>>,
+    ) -> Result<bool, StoreError> {
+        // Planned again, because the wait of a late run counts from now.
+        let planner = self.planner(job, kind);
+        // A panic was logged by the hook, and the next scan tries again.
+        let Ok(Some(mut plan)) = spawn_blocking(move || planner.plan(&progress)).await else { return Ok(true) };
+        if self.may_still_start(job, &plan) || !self.zones.has_final_triggers(job, plan.through).await {
+            return Ok(false);
+        }
+        self.limit_to_one_late_run(job, &mut plan, waiting).await?;
+        if !self.db.store.catch_up(&plan).await? {
+            return Ok(false);
+        }
+        for &TriggerRange { kind, from, to, count, reason } in &plan.ranges {
+            let log = if kind == RangeKind::Missed { events::triggers_missed } else { events::triggers_left_out };
+            log(&plan.job, from, to, count, reason);
+            if kind == RangeKind::Missed && reason.is_failure() {
+                self.notifier.take_found(job, &plan.target, NotificationEvent::Missed { from, to, count, reason });
+            }
+        }
+        if !plan.late.is_empty() {
+            self.ctx.wakeups.waiting_runs.notify_one();
+        }
+        Ok(true)
+    }
+
+    /// Whether a trigger that the plan gives up for good may be waiting for a slot on some host, which no query shows.
+    fn may_still_start(&self, job: &Job, plan: &CatchUpPlan) -> bool {
+        let is_final = |range: &&TriggerRange| matches!(range.reason, MissedReason::NoCatchUp | MissedReason::Edited);
+        let Some(newest) = plan.ranges.iter().filter(is_final).map(|range| range.to).max() else { return false };
+        let due = newest + job.start_delay;
+        let may_hold_it =
+            |peer: &Peer| peer.instance != self.ctx.instance && peer.started_at <= due && peer.host.may_run(job);
+        self.ctx.clock.now() < due + job.start_deadline + MAX_DISPATCH_DELAY
+            && (self.turns.is_taken(&job.name)
+                || job.placement.run_on == RunOn::One && self.membership.eligible_peers().iter().any(may_hold_it))
+    }
+
+    /// A job with `overlap = "skip"` gets no second late run while one is waiting, or they would run back to back.
+    /// `waiting` caches the list of waiting runs for the batch.
+    async fn limit_to_one_late_run(
+        &self,
+        job: &Job,
+        plan: &mut CatchUpPlan,
+        waiting: &mut Option<Vec<WaitingRun>>,
+    ) -> Result<(), StoreError> {
+        if job.overlap != Overlap::Skip || job.catch_up != job::CatchUp::Latest || plan.late.is_empty() {
+            return Ok(());
+        }
+        let waiting = match waiting {
+            Some(waiting) => waiting,
+            None => waiting.insert(self.db.store.waiting(&self.ctx.host.name).await?),
+        };
+        // A further attempt of an earlier trigger does not stand in for a later trigger.
+        if waiting
+            .iter()
+            .any(|run| run.trigger.job == job.name && run.trigger.target == plan.target && run.attempt == 1)
+        {
+            let (kind, reason) = (RangeKind::Missed, MissedReason::Superseded);
+            let superseded = |at| TriggerRange { kind, from: at, to: at, count: 1, reason };
+            plan.ranges.extend(plan.late.drain(..).map(|late| superseded(late.scheduled_at)));
+        }
+        Ok(())
+    }
+}
+
+/// The inputs of [`decide`], owned so that it can run on a blocking thread: counting an irregular schedule is slow.
+struct Planner {
+    job: Arc<Job>,
+    history: DefinitionHistory,
+    host: Host,
+    bounds: Bounds,
+}
+
+impl Planner {
+    fn plan(&self, progress: &JobProgress) -> Option<CatchUpPlan> {
+        decide(&self.job, &self.history, &self.host, progress, self.bounds)
+    }
+}

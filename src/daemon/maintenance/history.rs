@@ -1,0 +1,51 @@
+//! Prunes and indexes the run history.
+
+use std::time::Duration;
+
+use super::catch_up::MAX_FULL_SCAN_INTERVAL;
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::JobRegistry;
+use crate::daemon::membership::Membership;
+use crate::store::Retention;
+
+const INTERVAL: Duration = Duration::from_secs(600);
+
+/// The interval after a step that left work to do, or deleted at least [`LARGE_STEP`] runs.
+const BUSY_INTERVAL: Duration = Duration::from_secs(1);
+const LARGE_STEP: u64 = 1_000;
+
+/// Prunes the history in small steps while this daemon is the leader. Cancel safe.
+pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegistry, membership: &Membership) {
+    let (mut resume_after, mut interval) = (None, INTERVAL);
+    loop {
+        tokio::time::sleep(std::mem::replace(&mut interval, INTERVAL).mul_f64(0.75 + fastrand::f64() / 2.0)).await;
+        let _work = ctx.handover.begin_work().await;
+        let (after, jobs) = (resume_after.take(), jobs.current());
+        if !membership.is_leader() || db.restore.is_behind() {
+            continue;
+        }
+        // Runs are kept while their trigger can still be claimed, and until the next full catch-up scan has seen them.
+        // A clock step delays that scan by the longest TTL.
+        let horizon = jobs.max_trigger_age() + MAX_FULL_SCAN_INTERVAL + jobs.longest_ttl(Duration::from_secs(60));
+        let retention = Retention { keep: ctx.options.keep, keep_runs: ctx.options.keep_runs, horizon, after };
+        if let Some(pruned) = db.health.on_error(db.store.prune(&retention).await) {
+            if pruned.runs >= LARGE_STEP || pruned.next.is_some() {
+                interval = BUSY_INTERVAL;
+            }
+            resume_after = pruned.next;
+        }
+    }
+}
+
+/// Creates the history's indexes. Startup does not wait for this, because it takes minutes on a large history. Cancel safe.
+pub(crate) async fn index_history(ctx: &Context, db: &Database) {
+    while ctx.options.migrate {
+        match db.store.index_history().await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(error) => tracing::debug!("Cannot index the run history and will retry: {error}"),
+        }
+        tokio::time::sleep(INTERVAL.mul_f64(0.5 + fastrand::f64() / 2.0)).await;
+    }
+}

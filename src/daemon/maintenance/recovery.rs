@@ -1,0 +1,81 @@
+//! Ends runs that no host will end: those whose lock has expired with their host, and those that have waited too long.
+
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::JobRegistry;
+use crate::events::{self, AfterLoss, Evicted, RunLabel};
+use crate::job::OnCrash;
+use crate::run::{NotificationEvent, Notifier};
+use crate::store::{LostRun, OverdueRun};
+use crate::trigger::{RunState, SkipReason, Trigger};
+
+pub(crate) struct Recovery<'a> {
+    pub ctx: &'a Context,
+    pub db: &'a Database,
+    pub jobs: &'a JobRegistry,
+    pub notifier: &'a Notifier,
+}
+
+impl Recovery<'_> {
+    /// Recovers runs whenever it is woken. If it is dropped, a run may be recovered in the database but not logged.
+    pub(crate) async fn run(&self) {
+        let Self { ctx, db, .. } = *self;
+        loop {
+            let stuck = async {
+                ctx.wakeups.stuck_runs.notified().await;
+                tokio::time::sleep(ctx.options.heartbeat.mul_f64(fastrand::f64() / 4.0)).await;
+            };
+            tokio::select! {
+                () = stuck => {}
+                () = ctx.wakeups.expired_run.notified() => {}
+            }
+            db.health.until_reachable().await;
+            let _work = ctx.handover.begin_work().await;
+            // Outages are recorded first, because that extends the deadlines of the runs that waited through them.
+            if db.deadlines_are_reliable()
+                && db.health.on_error(db.record_outages().await).is_some()
+                && let Some(recovered) = db.health.observe(db.store.recover(ctx.clock.expected()).await)
+            {
+                recovered.lost.iter().for_each(|lost| self.report_lost(lost));
+                recovered.overdue.iter().for_each(|overdue| self.report_overdue(overdue));
+            }
+        }
+    }
+
+    fn report_lost(&self, lost: &LostRun) {
+        let LostRun { trigger, resource, reason, .. } = lost;
+        let label = RunLabel { trigger, run: lost.run, attempt: lost.attempt, lock: resource, token: Some(lost.token) };
+        let after = match (lost.rerun, self.jobs.current().enabled(&trigger.job).map(|job| job.on_crash)) {
+            (Some(run), _) => AfterLoss::Rerun(run),
+            (None, Some(OnCrash::Rerun { max })) => AfterLoss::NoRerunLeft { max },
+            (None, _) => AfterLoss::NotRerun,
+        };
+        if lost.is_forced {
+            events::lock_forced(label, lost.held, reason, Evicted::LostWithItsHost);
+        }
+        events::run_lost(label, &lost.host, Some(lost.held), reason, after);
+        match lost.rerun {
+            Some(_) => self.ctx.wakeups.waiting_runs.notify_one(),
+            None => self.notify(trigger, RunState::Lost, reason),
+        }
+    }
+
+    fn report_overdue(&self, overdue: &OverdueRun) {
+        let OverdueRun { trigger, resource, reason, .. } = overdue;
+        let label = RunLabel { trigger, run: overdue.run, attempt: overdue.attempt, lock: resource, token: None };
+        match overdue.state {
+            RunState::Skipped => events::run_skipped(label, SkipReason::WaitTimedOut),
+            _ => events::run_missed(label, reason),
+        }
+        if overdue.state == RunState::Missed {
+            self.notify(trigger, RunState::Missed, reason);
+        }
+    }
+
+    fn notify(&self, trigger: &Trigger, state: RunState, reason: &str) {
+        if let Some(job) = self.jobs.current().enabled(&trigger.job) {
+            let event = NotificationEvent::Ended { trigger: trigger.clone(), state, reason: Some(reason.to_owned()) };
+            self.notifier.take_found(job, &trigger.target, event);
+        }
+    }
+}

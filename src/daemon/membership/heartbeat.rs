@@ -1,0 +1,113 @@
+//! The host heartbeat: announces this daemon, reads the live hosts, samples the database clock and checks the token counter.
+//!
+//! It does not renew locks; [`crate::lease`] does that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use tokio::sync::Mutex;
+
+use super::peers::Membership;
+use super::warnings::FleetWarnings;
+use crate::clock::{LoopWatchdog, Trust};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::{JobRegistry, Registrar};
+use crate::daemon::slots::RunSlots;
+use crate::job::tzdata;
+use crate::store::{HostBeat, StoreError};
+use crate::{events, telemetry};
+
+/// How long a heartbeat may take: two calls of at most five seconds.
+const MAX_DURATION: Duration = Duration::from_secs(10);
+
+pub(crate) struct Heartbeat {
+    ctx: Arc<Context>,
+    db: Arc<Database>,
+    jobs: Arc<JobRegistry>,
+    registrar: Registrar,
+    membership: Arc<Membership>,
+    slots: Arc<RunSlots>,
+    /// Locked during each heartbeat.
+    warnings: Mutex<FleetWarnings>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HeartbeatReply {
+    pub database_time: DateTime<Utc>,
+    /// Whether no other daemon is alive. One that is shutting down counts, because its claims may be in flight.
+    pub is_only_daemon: bool,
+}
+
+impl Heartbeat {
+    pub(crate) fn new(registrar: Registrar, membership: Arc<Membership>, slots: Arc<RunSlots>) -> Self {
+        let Registrar { ctx, db, jobs, .. } = registrar.clone();
+        Self { ctx, db, jobs, registrar, membership, slots, warnings: Mutex::default() }
+    }
+
+    /// Sends heartbeats until dropped. Cancel safe.
+    pub(crate) async fn run(&self, watchdog: &LoopWatchdog) {
+        let (interval, mut dropped_lines) = (self.ctx.options.heartbeat, 0);
+        loop {
+            watchdog.expect_within(MAX_DURATION);
+            let is_normal = self.db.health.on_error(self.beat().await).is_some() && !self.db.restore.is_behind();
+            // Notice soon when the database is reachable again or has been repaired.
+            let delay = if is_normal { interval } else { (interval / 4).min(Duration::from_secs(2)) };
+            events::folded_failures();
+            let dropped = telemetry::dropped_lines();
+            if dropped > std::mem::replace(&mut dropped_lines, dropped) {
+                events::log_dropped(dropped);
+            }
+            watchdog.expect_within(delay);
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    /// Waits until no heartbeat is in progress. Shutdown does so, or a late one could mark a stopped host as alive.
+    pub(crate) async fn until_idle(&self) {
+        drop(self.warnings.lock().await);
+    }
+
+    pub(crate) async fn beat(&self) -> Result<HeartbeatReply, StoreError> {
+        let Self { ctx, db, membership, .. } = self;
+        let mut warnings = self.warnings.lock().await;
+        let (jobs, token_floor) = (self.jobs.current(), db.restore.highest_token());
+        let beat = HostBeat {
+            instance: ctx.instance,
+            name: ctx.host.name.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            labels: ctx.host.labels.iter().map(|label| label.as_str().to_owned()).collect(),
+            // Not the current digest, or other hosts would look for a difference before it is registered.
+            schedule_digest: self.jobs.registered_digest(),
+            clock_offset_ms: ctx.clock.offset().map(|offset| offset.num_milliseconds()),
+            draining: ctx.is_stopping(),
+            stale_after: ctx.options.heartbeat * 3,
+            highest_token: token_floor,
+        };
+        let fleet = match db.store.time_zones() {
+            Some(store) => {
+                store.beat_with_tzdata(&beat, Some(&tzdata::host_data().version_in_use().to_string())).await?
+            }
+            None => db.store.beat(&beat).await?,
+        };
+        db.health.record_success();
+        let longest_ttl = jobs.longest_ttl(ctx.options.heartbeat);
+        if let Trust::Stepped(step_ms) = ctx.clock.sample(fleet.sample, longest_ttl) {
+            events::clock_stepped(step_ms, longest_ttl);
+        }
+        db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
+        db.record_outages().await?;
+        if self.jobs.current().jobs().any(|job| job.runs_alone() && ctx.host.may_run(job)) {
+            self.jobs.set_pauses(db.store.paused_jobs().await?);
+        }
+        membership.set_live(&fleet.live);
+        warnings.check_clock_skew(ctx);
+        warnings.check_duplicate_name(ctx, &fleet.live);
+        warnings.check_placement(membership, &jobs);
+        warnings.check_definitions(&db.store, &fleet.live).await;
+        self.slots.log_if_freed();
+        let is_only_daemon = fleet.live.iter().all(|host| host.instance == ctx.instance);
+        Ok(HeartbeatReply { database_time: fleet.sample.at, is_only_daemon })
+    }
+}

@@ -1,0 +1,97 @@
+//! The cached lists of live daemons and drained hosts. They can be stale; the claim checks drains in the database.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+
+use crate::daemon::context::Context;
+use crate::daemon::host::Host;
+use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::job::Job;
+use crate::store::HostDrain;
+
+/// A live daemon.
+#[derive(Clone, Debug)]
+pub(crate) struct Peer {
+    pub instance: InstanceId,
+    pub host: Host,
+    /// By the database clock.
+    pub started_at: DateTime<Utc>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Membership {
+    ctx: Arc<Context>,
+    view: Mutex<View>,
+}
+
+#[derive(Debug, Default)]
+struct View {
+    live: Vec<Peer>,
+    all_have_this_version: bool,
+    drains: BTreeMap<HostName, HostDrain>,
+}
+
+impl Membership {
+    pub(crate) fn new(ctx: Arc<Context>) -> Self {
+        Self { ctx, view: Mutex::default() }
+    }
+
+    pub(crate) fn set_live(&self, hosts: &[HostRow]) {
+        let peer = |row: &HostRow| {
+            let host = Host { name: row.name.clone(), labels: row.labels.clone() };
+            Peer { instance: row.instance, host, started_at: row.started_at }
+        };
+        let mut view = self.view.lock();
+        view.all_have_this_version = hosts.iter().all(|row| row.version == env!("CARGO_PKG_VERSION"));
+        view.live = hosts.iter().filter(|row| !row.draining).map(peer).collect();
+    }
+
+    /// Replaces the drained hosts, and returns this host's previous drain.
+    pub(crate) fn set_drains(&self, drains: Vec<HostDrain>) -> Option<HostDrain> {
+        let drains = drains.into_iter().map(|drain| (drain.host.clone(), drain)).collect();
+        std::mem::replace(&mut self.view.lock().drains, drains).remove(&self.ctx.host.name)
+    }
+
+    /// Returns the daemons that are not shutting down, including those on drained hosts, and always this one.
+    pub(crate) fn live(&self) -> Vec<Peer> {
+        let Context { instance, host, clock, .. } = &*self.ctx;
+        let mut live = self.view.lock().live.clone();
+        if !live.iter().any(|peer| peer.instance == *instance) {
+            live.push(Peer { instance: *instance, host: host.clone(), started_at: clock.now() });
+        }
+        live
+    }
+
+    /// Returns the live daemons on hosts that are not drained.
+    pub(crate) fn eligible_peers(&self) -> Vec<Peer> {
+        let (mut peers, view) = (self.live(), self.view.lock());
+        peers.retain(|peer| !view.drains.contains_key(&peer.host.name));
+        peers
+    }
+
+    /// Whether this is the oldest live daemon, which does the work that only one needs to do. The oldest is chosen because
+    /// one that keeps restarting would never get to it. Two daemons can lead for a moment, so that must be harmless.
+    pub(crate) fn is_leader(&self) -> bool {
+        self.live().iter().map(|peer| peer.instance).min() == Some(self.ctx.instance)
+    }
+
+    /// A daemon of another version may not notify the others of waiting runs.
+    pub(crate) fn all_have_this_version(&self) -> bool {
+        self.view.lock().all_have_this_version
+    }
+
+    pub(crate) fn is_drained(&self) -> bool {
+        self.view.lock().drains.contains_key(&self.ctx.host.name)
+    }
+
+    pub(super) fn drained_hosts(&self) -> String {
+        self.view.lock().drains.keys().map(HostName::as_str).collect::<Vec<_>>().join(", ")
+    }
+
+    pub(crate) fn may_take(&self, job: &Job) -> bool {
+        self.ctx.host.may_run(job) && !self.is_drained()
+    }
+}

@@ -1,0 +1,141 @@
+//! Run slots, which enforce `max_running_jobs`, and the count of this host's active runs.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+
+use crate::clock::BootInstant;
+use crate::events;
+use crate::job::{Job, JobName};
+
+/// How long slots must stay available before that is logged. A host at its limit fills up many times a minute.
+const FREE_FOR: Duration = Duration::from_secs(30);
+
+/// Permission to run one job. Dropping it frees the slot.
+pub(crate) type Slot = OwnedSemaphorePermit;
+
+#[derive(Debug)]
+pub(crate) struct RunSlots {
+    max: u32,
+    semaphore: Arc<Semaphore>,
+    /// Set from the `host.full` event until slots are available again.
+    saturation: Mutex<Option<Saturation>>,
+    queued_triggers: AtomicUsize,
+    /// The number of runs of each job. It can exceed `max` after an upgrade that lowered the limit.
+    active: watch::Sender<HashMap<JobName, usize>>,
+    longest_kill_grace: Mutex<Duration>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Saturation {
+    since: BootInstant,
+    last: BootInstant,
+}
+
+impl RunSlots {
+    pub(crate) fn new(max: u32) -> Self {
+        Self {
+            max,
+            semaphore: Arc::new(Semaphore::new(max.max(1) as usize)),
+            saturation: Mutex::default(),
+            queued_triggers: AtomicUsize::new(0),
+            active: watch::Sender::default(),
+            longest_kill_grace: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn try_acquire(&self) -> Option<Slot> {
+        self.semaphore.clone().try_acquire_owned().ok()
+    }
+
+    /// Waits for a slot for a trigger. Slots are granted in request order. Cancel safe.
+    pub(crate) async fn acquire(&self) -> Slot {
+        if let Some(slot) = self.try_acquire() {
+            return slot;
+        }
+        let slot = self.enqueue();
+        self.queued_triggers.fetch_add(1, Ordering::Relaxed);
+        let _queued = QueuedTrigger(self);
+        slot.await
+    }
+
+    /// Records that the host is full, and returns a future that queues for a slot once it is polled.
+    pub(crate) fn enqueue(&self) -> impl Future<Output = Slot> + Send + use<> {
+        let now = BootInstant::now();
+        let mut saturation = self.saturation.lock();
+        let since = saturation.map(|saturation| saturation.since);
+        *saturation = Some(Saturation { since: since.unwrap_or(now), last: now });
+        drop(saturation);
+        if since.is_none() {
+            events::host_filled(self.max);
+        }
+        let semaphore = self.semaphore.clone();
+        async { semaphore.acquire_owned().await.expect("the semaphore is never closed") }
+    }
+
+    /// Logs the end of a saturated period, if it has ended. Called at each host heartbeat.
+    pub(crate) fn log_if_freed(&self) {
+        let has_free_slot = self.semaphore.available_permits() > 0;
+        let is_over = |saturation: &mut Saturation| BootInstant::now().since(saturation.last) >= FREE_FOR;
+        let ended = self.saturation.lock().take_if(|saturation| has_free_slot && is_over(saturation));
+        if let Some(Saturation { since, last }) = ended {
+            events::host_freed(last.since(since));
+        }
+    }
+
+    /// Returns the number of slots in use, including those of claims in progress.
+    pub(crate) fn in_use(&self) -> usize {
+        (self.max.max(1) as usize).saturating_sub(self.semaphore.available_permits())
+    }
+
+    pub(crate) fn queued_triggers(&self) -> usize {
+        self.queued_triggers.load(Ordering::Relaxed)
+    }
+
+    /// Counts a run as active until the guard is dropped.
+    pub(crate) fn track<'a>(&'a self, job: &'a Job) -> ActiveRun<'a> {
+        let mut longest = self.longest_kill_grace.lock();
+        *longest = job.timing.kill_grace().max(*longest);
+        self.active.send_modify(|active| *active.entry(job.name.clone()).or_default() += 1);
+        ActiveRun { slots: self, job: &job.name }
+    }
+
+    /// Waits until a run of the job is active. Cancel safe.
+    pub(crate) async fn until_active(&self, job: &JobName) {
+        self.active.subscribe().wait_for(|active| active.contains_key(job)).await.map(drop).ok();
+    }
+
+    /// Returns the longest `kill_grace` of any run so far, which bounds how long a shutdown takes.
+    pub(crate) fn longest_kill_grace(&self) -> Duration {
+        *self.longest_kill_grace.lock()
+    }
+}
+
+struct QueuedTrigger<'a>(&'a RunSlots);
+
+impl Drop for QueuedTrigger<'_> {
+    fn drop(&mut self) {
+        self.0.queued_triggers.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+pub(crate) struct ActiveRun<'a> {
+    slots: &'a RunSlots,
+    job: &'a JobName,
+}
+
+impl Drop for ActiveRun<'_> {
+    fn drop(&mut self) {
+        self.slots.active.send_modify(|active| match active.get_mut(self.job) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(active.remove(self.job)),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests;

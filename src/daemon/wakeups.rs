@@ -1,0 +1,70 @@
+//! Signals that wake background tasks. They are created first, so that senders need no handle to the tasks.
+
+use std::collections::BTreeSet;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::job::JobName;
+
+#[derive(Debug, Default)]
+pub(crate) struct Wakeups {
+    pub catch_up: CatchUpRequests,
+    /// A run that waits in the database may be able to start.
+    pub waiting_runs: Notify,
+    /// This host saw a waiting run whose deadline has passed, so recovery should run at once.
+    pub expired_run: Notify,
+    /// The database has runs that need recovery. Every host sees this, so recovery runs after a random delay.
+    pub stuck_runs: Notify,
+}
+
+/// The jobs that need a catch-up scan because one of their triggers may have no run.
+#[derive(Debug, Default)]
+pub(crate) struct CatchUpRequests {
+    jobs: Mutex<Requested>,
+    added: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Requested {
+    pending: BTreeSet<JobName>,
+    /// Kept until the scan ends, so that an upgrade can hand them over.
+    scanning: BTreeSet<JobName>,
+}
+
+impl CatchUpRequests {
+    pub(crate) fn request(&self, job: &JobName) {
+        self.request_all([job]);
+    }
+
+    pub(crate) fn request_all<'a>(&self, jobs: impl IntoIterator<Item = &'a JobName>) {
+        self.jobs.lock().pending.extend(jobs.into_iter().cloned());
+        self.added.notify_one();
+    }
+
+    /// Returns the jobs whose scan is pending or in progress.
+    pub(crate) fn outstanding(&self) -> Vec<JobName> {
+        let jobs = self.jobs.lock();
+        jobs.pending.union(&jobs.scanning).cloned().collect()
+    }
+
+    /// Waits for requests and returns their jobs. Cancel safe.
+    pub(crate) async fn begin_scan(&self) -> BTreeSet<JobName> {
+        loop {
+            {
+                let mut jobs = self.jobs.lock();
+                let pending = std::mem::take(&mut jobs.pending);
+                if !pending.is_empty() {
+                    jobs.scanning.extend(pending.iter().cloned());
+                    return pending;
+                }
+            }
+            self.added.notified().await;
+        }
+    }
+
+    pub(crate) fn end_scan(&self, retry: &BTreeSet<JobName>) {
+        self.jobs.lock().scanning.clear();
+        self.request_all(retry);
+    }
+}
