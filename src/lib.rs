@@ -19,6 +19,7 @@ pub mod cli;
 pub mod clock;
 pub mod config;
 pub mod contention;
+mod crontab;
 pub mod daemon;
 pub mod events;
 pub mod fleet;

@@ -12,8 +12,6 @@ use crate::operator::{Because, Refusal};
 use crate::store::{SchemaError, StoreError};
 use crate::telemetry;
 
-pub(super) use super::output::print_stderr as tell;
-
 /// The error message and exit code of a failed command.
 #[derive(Debug)]
 pub struct Failure {

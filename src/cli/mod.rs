@@ -1,6 +1,6 @@
 //! The command line interface: parses arguments, calls the lower layers and prints the results.
 //!
-//! Each subcommand is a module in `commands`, except `import`. The other modules are shared by the commands. Results go
+//! Each subcommand is a module in `commands`. The other modules are shared by the commands. Results go
 //! to standard output and diagnostics to standard error. A command that fails returns a [`Failure`], which determines
 //! the exit code.
 //!
@@ -13,7 +13,6 @@ mod database;
 mod failure;
 mod foreground;
 mod help;
-mod import;
 mod lookup;
 mod output;
 mod process;
@@ -24,14 +23,13 @@ use std::process::ExitCode;
 
 use clap::FromArgMatches;
 
+pub use commands::import::import;
 pub use failure::Failure;
-pub use import::import;
 
 use self::commands::Arguments;
 use self::database::Database;
 use self::failure::internal_error;
 use self::output::{print, print_json, print_notice};
-use crate::job::instant;
 use crate::operator::when;
 
 /// Parses the process's arguments, runs the selected command and returns its exit code.

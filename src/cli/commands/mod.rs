@@ -13,6 +13,7 @@ mod demo;
 mod doctor;
 mod env;
 mod hosts;
+pub(super) mod import;
 mod lock;
 mod locks;
 mod logs;
@@ -33,7 +34,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::cli::{Failure, import};
+use crate::cli::Failure;
 
 const EXAMPLES: &str = "\
 Examples:

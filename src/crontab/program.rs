@@ -1,12 +1,13 @@
-//! Which program a shell line is about: what prepares, wraps or interprets it is looked through.
+//! Finds the main program of a shell command line, skipping setup commands, wrappers and interpreters.
 
-use super::words;
+use super::shell_words;
 
-/// A program that runs another: how many words stand between its options and that one, and which of
-/// its options take a word of their own.
+/// A program that runs another command, such as `nice` or `sudo`.
 struct Wrapper {
     names: &'static [&'static str],
+    /// The number of operands before the wrapped command.
     operands: usize,
+    /// The options that take a separate argument.
     with_value: &'static [&'static str],
 }
 
@@ -29,14 +30,14 @@ const WRAPPERS: [Wrapper; 12] = [
     Wrapper { names: &["systemd-cat", "systemd-inhibit"], operands: 0, with_value: &["-t", "-p"] },
 ];
 
-/// Wrappers that take a line for the shell behind `-c`.
-const LINE_TAKING: [&str; 3] = ["flock", "su", "runuser"];
+/// Wrappers that accept a shell command line after `-c`.
+const SHELL_LINE_WRAPPERS: [&str; 3] = ["flock", "su", "runuser"];
 
-/// Programs whose next word but options says what they run.
+/// Tools that run the command that follows the given subcommand.
 const LAUNCHERS: [(&str, &str); 4] = [("bundle", "exec"), ("poetry", "run"), ("pipenv", "run"), ("uv", "run")];
 
-/// Shells, and what reads a script: their options with a word of their own.
 const SHELLS: [&str; 9] = ["sh", "bash", "dash", "ash", "ksh", "mksh", "zsh", "csh", "tcsh"];
+/// Script interpreters and their options that take a separate argument.
 const INTERPRETERS: [(&str, &[&str]); 9] = [
     ("python", &["-W", "-X", "-Q"]),
     ("pypy", &["-W", "-X"]),
@@ -49,32 +50,32 @@ const INTERPRETERS: [(&str, &[&str]); 9] = [
     ("tclsh", &[]),
 ];
 
-/// What goes before the program that a line is about.
-const PREPARING: [&str; 18] = [
+/// Commands that usually only prepare for the main program.
+const SETUP_COMMANDS: [&str; 18] = [
     "cd", "test", "[", "[[", "sleep", "export", ".", "source", "umask", "ulimit", "set", "unset", "true", ":", "exit",
     "pushd", "mkdir", "trap",
 ];
-const RESERVED: [&str; 13] =
+const KEYWORDS: [&str; 13] =
     ["{", "}", "!", "if", "then", "else", "elif", "fi", "do", "done", "while", "until", "time"];
 
-/// Nobody nests deeper, and a text made to nest must not run away.
-const DEEPEST: u32 = 8;
+/// Bounds the recursion. Real commands are not nested this deeply.
+const MAX_DEPTH: u32 = 8;
 
-/// The program that a line is about, by its path or name; `None` if there is no word in it.
-pub(super) fn of(line: &str) -> Option<String> {
-    of_depth(line, DEEPEST)
+/// Returns the path or name of the main program, or `None` if `line` contains no command.
+pub(super) fn find(line: &str) -> Option<String> {
+    find_in_line(line, MAX_DEPTH)
 }
 
-fn of_depth(line: &str, depth: u32) -> Option<String> {
-    let commands = words::cut(line).commands;
-    let bare: Vec<&[String]> = commands.iter().map(|words| without_prefix(words)).filter(|c| !c.is_empty()).collect();
-    let main = bare.iter().find(|words| !prepares(words)).or(bare.first())?;
-    program(main, depth)
+fn find_in_line(line: &str, depth: u32) -> Option<String> {
+    let commands = shell_words::split(line).commands;
+    let commands: Vec<&[String]> = commands.iter().map(|words| skip_prefix(words)).filter(|c| !c.is_empty()).collect();
+    let main = commands.iter().find(|words| !is_setup(words)).or(commands.first())?;
+    find_in_command(main, depth)
 }
 
-/// Without `if`, `{` and assignments.
-fn without_prefix(words: &[String]) -> &[String] {
-    let is_prefix = |word: &&String| RESERVED.contains(&word.as_str()) || is_assignment(word);
+/// Skips leading shell keywords and variable assignments.
+fn skip_prefix(words: &[String]) -> &[String] {
+    let is_prefix = |word: &&String| KEYWORDS.contains(&word.as_str()) || is_assignment(word);
     &words[words.iter().take_while(is_prefix).count()..]
 }
 
@@ -83,88 +84,88 @@ fn is_assignment(word: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
-fn prepares(words: &[String]) -> bool {
-    let asks = words[0] == "command" && words.get(1).is_some_and(|option| option.starts_with("-v"));
-    // perl -e 'sleep int(rand(3600))', where a crontab spreads load.
+fn is_setup(words: &[String]) -> bool {
+    let is_lookup = words[0] == "command" && words.get(1).is_some_and(|option| option.starts_with("-v"));
+    // Some crontabs spread load with `perl -e 'sleep int(rand(3600))'`.
     let sleeps = words.iter().any(|word| word.starts_with("sleep "));
-    asks || sleeps || PREPARING.contains(&words[0].as_str())
+    is_lookup || sleeps || SETUP_COMMANDS.contains(&words[0].as_str())
 }
 
-fn program(words: &[String], depth: u32) -> Option<String> {
-    let words = without_prefix(words);
+fn find_in_command(words: &[String], depth: u32) -> Option<String> {
+    let words = skip_prefix(words);
     let (first, rest) = words.split_first()?;
     let name = base_name(first);
     if depth == 0 {
         return Some(first.clone());
     }
     let inner = match name {
-        "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|folder| folder_name(folder)),
-        "java" => jar(rest),
-        name if SHELLS.contains(&name) => through_shell(rest, depth),
-        _ => through_wrapper(name, rest, depth)
-            .or_else(|| through_launcher(name, rest, depth))
-            .or_else(|| through_interpreter(name, rest)),
+        "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|directory| directory_name(directory)),
+        "java" => jar_argument(rest),
+        name if SHELLS.contains(&name) => unwrap_shell(rest, depth),
+        _ => unwrap_wrapper(name, rest, depth)
+            .or_else(|| unwrap_launcher(name, rest, depth))
+            .or_else(|| unwrap_interpreter(name, rest)),
     };
     inner.or_else(|| Some(first.clone()))
 }
 
-fn through_wrapper(name: &str, rest: &[String], depth: u32) -> Option<String> {
+fn unwrap_wrapper(name: &str, rest: &[String], depth: u32) -> Option<String> {
     let wrapper = WRAPPERS.iter().find(|wrapper| wrapper.names.contains(&name))?;
-    if let (true, Some(line)) = (LINE_TAKING.contains(&name), line_of_option(rest)) {
-        return of_depth(line, depth - 1);
+    if let (true, Some(line)) = (SHELL_LINE_WRAPPERS.contains(&name), shell_line_argument(rest)) {
+        return find_in_line(line, depth - 1);
     }
     let mut rest = rest;
     let mut operands = wrapper.operands;
-    while let Some((word, behind)) = rest.split_first() {
-        // `su - root`, `flock 9 ...`; what follows the operands is the program.
+    while let Some((word, after)) = rest.split_first() {
+        // The program follows the options and operands, as in `su - root PROGRAM` or `flock FILE PROGRAM`.
         if word.starts_with('-') {
-            let valued = wrapper.with_value.contains(&word.as_str());
-            rest = behind.get(usize::from(valued)..).unwrap_or_default();
+            let takes_value = wrapper.with_value.contains(&word.as_str());
+            rest = after.get(usize::from(takes_value)..).unwrap_or_default();
         } else if operands > 0 {
             operands -= 1;
-            rest = behind;
+            rest = after;
         } else {
-            return program(rest, depth - 1);
+            return find_in_command(rest, depth - 1);
         }
     }
     None
 }
 
-/// The line behind `-c`, `-lc` and the like.
-fn line_of_option(words: &[String]) -> Option<&str> {
+/// Returns the command line that follows an option such as `-c` or `-lc`.
+fn shell_line_argument(words: &[String]) -> Option<&str> {
     let is_c = |word: &String| word.starts_with('-') && !word.starts_with("--") && word.ends_with('c');
     let at = words.iter().position(is_c)?;
-    // Other options end with a c too; a line has a blank in it, or is the last word.
+    // Other options also end in `c`, so require an argument that contains a space or is the last word.
     words.get(at + 1).filter(|line| line.contains(' ') || at + 2 == words.len()).map(String::as_str)
 }
 
-fn through_launcher(name: &str, rest: &[String], depth: u32) -> Option<String> {
-    let (_, verb) = LAUNCHERS.iter().find(|(launcher, _)| *launcher == name)?;
-    (rest.first()? == verb).then(|| program(&rest[1..], depth - 1)).flatten()
+fn unwrap_launcher(name: &str, rest: &[String], depth: u32) -> Option<String> {
+    let (_, subcommand) = LAUNCHERS.iter().find(|(launcher, _)| *launcher == name)?;
+    (rest.first()? == subcommand).then(|| find_in_command(&rest[1..], depth - 1)).flatten()
 }
 
-/// `python3.11` is `python`.
-fn through_interpreter(name: &str, rest: &[String]) -> Option<String> {
-    let bare = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.').to_ascii_lowercase();
-    let (_, with_value) = INTERPRETERS.iter().find(|(interpreter, _)| *interpreter == bare)?;
+/// Returns the script or Python module that an interpreter runs. A version suffix, as in `python3.11`, is ignored.
+fn unwrap_interpreter(name: &str, rest: &[String]) -> Option<String> {
+    let unversioned = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.').to_ascii_lowercase();
+    let (_, with_value) = INTERPRETERS.iter().find(|(interpreter, _)| *interpreter == unversioned)?;
     let module = || rest.iter().position(|word| word == "-m").and_then(|at| rest.get(at + 1));
-    if bare.starts_with("py")
+    if unversioned.starts_with("py")
         && let Some(module) = module()
     {
         return Some(module.clone());
     }
-    script(rest, with_value)
+    script_argument(rest, with_value)
 }
 
-fn through_shell(rest: &[String], depth: u32) -> Option<String> {
-    match line_of_option(rest) {
-        Some(line) => of_depth(line, depth - 1),
-        None => script(rest, &["-o"]),
+fn unwrap_shell(rest: &[String], depth: u32) -> Option<String> {
+    match shell_line_argument(rest) {
+        Some(line) => find_in_line(line, depth - 1),
+        None => script_argument(rest, &["-o"]),
     }
 }
 
-/// The first word that is no option; none where the program stands in an option, as in `perl -e`.
-fn script(words: &[String], with_value: &[&str]) -> Option<String> {
+/// Returns the first operand, or `None` if the code is given inline, as with `perl -e`.
+fn script_argument(words: &[String], with_value: &[&str]) -> Option<String> {
     let mut words = words.iter();
     while let Some(word) = words.next() {
         if with_value.contains(&word.as_str()) {
@@ -178,17 +179,16 @@ fn script(words: &[String], with_value: &[&str]) -> Option<String> {
     None
 }
 
-fn jar(words: &[String]) -> Option<String> {
+fn jar_argument(words: &[String]) -> Option<String> {
     let at = words.iter().position(|word| word == "-jar")?;
     words.get(at + 1).cloned()
 }
 
-/// `/etc/cron.daily` as a name of its own: the dot is no ending there.
-fn folder_name(folder: &str) -> String {
-    base_name(folder.trim_end_matches('/')).replace('.', "-")
+/// Turns `/etc/cron.daily` into `cron-daily`, so that its suffix is not mistaken for a file extension.
+fn directory_name(directory: &str) -> String {
+    base_name(directory.trim_end_matches('/')).replace('.', "-")
 }
 
-/// What stands behind the last slash.
 pub(super) fn base_name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_prepares_wraps_or_interprets_a_program_is_looked_through() {
+    fn skips_setup_commands_wrappers_and_interpreters() {
         for (line, expected) in [
             ("/usr/local/bin/backup --full", "/usr/local/bin/backup"),
             ("cd /srv/app && ./bin/sync -a", "./bin/sync"),
@@ -233,15 +233,15 @@ mod tests {
             ("cd /srv", "cd"),
             ("(echo a; b) | mail x", "echo"),
         ] {
-            assert_eq!(of(line).as_deref(), Some(expected), "{line}");
+            assert_eq!(find(line).as_deref(), Some(expected), "{line}");
         }
-        assert_eq!(of("  # nothing"), None);
-        assert_eq!(of("A=b"), None);
+        assert_eq!(find("  # nothing"), None);
+        assert_eq!(find("A=b"), None);
     }
 
     #[test]
-    fn a_text_made_to_nest_ends() {
+    fn recursion_is_bounded() {
         let deep = "nice ".repeat(10_000) + "x";
-        assert_eq!(of(&deep).as_deref(), Some("nice"));
+        assert_eq!(find(&deep).as_deref(), Some("nice"));
     }
 }

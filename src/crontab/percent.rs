@@ -1,30 +1,28 @@
-//! The percent signs of a command: the first that no backslash escapes ends it.
+//! Splits a command at its first unescaped `%`. Cron passes the remaining text as standard input.
 
-/// A command, and what it reads from its standard input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Parts {
+pub(super) struct CommandParts {
     pub command: String,
-    /// `None` where the command reads nothing; else it ends with a line feed.
+    /// The standard input, which always ends with a newline. `None` if it is empty.
     pub input: Option<String>,
-    /// Whether Debian's cron has made one backslash of two. Others leave both.
-    pub halved: bool,
+    /// Whether `\\` was replaced with `\`, as Debian cron does. Other crons keep both backslashes.
+    pub collapsed_backslash: bool,
 }
 
-/// Cuts what stands behind the fields of a line.
-pub(super) fn cut(text: &str) -> Parts {
-    let mut parts = Parts { command: String::new(), input: None, halved: false };
+pub(super) fn split(text: &str) -> CommandParts {
+    let mut parts = CommandParts { command: String::new(), input: None, collapsed_backslash: false };
     let mut rest = text.chars();
     while let Some(c) = rest.next() {
         match c {
             '%' => {
-                parts.input = Some(input(rest.as_str())).filter(|input| !input.is_empty());
+                parts.input = Some(parse_input(rest.as_str())).filter(|input| !input.is_empty());
                 break;
             }
             '\\' => match rest.next() {
                 Some('%') => parts.command.push('%'),
                 Some('\\') => {
                     parts.command.push('\\');
-                    parts.halved = true;
+                    parts.collapsed_backslash = true;
                 }
                 Some(other) => parts.command.extend(['\\', other]),
                 None => parts.command.push('\\'),
@@ -35,8 +33,8 @@ pub(super) fn cut(text: &str) -> Parts {
     parts
 }
 
-/// Each further percent sign is a line feed; cron adds one at the end if there is none.
-fn input(text: &str) -> String {
+/// Replaces each unescaped `%` with a newline and, like cron, adds a final newline if it is missing.
+fn parse_input(text: &str) -> String {
     let mut input = String::new();
     let mut rest = text.chars().peekable();
     while let Some(c) = rest.next() {
@@ -57,7 +55,7 @@ mod tests {
     use super::*;
 
     fn parts(text: &str) -> (String, String) {
-        let parts = cut(text);
+        let parts = split(text);
         (parts.command, parts.input.unwrap_or_default())
     }
 
@@ -66,8 +64,8 @@ mod tests {
     }
 
     #[test]
-    fn the_first_plain_percent_sign_begins_the_input_and_the_others_are_line_feeds() {
-        // As the real daemon of Debian (3.0pl1-162) does it.
+    fn first_percent_sign_starts_the_input_and_later_ones_are_newlines() {
+        // The expected values match the behavior of Debian cron 3.0pl1-162.
         assert_eq!(parts(r"cat%a\%b%c\\d%\x%%e"), owned("cat", "a%b\nc\\\\d\n\\x\n\ne\n"));
         assert_eq!(parts("cat%"), owned("cat", ""));
         assert_eq!(parts("cat%%"), owned("cat", "\n"));
@@ -77,10 +75,10 @@ mod tests {
     }
 
     #[test]
-    fn a_backslash_escapes_a_percent_sign_and_itself() {
+    fn backslash_escapes_percent_sign_and_backslash() {
         assert_eq!(parts(r"date +\%F"), owned("date +%F", ""));
         assert_eq!(parts(r"a \\% b"), owned(r"a \", " b\n"));
         assert_eq!(parts(r"a \n \"), owned(r"a \n \", ""));
-        assert!(cut(r"a \\ b").halved && !cut(r"a \% \n").halved);
+        assert!(split(r"a \\ b").collapsed_backslash && !split(r"a \% \n").collapsed_backslash);
     }
 }

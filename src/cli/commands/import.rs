@@ -1,0 +1,146 @@
+//! `cronlatch import`: reads crontabs and prints the converted jobs and a report.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::Path;
+
+use chrono::{DateTime, Datelike, TimeDelta, Utc};
+use chrono_tz::Tz;
+use clap::Args;
+
+use crate::cli::output::print_stderr;
+use crate::cli::table::{Column, Fit, table, width_of};
+use crate::cli::{Failure, print, print_json};
+use crate::crontab::{self, Source, Span};
+use crate::job::instant::{Side, Typed, typed};
+use crate::job::schedule::parse_zone;
+
+const COMPARED_DAYS: i64 = 31;
+
+/// Keeps a device or log file that is passed by mistake from exhausting memory.
+const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
+
+const RUN_TIME_COLUMNS: [Column<'_>; 6] = [
+    ("JOB", Fit::Whole),
+    ("LINE", Fit::Whole),
+    ("OLD RUNS", Fit::Whole),
+    ("NEW RUNS", Fit::Whole),
+    ("CRON TIMES", Fit::Wraps),
+    ("CRONLATCH TIMES", Fit::Wraps),
+];
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+The jobs are written to standard output as TOML. A report on standard error lists
+skipped lines and compares cron's run times with cronlatch's over 31 days.
+
+Examples:
+  crontab -l | cronlatch import - --user joe > joe.toml
+  cronlatch import /etc/crontab /etc/cron.d/* > system.toml
+  cronlatch import joe.crontab --user joe --timezone Europe/Berlin > joe.toml")]
+pub(super) struct Import {
+    /// Crontab files to convert, or `-` for standard input
+    #[arg(value_name = "CRONTAB", required = true)]
+    files: Vec<String>,
+    /// Read the files as system crontabs, which have a user column (automatic for /etc/crontab and /etc/cron.d)
+    #[arg(long)]
+    system: bool,
+    /// Run the jobs as this user. Applies to crontabs without a user column
+    #[arg(long, value_name = "NAME", conflicts_with = "system", value_parser = crontab::parse_user)]
+    user: Option<String>,
+    /// Time zone of the jobs, such as Europe/Berlin [default: this host's time zone]
+    #[arg(long, value_name = "ZONE")]
+    timezone: Option<String>,
+    /// Start comparing run times at this time or date [default: now]
+    #[arg(long, value_name = "TIME", value_parser = typed)]
+    from: Option<Typed>,
+    /// Print a JSON array with one object per entry instead of the TOML and the report
+    #[arg(long)]
+    json: bool,
+}
+
+impl Import {
+    pub(super) fn run(&self) -> Result<(), Failure> {
+        let zone = self.zone()?;
+        if self.files.iter().filter(|name| *name == "-").count() > 1 {
+            return Err(Failure::usage("cannot read standard input twice; pass `-` only once"));
+        }
+        let sources = self.files.iter().map(|name| self.read_source(name)).collect::<Result<_, _>>()?;
+        let conversion = crontab::convert(sources, zone, self.span(zone)?).map_err(Failure::bug)?;
+        if self.json {
+            print_json(&conversion.to_json())?;
+        } else {
+            print(&conversion.toml)?;
+            print_stderr(&conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, width_of(&io::stderr()))));
+        }
+        match conversion.invalid_lines() {
+            0 => Ok(()),
+            1 => Err(Failure::config("cannot parse 1 crontab line")),
+            lines => Err(Failure::config(format!("cannot parse {lines} crontab lines"))),
+        }
+    }
+
+    /// Returns the period to compare. Schedules support only the years 1970 to 2100.
+    fn span(&self, zone: Tz) -> Result<Span, Failure> {
+        let now = Utc::now();
+        let from = self.from.as_ref().map_or(Ok(now), |from| from.at(zone, now, Side::Future));
+        let from = from.map_err(|error| Failure::usage(format!("invalid `--from` value {error}")))?;
+        if !(1970..2100).contains(&from.year()) {
+            return Err(Failure::usage("`--from` is out of range; use a time in the years 1970 to 2099"));
+        }
+        Ok(Span { from, until: from + TimeDelta::days(COMPARED_DAYS) })
+    }
+
+    /// Returns the time zone. Its name is parsed again because it must be valid as a job's `timezone`.
+    fn zone(&self) -> Result<Tz, Failure> {
+        let name = self.timezone.as_deref().unwrap_or("local");
+        let zone = parse_zone(name).and_then(|zone| parse_zone(zone.name()));
+        zone.map_err(|error| match self.timezone {
+            Some(_) => Failure::usage(format!("invalid `--timezone` value: {error}")),
+            None => Failure::usage(format!("cannot use this host's time zone, so `--timezone` is required: {error}")),
+        })
+    }
+
+    /// Reads a file, which may be a pipe, or standard input if `name` is `-`.
+    fn read_source(&self, name: &str) -> Result<Source, Failure> {
+        let path = Path::new(name);
+        let mut source = Source::new(path, self.system);
+        if let Some(user) = &self.user {
+            source.set_owner(user).map_err(Failure::usage)?;
+        }
+        let bytes = if name == "-" {
+            read_limited(io::stdin().lock())
+        } else if path.is_dir() {
+            let remedy = format!("pass the files in it, as in `{}/*`", name.trim_end_matches('/'));
+            return Err(Failure::usage(format!("cannot import {name}: it is a directory; {remedy}")));
+        } else {
+            File::open(path).and_then(read_limited)
+        };
+        Ok(source.with_bytes(bytes.map_err(|error| Failure::io(format!("cannot read {name}: {error}")))?))
+    }
+}
+
+fn read_limited(reader: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    reader.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file exceeds the 16 MiB limit for a crontab"));
+    }
+    Ok(bytes)
+}
+
+/// Converts the crontab in `bytes` and returns the TOML and the report that `cronlatch import` would print.
+///
+/// `path` is not opened; it names the crontab and determines its format and owner. Run times are compared
+/// within `span`.
+///
+/// # Errors
+/// Fails only if the generated TOML is not a valid configuration, which is a bug.
+pub fn import(path: &Path, bytes: Vec<u8>, zone: Tz, span: Range<DateTime<Utc>>) -> Result<(String, String), Failure> {
+    let sources = vec![Source::new(path, false).with_bytes(bytes)];
+    let conversion =
+        crontab::convert(sources, zone, Span { from: span.start, until: span.end }).map_err(Failure::bug)?;
+    let report = conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, None));
+    Ok((conversion.toml, report))
+}

@@ -1,0 +1,272 @@
+//! Detects likely mistakes in a crontab, and lines that behave differently in cronlatch than in cron.
+
+use std::path::Path;
+
+use super::entry::{RawEntry, looks_like_time_field};
+use super::note::{Note, NoteKind};
+use super::parser::{Crontab, Entry};
+use super::percent::CommandParts;
+use super::source::{Format, Source};
+use super::times::When;
+use super::variable::Variable;
+use super::{shell_words, toml_text};
+
+/// A command that starts with one of these names suggests that the file has a user column.
+const COMMON_USERS: [&str; 9] =
+    ["root", "daemon", "nobody", "www-data", "apache", "nginx", "postgres", "mysql", "ubuntu"];
+
+const MAIL_VARIABLES: [&str; 4] = ["MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"];
+
+/// Returns whether a variable belongs in the job's `env`. Variables that only configure cron are omitted unless
+/// `command` mentions them.
+pub(super) fn is_exported(variable: &Variable, command: &str) -> bool {
+    let configures_cron = variable.name == "CRON_TZ" || MAIL_VARIABLES.contains(&variable.name.as_str());
+    let is_forbidden =
+        variable.name.is_empty() || variable.name.starts_with("CRONLATCH_") || variable.name == "LOGNAME";
+    let is_empty_shell = variable.name == "SHELL" && variable.value.is_empty();
+    !is_forbidden && !is_empty_shell && (!configures_cron || command.contains(&variable.name))
+}
+
+pub(super) fn check_variable(line: usize, variable: &Variable) -> Option<Note> {
+    let value = variable.value.as_str();
+    let is_relative = !Path::new(value).is_absolute();
+    let (kind, problem, remedy) = match variable.name.as_str() {
+        name if MAIL_VARIABLES.contains(&name) => check_mail_variable(name, value),
+        "TZ" => {
+            let problem = "`TZ` sets the time zone that commands see, not when they run. It was copied to `env`.";
+            (
+                NoteKind::Suspicious,
+                problem.to_owned(),
+                "To schedule the jobs below in that zone, change their `timezone`.",
+            )
+        }
+        "RANDOM_DELAY" => {
+            let problem =
+                format!("With `RANDOM_DELAY`, cronie delays each job by up to {value} minutes. cronlatch does not.");
+            (NoteKind::Differs, problem, "Set `splay` on the jobs to spread their start times.")
+        }
+        "LOGNAME" => (NoteKind::Skipped, "Cron ignores `LOGNAME` in a crontab.".to_owned(), "It was omitted."),
+        "SHELL" if is_relative => {
+            let problem =
+                format!("`SHELL={value:?}` is not an absolute path, so cron could not start the commands below.");
+            (NoteKind::Differs, problem, "Use the full path of the shell.")
+        }
+        "HOME" if is_relative => {
+            let problem =
+                format!("`HOME={value:?}` is not an absolute path, so it is not used as the working directory.");
+            (NoteKind::Differs, problem, "Set `directory` to an absolute path on the jobs below.")
+        }
+        "" => (NoteKind::Skipped, "The variable has no name.".to_owned(), "It was omitted."),
+        name if name.starts_with("CRONLATCH_") => {
+            let problem = format!("Variable {name} uses the reserved prefix `CRONLATCH_`.");
+            (NoteKind::Skipped, problem, "Rename it in the crontab and in the commands.")
+        }
+        _ => return None,
+    };
+    Some(Note::new(line, kind, problem, remedy))
+}
+
+fn check_mail_variable(name: &str, value: &str) -> (NoteKind, String, &'static str) {
+    match (name, value) {
+        ("MAILTO", "") => {
+            let problem = "With `MAILTO=\"\"`, cron discarded job output. \
+                           cronlatch logs the output and stores its last part with the run.";
+            (NoteKind::Differs, problem.to_owned(), "To discard a command's output, append `>/dev/null` to it.")
+        }
+        ("MAILTO", address) => {
+            let problem =
+                format!("Output is not mailed to {address}. cronlatch logs it and stores its last part with the run.");
+            let remedy = "View it with `cronlatch runs show JOB`. \
+                          To mail failures, use the `on_failure` line suggested in each job's comment.";
+            (NoteKind::Differs, problem, remedy)
+        }
+        _ => (NoteKind::Skipped, format!("`{name}` configures cron's mail, and cronlatch sends no mail."), ""),
+    }
+}
+
+pub(super) fn check_entry(line: usize, format: Format, entry: &RawEntry<'_>, parts: &CommandParts) -> Vec<Note> {
+    let mut notes = Vec::new();
+    let mut note = |kind, problem: &str, remedy: &str| notes.push(Note::new(line, kind, problem, remedy));
+    if entry.is_quiet {
+        let problem = "A `-` before the minute disables logging in some crons, and Debian's cron rejects it.";
+        note(NoteKind::Differs, problem, "It was ignored because cronlatch logs every run.");
+    }
+    if let When::Times(spec) = &entry.when {
+        if spec.debian.is_none() {
+            let problem = &format!("Debian's cron rejects {:?} and ignores the whole file.", spec.original);
+            note(NoteKind::Differs, problem, &format!("It was imported as {:?}.", spec.normalized));
+        } else if spec.is_misinterpreted() {
+            let problem = &format!("The backward range in {:?} matches nothing in Debian's cron.", spec.original);
+            let remedy = &format!("It was imported as {:?}. Remove the job if it should not run.", spec.normalized);
+            note(NoteKind::Differs, problem, remedy);
+        }
+    }
+    let first = parts.command.split_whitespace().next().unwrap_or_default();
+    if format == Format::User && COMMON_USERS.contains(&first) {
+        let problem = &format!("The command starts with {first:?}, which looks like a user name.");
+        note(NoteKind::Suspicious, problem, "If the file has a user column, import it with `--system`.");
+    }
+    if looks_like_time_field(first) {
+        let problem =
+            &format!("The command starts with {first:?}, which looks like a sixth time field. A crontab has five.");
+        note(NoteKind::Suspicious, problem, "If it is a time field, remove it from the job's command.");
+    }
+    check_command(parts, entry.command, &mut note);
+    notes
+}
+
+fn check_command(parts: &CommandParts, original: &str, note: &mut impl FnMut(NoteKind, &str, &str)) {
+    let command = &parts.command;
+    if is_truncated(parts) {
+        let problem = &format!("An unescaped `%` ends the command, so cron ran only `{}`.", truncate(command));
+        let intended = toml_text::string(&truncate(&original.replace("\\%", "%")));
+        let remedy =
+            &format!("If the percent signs are part of the command, set `shell = {intended}` and remove `stdin`.");
+        note(NoteKind::Suspicious, problem, remedy);
+    }
+    if parts.collapsed_backslash {
+        let problem = r"Debian's cron replaces `\\` with `\` in a command; other crons do not.";
+        note(NoteKind::Suspicious, problem, r"The job uses `\`. Check that this is correct.");
+    }
+    let trimmed = command.trim_end();
+    if trimmed.ends_with('&') && !trimmed.ends_with("&&") {
+        let problem = "The command starts a background process, which cronlatch stops when the job ends.";
+        note(NoteKind::Differs, problem, "Remove the trailing `&`.");
+    }
+    if command.contains("/usr/sbin/anacron") {
+        let problem = "This command does nothing on a host with anacron, because anacron does the work there.";
+        note(NoteKind::Suspicious, problem, "Keep this line in cron, or disable anacron.");
+    }
+    if command.split([' ', '\t', ';', '&', '|', '(']).any(|word| word == "flock" || word.ends_with("/flock")) {
+        let problem = "`flock` excludes processes on one host only, but this job can now run on any host.";
+        note(NoteKind::Differs, problem, "Set the same `lock` on every job that uses this lock file.");
+    }
+    if command.contains("run-parts") {
+        let problem = "The command runs a directory of programs, but cronlatch runs it on only one host each time.";
+        note(NoteKind::Differs, problem, "Set `run_on = \"every\"` to run it on every host.");
+    }
+}
+
+/// Returns whether a `%` appears to have ended the command by accident: inside quotes or `$(`, or after the `+` of a
+/// `date` format.
+pub(super) fn is_truncated(parts: &CommandParts) -> bool {
+    parts.input.is_some() && (parts.command.ends_with('+') || shell_words::split(&parts.command).is_unterminated)
+}
+
+pub(super) fn check_owner(source: &Source, crontab: &mut Crontab) {
+    let is_unknown = source.format == Format::User && source.owner.is_none();
+    if is_unknown && !crontab.entries.is_empty() {
+        let problem = "The jobs have no `user`. Cron ran them as the crontab's owner, which the file does not name.";
+        let remedy = "Import it with `--user NAME`, or set `user` on each job.";
+        crontab.notes.push(Note::new(None, NoteKind::Differs, problem, remedy));
+    }
+}
+
+pub(super) fn check_duplicates(entries: &mut [Entry]) {
+    for later in 1..entries.len() {
+        let (before, rest) = entries.split_at_mut(later);
+        let entry = &mut rest[0];
+        let is_same = |first: &&Entry| {
+            (&first.when, &first.user, &first.parts, first.zone) == (&entry.when, &entry.user, &entry.parts, entry.zone)
+        };
+        if let Some(line) = before.iter().find(is_same).map(|first| first.line) {
+            let problem = format!("This entry duplicates line {line}, so cron runs the command twice.");
+            entry.notes.push(Note::new(entry.line, NoteKind::Suspicious, problem, "Remove one of the two jobs."));
+        }
+    }
+}
+
+/// Shortens `text` for use in a message.
+pub(super) fn truncate(text: &str) -> String {
+    const MAX_CHARS: usize = 200;
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((at, _)) => format!("{}...", &text[..at]),
+        None => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{entry, percent};
+    use super::*;
+
+    fn lint(line: &str, format: Format) -> String {
+        let entry = entry::parse(line, format).unwrap_or_else(|error| panic!("{line}: {error}"));
+        let notes = check_entry(1, format, &entry, &percent::split(entry.command));
+        notes.iter().map(Note::text).collect::<Vec<_>>().join("\n")
+    }
+
+    #[test]
+    fn reports_common_mistakes() {
+        for (line, part) in [
+            ("*/5 * * * * root /usr/bin/x", "starts with \"root\""),
+            ("0 0 3 * * 1 /usr/bin/x", "starts with \"1\""),
+            ("0 4 * * * tar czf b-$(date +%F).tgz x", "set `shell = \"tar czf b-$(date +%F).tgz x\""),
+            ("0 4 * * * date +%F > x", "cron ran only `date +`."),
+            (r"0 5 * * * echo a\\b", r"replaces `\\` with `\`"),
+            ("@hourly /opt/daemon &", "a background process"),
+            ("@daily cd / && run-parts /etc/cron.daily", "on only one host each time"),
+            ("@daily test -x /usr/sbin/anacron || run-parts /etc/cron.daily", "anacron does the work there"),
+            ("5/15 * * * * x", "imported as \"5-59/15 * * * *\""),
+            ("@Daily x", "Debian's cron rejects \"@Daily\""),
+            ("0 22-2 * * * x", "imported as \"0 22-23,0-2 * * *\""),
+            ("-0 5 * * * x", "disables logging"),
+        ] {
+            let text = lint(line, Format::User);
+            assert!(text.contains(part), "{line}: {text}");
+        }
+    }
+
+    #[test]
+    fn ordinary_entries_have_no_notes() {
+        for line in [
+            "15 2 * * 1-5 /usr/local/bin/backup",
+            "0 5 * * * mail joe%Hello",
+            r"0 4 * * * date +\%F",
+            "@daily a && b",
+            "0 5 * * * a & wait",
+        ] {
+            assert_eq!(lint(line, Format::User), "", "{line}");
+        }
+        assert_eq!(lint("*/5 * * * * root /usr/bin/x", Format::System), "");
+    }
+
+    #[test]
+    fn cron_settings_are_not_exported() {
+        let variable = |name: &str, value: &str| Variable { name: name.to_owned(), value: value.to_owned() };
+        for (name, value, exported) in [
+            ("A", "1", true),
+            ("TZ", "Asia/Tokyo", true),
+            ("SHELL", "/bin/bash", true),
+            ("SHELL", "", false),
+            ("MAILTO", "joe", false),
+            ("CRON_TZ", "Asia/Tokyo", false),
+            ("LOGNAME", "joe", false),
+            ("CRONLATCH_JOB", "x", false),
+            ("", "x", false),
+        ] {
+            assert_eq!(is_exported(&variable(name, value), "/bin/x"), exported, "{name}={value}");
+        }
+        assert!(is_exported(&variable("MAILTO", "joe"), "mail \"$MAILTO\""), "the command refers to it");
+    }
+
+    #[test]
+    fn explains_special_variables() {
+        for (name, value, part) in [
+            ("MAILTO", "joe", "not mailed to joe"),
+            ("MAILTO", "", ">/dev/null"),
+            ("MAILFROM", "joe", "sends no mail"),
+            ("TZ", "Asia/Tokyo", "not when they run"),
+            ("RANDOM_DELAY", "45", "up to 45 minutes"),
+            ("SHELL", "bash", "the full path"),
+            ("HOME", "data", "not an absolute path"),
+            ("LOGNAME", "joe", "omitted"),
+            ("CRONLATCH_JOB", "x", "Rename it"),
+        ] {
+            let note = check_variable(1, &Variable { name: name.to_owned(), value: value.to_owned() });
+            let text = note.map(|note| note.text()).unwrap_or_default();
+            assert!(text.contains(part), "{name}={value}: {text}");
+        }
+        assert_eq!(check_variable(1, &Variable { name: "PATH".to_owned(), value: "/bin".to_owned() }), None);
+    }
+}

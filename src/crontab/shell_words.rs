@@ -1,0 +1,175 @@
+//! Splits a shell command line into words, accurately enough to name a job. Nothing is expanded or executed.
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct ShellLine {
+    /// The words of each simple command, without redirections.
+    pub commands: Vec<Vec<String>>,
+    /// Whether the line ends inside quotes or a command substitution.
+    pub is_unterminated: bool,
+}
+
+pub(super) fn split(text: &str) -> ShellLine {
+    let mut lexer = Lexer { rest: text, line: ShellLine::default(), words: Vec::new(), in_redirection: false };
+    lexer.run();
+    lexer.line
+}
+
+struct Lexer<'a> {
+    rest: &'a str,
+    line: ShellLine,
+    words: Vec<String>,
+    /// Whether the next word is the target of a redirection.
+    in_redirection: bool,
+}
+
+impl<'a> Lexer<'a> {
+    fn run(&mut self) {
+        while let Some(c) = self.rest.chars().next() {
+            match c {
+                ' ' | '\t' => self.skip(1),
+                '#' => break,
+                '&' if self.rest.starts_with("&>") => self.skip_redirection(),
+                ';' | '|' | '&' | '(' | ')' | '\n' => {
+                    self.skip(1);
+                    self.end_command();
+                }
+                '<' | '>' => self.skip_redirection(),
+                _ => self.read_word(),
+            }
+        }
+        self.end_command();
+    }
+
+    fn skip(&mut self, bytes: usize) {
+        self.rest = &self.rest[bytes..];
+    }
+
+    fn end_command(&mut self) {
+        self.in_redirection = false;
+        if !self.words.is_empty() {
+            self.line.commands.push(std::mem::take(&mut self.words));
+        }
+    }
+
+    /// Skips an operator such as `>`, `>>`, `>&` or `&>`.
+    fn skip_redirection(&mut self) {
+        let operator = self.rest.bytes().take_while(|byte| matches!(byte, b'<' | b'>' | b'&' | b'|')).count();
+        self.skip(operator);
+        self.in_redirection = true;
+    }
+
+    fn read_word(&mut self) {
+        let mut word = String::new();
+        while let Some(c) = self.rest.chars().next() {
+            match c {
+                ' ' | '\t' | '\n' | ';' | '|' | '&' | '(' | ')' => break,
+                // The digits read so far are a file descriptor, as in `2>&1`.
+                '<' | '>' if word.bytes().all(|byte| byte.is_ascii_digit()) => {
+                    self.skip_redirection();
+                    return;
+                }
+                '<' | '>' => break,
+                '\\' => {
+                    self.skip(1);
+                    word.extend(self.next_char());
+                }
+                '\'' | '`' => {
+                    self.skip(1);
+                    word.push_str(self.read_until(c));
+                }
+                '"' => self.read_double_quoted(&mut word),
+                '$' if self.rest.starts_with("$(") => self.read_substitution(&mut word),
+                _ => word.extend(self.next_char()),
+            }
+        }
+        if !std::mem::take(&mut self.in_redirection) {
+            self.words.push(word);
+        }
+    }
+
+    fn next_char(&mut self) -> Option<char> {
+        let c = self.rest.chars().next()?;
+        self.skip(c.len_utf8());
+        Some(c)
+    }
+
+    /// Returns the text before the closing `quote` and consumes both.
+    fn read_until(&mut self, quote: char) -> &'a str {
+        let split = self.rest.split_once(quote);
+        self.line.is_unterminated |= split.is_none();
+        let (inside, rest) = split.unwrap_or((self.rest, ""));
+        self.rest = rest;
+        inside
+    }
+
+    fn read_double_quoted(&mut self, word: &mut String) {
+        self.skip(1);
+        while let Some(c) = self.rest.chars().next() {
+            match c {
+                '"' => return self.skip(1),
+                '\\' => {
+                    self.skip(1);
+                    word.extend(self.next_char());
+                }
+                '$' if self.rest.starts_with("$(") => self.read_substitution(word),
+                _ => word.extend(self.next_char()),
+            }
+        }
+        self.line.is_unterminated = true;
+    }
+
+    /// Reads `$(...)`, including nested parentheses.
+    fn read_substitution(&mut self, word: &mut String) {
+        let mut depth = 0_u32;
+        while let Some(c) = self.next_char() {
+            word.push(c);
+            match c {
+                '(' => depth += 1,
+                ')' if depth == 1 => return,
+                ')' => depth -= 1,
+                '\'' => word.push_str(self.read_until('\'')),
+                '\\' => word.extend(self.next_char()),
+                _ => {}
+            }
+        }
+        self.line.is_unterminated = true;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn commands(text: &str) -> Vec<String> {
+        split(text).commands.iter().map(|words| words.join("|")).collect()
+    }
+
+    #[test]
+    fn splits_at_operators_and_omits_redirections() {
+        assert_eq!(
+            commands("cd /srv && ./run --all >>/var/log/x 2>&1; echo done"),
+            ["cd|/srv", "./run|--all", "echo|done"]
+        );
+        assert_eq!(commands("( a b | c ) &>/dev/null & d <in"), ["a|b", "c", "d"]);
+        assert_eq!(commands("a # the rest"), ["a"]);
+        assert_eq!(commands("a b#c"), ["a|b#c"]);
+    }
+
+    #[test]
+    fn quotes_and_substitutions_do_not_split_words() {
+        assert_eq!(commands(r#"sh -c 'a; b' "c d" e\ f"#), ["sh|-c|a; b|c d|e f"]);
+        assert_eq!(commands("tar czf b-$(date +%F | tr a-z '()').tgz x"), ["tar|czf|b-$(date +%F | tr a-z '()).tgz|x"]);
+        assert_eq!(commands("echo \"$(a \"b c\")\""), ["echo|$(a \"b c\")"]);
+        assert_eq!(commands("echo `a b`"), ["echo|a b"]);
+    }
+
+    #[test]
+    fn detects_unterminated_quotes_and_substitutions() {
+        for text in ["tar czf b-$(date +", "echo `date +", "echo \"x", "echo 'x", "echo \"$(a"] {
+            assert!(split(text).is_unterminated, "{text}");
+        }
+        for text in ["echo \"it's\"", "echo '\"'", "echo $(a $(b))", "echo \\\"", ""] {
+            assert!(!split(text).is_unterminated, "{text}");
+        }
+    }
+}
