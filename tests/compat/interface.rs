@@ -103,7 +103,8 @@ pub fn migrations(build: &Build) -> BTreeSet<String> {
         hasher.write(&fs::read(file).unwrap());
         format!("{} {:016x}", file.strip_prefix(&build.sources).unwrap().display(), hasher.finish())
     };
-    files_below(&build.sources.join("migrations")).iter().map(describe).collect()
+    let is_sql = |file: &&PathBuf| file.extension().is_some_and(|extension| extension == "sql");
+    files_below(&build.sources.join("migrations")).iter().filter(is_sql).map(describe).collect()
 }
 
 pub fn files_below(directory: &Path) -> Vec<PathBuf> {
