@@ -1,56 +1,58 @@
+//! Per-job counters.
+
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use prometheus_client::metrics::histogram::Histogram;
 
-/// From a script that only looks whether there is anything to do to a backup that takes the weekend.
-pub(super) const DURATIONS: [f64; 13] =
+/// Duration buckets in seconds, from a script with nothing to do to a backup that takes a weekend.
+pub(super) const DURATION_BUCKETS: [f64; 13] =
     [0.01, 0.1, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3_600.0, 14_400.0, 43_200.0, 86_400.0, 259_200.0];
 
-/// What a run, or a trigger that never became one, came to.
+/// The outcome of a run, or of a trigger that never ran.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It ended well.
+    /// The run succeeded.
     Succeeded,
-    /// It ended badly, or could not be started.
+    /// The run failed or could not be started.
     Failed,
-    /// It took longer than its `timeout`.
+    /// The run exceeded its `timeout`.
     TimedOut,
-    /// Somebody wanted it stopped.
+    /// The run was cancelled.
     Cancelled,
-    /// Its lease ended before it did, or its host died.
+    /// The lease ended before the run did, or the host died.
     Lost,
-    /// It was held off.
+    /// The trigger was blocked and skipped.
     Skipped,
-    /// Nobody could take it in time.
+    /// No host could claim the trigger in time.
     Missed,
 }
 
-/// What is counted of one job.
 #[derive(Debug, Default)]
-pub(super) struct OfJob {
+pub(super) struct JobCounters {
     outcomes: [AtomicU64; Outcome::ALL.len()],
     pub(super) grants: AtomicU64,
     pub(super) contentions: AtomicU64,
     pub(super) takeovers: AtomicU64,
-    /// Made by the first run.
-    durations: OnceLock<Histogram>,
+    /// Allocated when the job's first process ends.
+    pub(super) durations: OnceLock<Histogram>,
 }
 
-type Named = BTreeMap<Arc<str>, Arc<OfJob>>;
+type ByName = BTreeMap<Arc<str>, Arc<JobCounters>>;
 
-/// The jobs of the schedule in use, and all others as one.
+/// The counters of each configured job, and one shared set for all other jobs.
 #[derive(Debug, Default)]
-pub(super) struct Jobs {
-    /// Written when a schedule is read. Readers take the whole map along, so that none holds up who counts.
-    named: RwLock<Arc<Named>>,
-    others: Arc<OfJob>,
+pub(super) struct JobTable {
+    /// Replaced on each configuration load. A scrape clones the `Arc`, so that it never blocks counting.
+    named: RwLock<Arc<ByName>>,
+    others: Arc<JobCounters>,
 }
 
 impl Outcome {
-    /// All of them, in the order of their numbers.
+    /// Every variant, in discriminant order.
     pub(super) const ALL: [Self; 7] =
         [Self::Succeeded, Self::Failed, Self::TimedOut, Self::Cancelled, Self::Lost, Self::Skipped, Self::Missed];
 
@@ -67,7 +69,7 @@ impl Outcome {
     }
 }
 
-impl OfJob {
+impl JobCounters {
     pub(super) fn add(&self, outcome: Outcome, count: u64) {
         self.outcomes[outcome as usize].fetch_add(count, Ordering::Relaxed);
     }
@@ -76,37 +78,28 @@ impl OfJob {
         self.outcomes[outcome as usize].load(Ordering::Relaxed)
     }
 
-    pub(super) fn took(&self, duration: Duration) {
-        self.durations.get_or_init(|| Histogram::new(DURATIONS)).observe(duration.as_secs_f64());
-    }
-
-    /// `None` until a process of it has ended.
-    pub(super) fn durations(&self) -> Option<&Histogram> {
-        self.durations.get()
+    pub(super) fn observe_duration(&self, duration: Duration) {
+        self.durations.get_or_init(|| Histogram::new(DURATION_BUCKETS)).observe(duration.as_secs_f64());
     }
 }
 
-impl Jobs {
-    /// From now on there are these. Those that were there before go on counting; the others are forgotten.
+impl JobTable {
+    /// Replaces the set of jobs. Jobs that remain keep their counts.
     pub(super) fn set<'a>(&self, names: impl Iterator<Item = &'a str>) {
-        let mut named = self.named.write().unwrap_or_else(PoisonError::into_inner);
+        let mut named = self.named.write();
         let known = |name: &str| named.get_key_value(name).map(|(name, job)| (name.clone(), job.clone()));
         *named = Arc::new(names.map(|name| known(name).unwrap_or_else(|| (name.into(), Arc::default()))).collect());
     }
 
-    pub(super) fn of(&self, name: &str) -> Arc<OfJob> {
-        self.named().get(name).unwrap_or(&self.others).clone()
+    pub(super) fn get(&self, name: &str) -> Arc<JobCounters> {
+        self.named.read().get(name).unwrap_or(&self.others).clone()
     }
 
-    /// All by name, the others first.
-    pub(super) fn all(&self) -> Vec<(Arc<str>, Arc<OfJob>)> {
-        let named = self.named();
+    /// Returns the shared counters, named `""`, followed by those of each job in name order.
+    pub(super) fn all(&self) -> Vec<(Arc<str>, Arc<JobCounters>)> {
+        let named = self.named.read().clone();
         let named = named.iter().map(|(name, job)| (name.clone(), job.clone()));
         std::iter::once(("".into(), self.others.clone())).chain(named).collect()
-    }
-
-    fn named(&self) -> Arc<Named> {
-        self.named.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -115,22 +108,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_schedule_says_which_jobs_there_are_and_all_others_are_one() {
-        let jobs = Jobs::default();
+    fn unconfigured_jobs_are_counted_together() {
+        let jobs = JobTable::default();
         jobs.set(["backup", "report"].into_iter());
         for name in ["backup", "report", "foreign", "left"] {
-            jobs.of(name).add(Outcome::Failed, 1);
+            jobs.get(name).add(Outcome::Failed, 1);
         }
         jobs.set(["new", "backup"].into_iter());
-        jobs.of("report").add(Outcome::Failed, 1);
+        jobs.get("report").add(Outcome::Failed, 1);
         let all = jobs.all();
         let counted: Vec<_> = all.iter().map(|(name, job)| (&**name, job.count(Outcome::Failed))).collect();
         assert_eq!(counted, [("", 3), ("backup", 1), ("new", 0)]);
     }
 
     #[test]
-    fn each_outcome_has_a_place_of_its_own() {
-        let job = OfJob::default();
+    fn each_outcome_has_its_own_counter() {
+        let job = JobCounters::default();
         for (times, outcome) in (1..).zip(Outcome::ALL) {
             job.add(outcome, times);
         }

@@ -1,46 +1,48 @@
+//! Snapshots of the values that are exported as gauges.
+
 use std::time::{Duration, SystemTime};
 
-/// What holds on this host at a moment.
+/// A snapshot of this host.
 #[derive(Clone, Debug)]
 pub struct HostState {
-    /// How many jobs its schedule has.
+    /// The number of configured jobs.
     pub jobs: usize,
-    /// Whether the schedule files had no problem when they were read last.
+    /// Whether the configuration files were valid when they were last read.
     pub is_config_valid: bool,
-    /// How many runs are under way here.
+    /// The number of active runs.
     pub running_jobs: usize,
-    /// How many may be.
+    /// The limit on active runs.
     pub max_running_jobs: u32,
-    /// How many triggers wait here until fewer are.
+    /// The number of triggers waiting for a run slot.
     pub waiting_triggers: usize,
-    /// Of the cluster, as this host saw it a second ago: how many runs could start if their lock or a host were free.
+    /// The number of runs in the cluster that are waiting for a lock or a host, as of about a second ago.
     pub waiting_runs: usize,
-    /// How many daemons of the cluster live, as this one heard at its last beat.
+    /// The number of live daemons in the cluster, as of this daemon's last heartbeat.
     pub live_daemons: usize,
-    /// Whether the database answers this daemon.
+    /// Whether the database is reachable.
     pub is_database_up: bool,
-    /// Whether the database is older than what was seen of it, so that nothing is claimed.
+    /// Whether the database lacks commits that this host has seen, in which case no run is claimed.
     pub is_database_behind: bool,
-    /// Its wall clock less the database's clock, in seconds; `None` before the database has said what its clock shows.
+    /// This host's wall clock minus the database clock, in seconds. `None` until the database clock has been read.
     pub clock_offset: Option<f64>,
 }
 
-/// What the shared tables say.
+/// A snapshot of the job state in the database.
 #[derive(Clone, Debug)]
 pub struct ClusterState {
-    /// When they said it, by this host's clock.
+    /// When the snapshot was read, by this host's clock.
     pub read_at: SystemTime,
-    /// Each job once.
+    /// One entry for each job.
     pub jobs: Vec<JobState>,
 }
 
-/// How a job fares.
+/// The last success of a job, and whether the job is overdue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobState {
-    /// Its name.
+    /// The name of the job.
     pub name: String,
-    /// The time from 1970 to the end of its last success, if there was one.
+    /// The Unix time at which the last successful run ended, if any.
     pub last_success: Option<Duration>,
-    /// Whether it has not succeeded for longer than it may; `None` if it may for ever.
+    /// Whether the job is overdue. `None` if it has no `alert_if_no_success`.
     pub is_overdue: Option<bool>,
 }

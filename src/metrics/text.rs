@@ -1,3 +1,5 @@
+//! Defines the name and help text of every metric, and renders them for a scrape.
+
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,8 +15,8 @@ use prometheus_client::registry::Registry;
 
 pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 
-use super::counts::Counts;
-use super::jobs::{OfJob, Outcome};
+use super::counters::{COUNTERS, Counters};
+use super::jobs::{JobCounters, Outcome};
 use super::{ClusterState, HostState};
 
 type Label = (&'static str, Arc<str>);
@@ -37,14 +39,14 @@ impl<M: EncodeMetric + TypedMetric, const LABELS: usize> EncodeMetric for Labell
     }
 }
 
-/// All that there is to say now, in Prometheus' text format 0.0.4. Without a state, what it says is left out.
+/// Renders all metrics in Prometheus text format 0.0.4, omitting the gauges of a snapshot that is `None`.
 ///
-/// It takes some milliseconds for each thousand jobs.
+/// This takes a few milliseconds per thousand jobs.
 pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String {
     let mut all = Registry::with_prefix("cronlatch");
-    let counts = Counts::get();
+    let counts = &*COUNTERS;
     let jobs = counts.jobs.all();
-    add_program(&mut all, counts);
+    add_process(&mut all, counts);
     add_runs(&mut all, counts, &jobs);
     add_locks(&mut all, counts, &jobs);
     add_leases(&mut all, counts);
@@ -59,51 +61,53 @@ pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String 
     text
 }
 
-fn add_program(all: &mut Registry, counts: &Counts) {
+fn add_process(all: &mut Registry, counts: &Counters) {
     let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
     all.register("build", "The version of cronlatch that this daemon runs", version);
-    let started = ConstGauge::new(since_1970(counts.started_at).as_secs_f64());
+    let started = ConstGauge::new(unix_time(counts.started_at).as_secs_f64());
     all.register("start_time_seconds", "Unix time at which the daemon started or was last upgraded in place", started);
-    let failures = counts.database_failures().map(|(why, count)| ([label("kind", why.as_str())], counted(count)));
+    let failures =
+        counts.database_failures().map(|(why, count)| ([label("kind", why.as_str())], ConstCounter::new(count)));
     let help = "Failed database calls from this host. The kind busy means a locked row or no free connection";
     all.register("database_errors", help, Labelled(failures.into()));
 }
 
-fn add_runs(all: &mut Registry, counts: &Counts, jobs: &[(Arc<str>, Arc<OfJob>)]) {
+fn add_runs(all: &mut Registry, counts: &Counters, jobs: &[(Arc<str>, Arc<JobCounters>)]) {
     let outcomes = jobs.iter().flat_map(|(name, job)| {
-        Outcome::ALL.map(|outcome| ([of_job(name), label("outcome", outcome.as_str())], counted(job.count(outcome))))
+        let labels = |outcome: Outcome| [job_label(name), label("outcome", outcome.as_str())];
+        Outcome::ALL.map(|outcome| (labels(outcome), ConstCounter::new(job.count(outcome))))
     });
     let help = "Attempts that finished on this host, plus triggers that it skipped or recorded as missed. \
                 An empty job_name covers jobs that are not configured on this host";
     all.register("runs", help, Labelled(outcomes.collect()));
-    let durations = jobs.iter().filter_map(|(name, job)| Some(([of_job(name)], job.durations()?.clone())));
+    let durations = jobs.iter().filter_map(|(name, job)| Some(([job_label(name)], job.durations.get()?.clone())));
     let help = "Duration of runs on this host";
     all.register("run_duration_seconds", help, Labelled(durations.collect()));
     let help = "Delay from the scheduled or requested time to the start of a run on this host, excluding retries";
     all.register("run_lateness_seconds", help, counts.lateness.clone());
 }
 
-fn add_locks(all: &mut Registry, counts: &Counts, jobs: &[(Arc<str>, Arc<OfJob>)]) {
-    let mut of_jobs = |name: &str, help: &str, count: fn(&OfJob) -> &AtomicU64| {
-        let series = jobs.iter().map(|(name, job)| ([of_job(name)], counter(count(job))));
+fn add_locks(all: &mut Registry, counts: &Counters, jobs: &[(Arc<str>, Arc<JobCounters>)]) {
+    let mut per_job = |name: &str, help: &str, count: fn(&JobCounters) -> &AtomicU64| {
+        let series = jobs.iter().map(|(name, job)| ([job_label(name)], counter(count(job))));
         all.register(name, help, Labelled(series.collect()));
     };
-    of_jobs("lock_grants", "Locks granted to runs and HTTP clients on this host", |job| &job.grants);
+    per_job("lock_grants", "Locks granted to runs and HTTP clients on this host", |job| &job.grants);
     let help = "Times that a trigger or an HTTP client on this host was blocked by a held lock";
-    of_jobs("lock_contentions", help, |job| &job.contentions);
+    per_job("lock_contentions", help, |job| &job.contentions);
     let help = "Lock grants that took over an expired lock from its previous holder";
-    of_jobs("lock_takeovers", help, |job| &job.takeovers);
+    per_job("lock_takeovers", help, |job| &job.takeovers);
     let help = "Locks that runs on this host lost before they finished";
     all.register("lock_losses", help, counter(&counts.losses));
     all.register("lock_hold_seconds", "Time for which runs on this host held their locks", counts.holds.clone());
 }
 
-fn add_leases(all: &mut Registry, counts: &Counts) {
+fn add_leases(all: &mut Registry, counts: &Counters) {
     let help = "Duration of lock renewals for runs on this host";
     all.register("lock_renewal_seconds", help, counts.renewals.clone());
     let help = "Lock renewals for runs on this host that got no response and are retried";
     all.register("lock_renewal_failures", help, counter(&counts.failed_renewals));
-    if let Some((seconds, ratio)) = counts.least_margin() {
+    if let Some((seconds, ratio)) = counts.min_margin() {
         let help = "Shortest time that a run on this host had left to renew its lock before being stopped, \
                     over the last five minutes";
         all.register("lock_least_margin_seconds", help, ConstGauge::new(seconds));
@@ -134,21 +138,16 @@ fn add_host(all: &mut Registry, host: &HostState) {
 }
 
 fn add_cluster(all: &mut Registry, cluster: &ClusterState) {
-    let successes = cluster
-        .jobs
-        .iter()
-        .filter_map(|job| Some(([label("job_name", &job.name)], ConstGauge::new(job.last_success?.as_secs_f64()))));
+    let jobs = || cluster.jobs.iter().map(|job| ([label("job_name", &job.name)], job));
+    let successes = jobs().filter_map(|(name, job)| Some((name, ConstGauge::new(job.last_success?.as_secs_f64()))));
     let help = "Unix time of the job's last success in the cluster, or on this host if the job runs on every host";
     all.register("last_success_timestamp_seconds", help, Labelled(successes.collect()));
-    let overdue = cluster
-        .jobs
-        .iter()
-        .filter_map(|job| Some(([label("job_name", &job.name)], ConstGauge::new(u32::from(job.is_overdue?)))));
+    let overdue = jobs().filter_map(|(name, job)| Some((name, ConstGauge::new(u32::from(job.is_overdue?)))));
     let help = "1 if the job has not succeeded within its `alert_if_no_success` period in the cluster, \
                 or on this host if the job runs on every host";
     all.register("job_overdue", help, Labelled(overdue.collect()));
     let help = "Unix time at which last successes and overdue jobs were last read from the database";
-    gauge(all, "tables_read_timestamp_seconds", help, since_1970(cluster.read_at).as_secs_f64());
+    gauge(all, "tables_read_timestamp_seconds", help, unix_time(cluster.read_at).as_secs_f64());
 }
 
 fn gauge<N>(all: &mut Registry, name: &str, help: &str, value: N)
@@ -159,14 +158,10 @@ where
 }
 
 fn counter(count: &AtomicU64) -> ConstCounter {
-    counted(count.load(Ordering::Relaxed))
+    ConstCounter::new(count.load(Ordering::Relaxed))
 }
 
-fn counted(count: u64) -> ConstCounter {
-    ConstCounter::new(count)
-}
-
-fn of_job(name: &Arc<str>) -> Label {
+fn job_label(name: &Arc<str>) -> Label {
     ("job_name", name.clone())
 }
 
@@ -174,6 +169,6 @@ fn label(name: &'static str, value: &str) -> Label {
     (name, value.into())
 }
 
-fn since_1970(at: SystemTime) -> Duration {
+fn unix_time(at: SystemTime) -> Duration {
     at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
 }
