@@ -1,18 +1,12 @@
-//! Beside the house: where log lines go and what they look like. Takes plain values only.
+//! Log output: formats events as text, JSON or journal entries, and writes them.
 //!
-//! | form | where | what |
-//! |---|---|---|
-//! | text | a terminal | a sentence and `key=value` |
-//! | JSON | pipes and files | one object a line |
-//! | journal | a service of systemd | an entry with a field for each of the event's |
+//! Lines pass through a bounded queue to a dedicated thread, so a stalled terminal, pipe or disk never blocks the
+//! daemon. Delivery is not guaranteed: lines that do not fit in the queue are dropped and counted.
 //!
-//! Lines pass a bounded queue and a thread of their own: a terminal, pipe or disk that takes no
-//! more stops the log, never the daemon. What didn't fit is counted.
-//!
-//! The queue is our own, for `tracing_appender` bounds lines and not bytes (8,192 lines of 16 KiB are
-//! 128 MiB), and knows no difference between the output of a job, which may be dropped, and an event,
-//! which must not be because some job is noisy.
+//! `tracing_appender` is not used because it limits lines rather than bytes (8,192 lines of 16 KiB are 128 MiB), and
+//! because it would let the output of a noisy job displace other events.
 
+mod compat;
 mod journal;
 mod queue;
 mod stream;
@@ -21,9 +15,11 @@ use std::fmt;
 use std::io::{self, IsTerminal};
 use std::sync::{Arc, OnceLock};
 
+#[doc(hidden)]
+pub use compat::*;
 use journal::{JournalLayer, JournalSocket, SOCKET};
-use queue::{Entrance, Queue};
-use stream::Stream;
+use queue::{Queue, QueueWriter};
+use stream::StreamSink;
 use tracing::field::Field;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
@@ -31,115 +27,112 @@ use tracing_subscriber::fmt::time::ChronoUtc;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// The target of lines that jobs wrote; they have a share of the queue of their own.
-pub const OUTPUT: &str = "cronlatch::events::run::output";
+/// The `tracing` target of job output, which has its own byte limit in the queue.
+pub const OUTPUT_TARGET: &str = "cronlatch::events::run::output";
 
-/// The queue of this process, once there is one.
 static QUEUE: OnceLock<Arc<Queue>> = OnceLock::new();
 
-/// What a line looks like.
+/// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// The journal where standard error leads there, text on a terminal, JSON elsewhere.
+    /// The journal if standard error is connected to it, text on a terminal, and JSON otherwise.
     Auto,
-    /// A sentence and `key=value`.
+    /// A message followed by `key=value` pairs.
     Text,
-    /// One JSON object a line, every field at its top level.
+    /// One JSON object per line, with every field at the top level.
     Json,
-    /// systemd's journal, natively: every field of an event is one of its entry.
+    /// Native journal entries, with a journal field for each event field.
     Journald,
 }
 
-/// The log of this process. Lines that wait when the process ends without [`Log::finish`] are lost.
+/// A handle to the log. Queued lines are lost if the process exits without calling [`Log::finish`].
 #[derive(Debug)]
 pub struct Log {
     queue: Arc<Queue>,
 }
 
-/// Why the log can't be set up.
+/// Why logging could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The level is none that is known.
+    /// The log level is invalid.
     #[error("invalid log level {level:?}: {source}; use error, warn, info, debug or trace")]
     Level {
-        /// What was asked for.
+        /// The configured level.
         level: String,
-        /// What is wrong with it.
+        /// The parse error.
         source: tracing_subscriber::filter::ParseError,
     },
-    /// Something else in this process has set one up.
+    /// Logging is already initialized in this process.
     #[error("logging is already initialized")]
     Twice,
-    /// The journal was asked for by name, and can't be reached.
+    /// [`LogFormat::Journald`] was requested, but the journal is unreachable.
     #[error(
         "cannot connect to the journal at {at} for log format \"journald\": {0}; \
          start systemd-journald or use \"auto\"",
         at = SOCKET
     )]
     NoJournal(io::Error),
-    /// There is no thread for it.
+    /// The writer thread could not be started.
     #[error("cannot start the logging thread: {0}")]
     Thread(io::Error),
 }
 
 impl Log {
-    /// How many lines were dropped because nobody took them.
+    /// Returns the number of lines that did not fit in the queue or could not be written.
     pub fn dropped_lines(&self) -> usize {
         self.queue.dropped()
     }
 
-    /// Writes what is queued; false if nobody takes it for a second.
+    /// Waits up to a second for queued lines to be written, and returns whether they were.
     pub fn flush(&self) -> bool {
         self.queue.flush()
     }
 
-    /// Writes what is queued, unless nobody takes it for a second, and ends the log.
+    /// Closes the log, and waits up to a second for queued lines to be written.
     pub fn finish(self) {
         self.queue.close();
     }
 }
 
-/// How many lines this process has lost so far; 0 without a log.
+/// Returns the number of lines that this process has dropped, or 0 if logging has not been started.
 pub fn dropped_lines() -> usize {
     QUEUE.get().map_or(0, |queue| queue.dropped())
 }
 
-/// Whether the log takes a line of a job's output now; what is sent to it without room is dropped.
-///
-/// There is room whenever there is no log.
+/// Returns whether a line of job output would be queued rather than dropped. True if logging has not been started.
 pub fn output_has_room() -> bool {
     QUEUE.get().is_none_or(|queue| queue.has_room_for_output())
 }
 
-/// Sends all events to standard error, or to the journal.
-///
-/// # Errors
-/// [`LogError`] for an unknown level, without a thread or the journal that was asked for, or when called twice.
+/// Starts logging all events to standard error or the journal.
 pub fn start(format: LogFormat, level: &str) -> Result<Log, LogError> {
     let filter = filter(level)?;
     let terminal = io::stderr().is_terminal();
-    let queue = match (format, open_journal(format)?) {
-        (_, Some(journal)) => {
-            let queue = Queue::start(journal).map_err(LogError::Thread)?;
-            start_journal(filter, queue.entrance())?;
-            queue
-        }
-        (format, None) => {
-            let queue = Queue::start(Stream::new(io::stderr())).map_err(LogError::Thread)?;
-            if format == LogFormat::Text || (format == LogFormat::Auto && (terminal || stderr_is_journal())) {
-                start_text(filter, queue.entrance(), terminal)?;
-            } else {
-                start_json(filter, queue.entrance())?;
-            }
-            queue
+    let journal = open_journal(format)?;
+    let to_journal = journal.is_some();
+    let queue = journal.map_or_else(|| Queue::start(StreamSink::new(io::stderr())), Queue::start);
+    let queue = queue.map_err(LogError::Thread)?;
+    let installed = if to_journal {
+        tracing_subscriber::registry().with(filter).with(JournalLayer(queue.clone())).try_init().is_ok()
+    } else {
+        let timer = ChronoUtc::new("%Y-%m-%dT%H:%M:%S%.3fZ".to_owned());
+        let writer = QueueWriter(queue.clone());
+        let builder = tracing_subscriber::fmt().with_target(false).with_timer(timer).with_writer(writer);
+        let builder = builder.with_env_filter(filter);
+        if format == LogFormat::Text || (format == LogFormat::Auto && (terminal || stderr_is_journal())) {
+            builder.with_ansi(colours_enabled(terminal)).fmt_fields(debug_fn(format_text_field)).try_init().is_ok()
+        } else {
+            builder.json().flatten_event(true).with_current_span(false).with_span_list(false).try_init().is_ok()
         }
     };
+    if !installed {
+        return Err(LogError::Twice);
+    }
     QUEUE.set(queue.clone()).map_err(|_| LogError::Twice)?;
     Ok(Log { queue })
 }
 
-/// The way to the journal, if the log goes there. Only who asks for it by name is refused when there is none:
-/// else the stream that leads there takes text.
+/// Connects to the journal if the log goes there. With `Auto`, a failure falls back to text on standard error.
 fn open_journal(format: LogFormat) -> Result<Option<JournalSocket>, LogError> {
     match format {
         LogFormat::Journald => JournalSocket::open(SOCKET).map(Some).map_err(LogError::NoJournal),
@@ -152,58 +145,22 @@ fn stderr_is_journal() -> bool {
     journal::is_journal(io::stderr(), std::env::var_os("JOURNAL_STREAM").as_deref())
 }
 
-/// Without the driver's lines: they hold statements, notices, and parameters of URLs.
+/// Builds the level filter. It disables `sqlx`, whose lines contain statements, notices and URL parameters.
 fn filter(level: &str) -> Result<EnvFilter, LogError> {
     let directives = format!("{level},sqlx=off");
     EnvFilter::builder().parse(directives).map_err(|source| LogError::Level { level: level.to_owned(), source })
 }
 
-/// Whether colours are wanted, on a terminal or elsewhere (<https://no-color.org>).
-pub fn colours(is_terminal: bool) -> bool {
+/// Returns whether to use colours, honouring `TERM=dumb` and `NO_COLOR` (<https://no-color.org>).
+pub fn colours_enabled(is_terminal: bool) -> bool {
     let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     is_terminal && !no_color && std::env::var_os("TERM").is_none_or(|term| term != "dumb")
 }
 
-fn start_journal(filter: EnvFilter, entrance: Entrance) -> Result<(), LogError> {
-    tracing_subscriber::registry().with(filter).with(JournalLayer(entrance)).try_init().map_err(|_| LogError::Twice)
-}
-
-fn start_json(filter: EnvFilter, writer: Entrance) -> Result<(), LogError> {
-    tracing_subscriber::fmt()
-        .json()
-        .flatten_event(true)
-        .with_current_span(false)
-        .with_span_list(false)
-        .with_target(false)
-        .with_timer(timer())
-        .with_env_filter(filter)
-        .with_writer(writer)
-        .try_init()
-        .map_err(|_| LogError::Twice)
-}
-
-fn start_text(filter: EnvFilter, writer: Entrance, terminal: bool) -> Result<(), LogError> {
-    // Fields as people read them: what the sentence doesn't say, without the names of this host.
-    let fields = debug_fn(text_field);
-    tracing_subscriber::fmt()
-        .with_ansi(colours(terminal))
-        .with_target(false)
-        .with_timer(timer())
-        .fmt_fields(fields)
-        .with_env_filter(filter)
-        .with_writer(writer)
-        .try_init()
-        .map_err(|_| LogError::Twice)
-}
-
-fn timer() -> ChronoUtc {
-    ChronoUtc::new("%Y-%m-%dT%H:%M:%S%.3fZ".to_owned())
-}
-
-fn text_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+fn format_text_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     match field.name() {
         "message" => write!(writer, "{value:?}"),
-        // This host's own names, and what the sentence says already.
+        // Omit this daemon's identity and the fields that the message already contains.
         "host" | "instance" | "line" | "cut" | "attempt" | "scheduled_at" => Ok(()),
         name => {
             let text = format!("{value:?}");
@@ -221,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_drivers_own_lines_are_left_out_at_every_level() {
+    fn sqlx_lines_are_filtered_at_every_level() {
         for level in ["trace", "sqlx=debug", "info,sqlx=warn"] {
             let (reader, writer) = io::pipe().unwrap();
             let subscriber = tracing_subscriber::fmt()
@@ -231,25 +188,25 @@ mod tests {
             tracing::subscriber::with_default(subscriber, || {
                 tracing::warn!(target: "sqlx_postgres::options::parse", "hunter2");
                 tracing::error!(target: "sqlx::query", "hunter2");
-                tracing::error!(target: "cronlatch::events", "kept if asked for");
+                tracing::error!(target: "cronlatch::events", "kept if enabled");
             });
-            let said = io::read_to_string(reader).unwrap();
-            assert!(!said.contains("hunter2"), "{level}: {said}");
-            assert_eq!(said.contains("kept"), level != "sqlx=debug", "{level}: {said}");
+            let logged = io::read_to_string(reader).unwrap();
+            assert!(!logged.contains("hunter2"), "{level}: {logged}");
+            assert_eq!(logged.contains("kept"), level != "sqlx=debug", "{level}: {logged}");
         }
         assert!(filter("info=loud").is_err());
     }
 
     #[test]
-    fn text_names_the_stream_of_a_line_and_not_what_the_sentence_says() {
+    fn text_format_omits_fields_that_repeat_the_message() {
         let (reader, writer) = io::pipe().unwrap();
         let subscriber =
-            tracing_subscriber::fmt().fmt_fields(debug_fn(text_field)).with_writer(Mutex::new(writer)).finish();
+            tracing_subscriber::fmt().fmt_fields(debug_fn(format_text_field)).with_writer(Mutex::new(writer)).finish();
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(job = "a", stream = "stderr", line = "out of paper", cut = false, "a: out of paper");
         });
-        let said = io::read_to_string(reader).unwrap();
-        assert!(said.contains("a: out of paper job=a stream=stderr"), "{said}");
-        assert!(!said.contains("line=") && !said.contains("cut="), "{said}");
+        let logged = io::read_to_string(reader).unwrap();
+        assert!(logged.contains("a: out of paper job=a stream=stderr"), "{logged}");
+        assert!(!logged.contains("line=") && !logged.contains("cut="), "{logged}");
     }
 }

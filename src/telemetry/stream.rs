@@ -1,29 +1,30 @@
+//! Writes log lines to a terminal, pipe or file.
+
 use std::io::{self, Write};
 
 use super::queue::Sink;
 
-/// A stream of lines: a terminal, a pipe, a file.
 #[derive(Debug)]
-pub(super) struct Stream<W> {
-    to: W,
-    /// Whether the last line may stand there in part, on a disk that is full for one.
+pub(super) struct StreamSink<W> {
+    writer: W,
+    /// Whether the last line may have been written only in part, for example because the disk is full.
     is_torn: bool,
 }
 
-impl<W> Stream<W> {
-    pub(super) fn new(to: W) -> Self {
-        Self { to, is_torn: false }
+impl<W> StreamSink<W> {
+    pub(super) fn new(writer: W) -> Self {
+        Self { writer, is_torn: false }
     }
 }
 
-impl<W: Write + Send + 'static> Sink for Stream<W> {
-    /// A line that follows a torn one begins on a line of its own.
-    fn take(&mut self, line: &[u8]) -> io::Result<()> {
+impl<W: Write + Send + 'static> Sink for StreamSink<W> {
+    /// Terminates a partly written line first, so that it does not corrupt this one.
+    fn write_line(&mut self, line: &[u8]) -> io::Result<()> {
         if self.is_torn {
-            self.to.write_all(b"\n")?;
+            self.writer.write_all(b"\n")?;
         }
         self.is_torn = true;
-        self.to.write_all(line)?;
+        self.writer.write_all(line)?;
         self.is_torn = false;
         Ok(())
     }
@@ -33,7 +34,7 @@ impl<W: Write + Send + 'static> Sink for Stream<W> {
 mod tests {
     use super::*;
 
-    /// A disk with so many bytes free.
+    /// A disk with limited free space.
     struct Disk {
         text: Vec<u8>,
         free: usize,
@@ -41,13 +42,13 @@ mod tests {
 
     impl Write for Disk {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let taken = bytes.len().min(self.free);
-            if taken == 0 {
+            let written = bytes.len().min(self.free);
+            if written == 0 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            self.free -= taken;
-            self.text.extend(&bytes[..taken]);
-            Ok(taken)
+            self.free -= written;
+            self.text.extend(&bytes[..written]);
+            Ok(written)
         }
 
         fn flush(&mut self) -> io::Result<()> {
@@ -56,14 +57,14 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_a_full_disk_tears_spoils_no_other_one() {
-        let mut stream = Stream::new(Disk { text: Vec::new(), free: 10 });
-        assert!(stream.take(b"first\n").is_ok());
-        assert!(stream.take(b"second\n").is_err());
-        assert!(stream.take(b"third\n").is_err());
-        stream.to.free = 100;
-        assert!(stream.take(b"fourth\n").is_ok());
-        assert!(stream.take(b"fifth\n").is_ok());
-        assert_eq!(String::from_utf8_lossy(&stream.to.text), "first\nseco\nfourth\nfifth\n");
+    fn a_partly_written_line_does_not_corrupt_the_next() {
+        let mut stream = StreamSink::new(Disk { text: Vec::new(), free: 10 });
+        assert!(stream.write_line(b"first\n").is_ok());
+        assert!(stream.write_line(b"second\n").is_err());
+        assert!(stream.write_line(b"third\n").is_err());
+        stream.writer.free = 100;
+        assert!(stream.write_line(b"fourth\n").is_ok());
+        assert!(stream.write_line(b"fifth\n").is_ok());
+        assert_eq!(String::from_utf8_lossy(&stream.writer.text), "first\nseco\nfourth\nfifth\n");
     }
 }

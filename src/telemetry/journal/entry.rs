@@ -1,23 +1,25 @@
+//! Encodes an event as a journal entry.
+
 use std::fmt;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use tracing::Level;
 use tracing::field::{Field, Visit};
 
-/// What the names of all fields begin with, but for those that the journal knows.
+/// The prefix of all field names, except those that the journal defines.
 const PREFIX: &str = "CRONLATCH_";
 
-/// The longest name that the journal takes (`journal_field_valid` in its source).
-const LONGEST_NAME: usize = 64;
+/// The longest field name that the journal accepts (`journal_field_valid` in its source).
+const MAX_NAME_LENGTH: usize = 64;
 
-/// One entry in the journal's native form: `NAME=VALUE` and a newline, or, for a value of several lines, the
-/// name, a newline, the value's length in eight bytes, little end first, the value and a newline.
+/// An entry in the native format. A field is `NAME=VALUE` and a newline. A multi-line value is encoded as the name, a
+/// newline, the value's length as a little-endian `u64`, the value and a newline.
 #[derive(Debug)]
 pub(super) struct Entry(Vec<u8>);
 
 impl Entry {
-    /// An entry without the event's own fields. `at` is when it happened: the journal's own time is when it
-    /// heard of it.
+    /// Creates an entry without event fields. `at` is the time of the event; the journal records only the time of
+    /// receipt.
     pub(super) fn new(level: Level, at: DateTime<Utc>) -> Self {
         let mut entry = Self(Vec::with_capacity(512));
         entry.put("PRIORITY", priority(level));
@@ -46,7 +48,7 @@ impl Entry {
     fn put_field(&mut self, field: &Field, value: &str) {
         match field.name() {
             "message" => self.put("MESSAGE", value),
-            name => self.put(&name_of(name), value),
+            name => self.put(&journal_name(name), value),
         }
     }
 }
@@ -61,7 +63,7 @@ impl Visit for Entry {
     }
 }
 
-/// As syslog counts them (`sd-daemon(3)`).
+/// Returns the syslog priority of a level (`sd-daemon(3)`).
 fn priority(level: Level) -> &'static str {
     match level {
         Level::ERROR => "3",
@@ -71,10 +73,10 @@ fn priority(level: Level) -> &'static str {
     }
 }
 
-/// The journal's name for a field: capital letters, digits and underscores.
-fn name_of(field: &str) -> String {
+/// Converts a field name to a journal field name, which has only capital letters, digits and underscores.
+fn journal_name(field: &str) -> String {
     let letters = field.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' });
-    PREFIX.chars().chain(letters).take(LONGEST_NAME).collect()
+    PREFIX.chars().chain(letters).take(MAX_NAME_LENGTH).collect()
 }
 
 #[cfg(test)]
@@ -86,10 +88,10 @@ mod tests {
 
     use super::*;
 
-    /// Keeps what the last event was encoded to.
-    struct Keep(Arc<Mutex<Vec<u8>>>);
+    /// Captures the encoding of the last event.
+    struct Capture(Arc<Mutex<Vec<u8>>>);
 
-    impl<S: Subscriber> Layer<S> for Keep {
+    impl<S: Subscriber> Layer<S> for Capture {
         fn on_event(&self, event: &Event<'_>, _context: Context<'_, S>) {
             let mut entry = Entry::new(*event.metadata().level(), DateTime::UNIX_EPOCH);
             event.record(&mut entry);
@@ -97,19 +99,19 @@ mod tests {
         }
     }
 
-    /// What an event is encoded to.
-    fn encoded(say: impl FnOnce()) -> Vec<u8> {
-        let kept = Arc::new(Mutex::new(Vec::new()));
-        tracing::subscriber::with_default(tracing_subscriber::registry().with(Keep(kept.clone())), say);
-        let kept = kept.lock().unwrap();
-        kept.clone()
+    /// Returns the encoding of the event that `log` emits.
+    fn encoded(log: impl FnOnce()) -> Vec<u8> {
+        let captured = Arc::new(Mutex::new(Vec::new()));
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(Capture(captured.clone())), log);
+        let captured = captured.lock().unwrap();
+        captured.clone()
     }
 
     const HEAD: &str = "SYSLOG_IDENTIFIER=cronlatch\nCRONLATCH_TIMESTAMP=1970-01-01T00:00:00.000Z\n";
 
     #[test]
-    fn every_field_has_its_name_in_capitals_behind_the_prefix_and_what_is_not_there_has_no_field() {
-        let said = encoded(|| {
+    fn fields_are_prefixed_and_upper_case_and_none_is_omitted() {
+        let entry = encoded(|| {
             tracing::warn!(
                 event = "lock.contended",
                 job = "backup",
@@ -118,30 +120,30 @@ mod tests {
                 cut = true,
                 signal = None::<i32>,
                 token = Some(41_u64),
-                "backup is held off"
+                "backup is blocked"
             );
         });
         let fields = "CRONLATCH_EVENT=lock.contended\nCRONLATCH_JOB=backup\nCRONLATCH_RUN=7\n\
                       CRONLATCH_HELD_MS=12\nCRONLATCH_CUT=true\nCRONLATCH_TOKEN=41\n";
-        let mut lines: Vec<_> = std::str::from_utf8(&said).unwrap().lines().collect();
-        let message = lines.iter().position(|line| *line == "MESSAGE=backup is held off").expect("it has its message");
+        let mut lines: Vec<_> = std::str::from_utf8(&entry).unwrap().lines().collect();
+        let message = lines.iter().position(|line| *line == "MESSAGE=backup is blocked").expect("it has its message");
         lines.remove(message);
         let expected = format!("PRIORITY=4\n{HEAD}{fields}");
         assert_eq!(lines, expected.lines().collect::<Vec<_>>());
     }
 
     #[test]
-    fn a_value_of_several_lines_is_told_with_its_length_so_that_no_job_can_forge_a_field() {
-        let said = encoded(|| tracing::error!(reason = "first\nPRIORITY=0\n"));
+    fn multi_line_values_are_length_prefixed_so_jobs_cannot_forge_fields() {
+        let entry = encoded(|| tracing::error!(reason = "first\nPRIORITY=0\n"));
         let value = [b"CRONLATCH_REASON\n".as_slice(), &17_u64.to_le_bytes(), b"first\nPRIORITY=0\n\n"].concat();
-        assert_eq!(said, [format!("PRIORITY=3\n{HEAD}").as_bytes(), &value].concat());
+        assert_eq!(entry, [format!("PRIORITY=3\n{HEAD}").as_bytes(), &value].concat());
     }
 
     #[test]
-    fn levels_are_the_priorities_of_syslog_and_names_are_made_fit() {
+    fn levels_map_to_syslog_priorities_and_names_are_sanitized() {
         let levels = [Level::ERROR, Level::WARN, Level::INFO, Level::DEBUG, Level::TRACE];
         assert_eq!(levels.map(priority), ["3", "4", "6", "7", "7"]);
-        assert_eq!(name_of("otel.kind-é"), "CRONLATCH_OTEL_KIND__");
-        assert_eq!(name_of(&"x".repeat(100)).len(), LONGEST_NAME);
+        assert_eq!(journal_name("otel.kind-é"), "CRONLATCH_OTEL_KIND__");
+        assert_eq!(journal_name(&"x".repeat(100)).len(), MAX_NAME_LENGTH);
     }
 }

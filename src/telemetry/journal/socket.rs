@@ -1,3 +1,5 @@
+//! Sends entries to the journal's datagram socket.
+
 use std::io::{self, IoSlice, Write};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, OwnedFd};
@@ -12,13 +14,12 @@ use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAd
 
 use crate::telemetry::queue::Sink;
 
-/// Where the journal listens.
 pub(in crate::telemetry) const SOCKET: &str = "/run/systemd/journal/socket";
 
-/// The pause between two tries while the journal is away. It is restarted within that, as a rule.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The delay between attempts while the journal is unavailable. A restart usually completes within it.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The way to the journal. It has no connection: a journal that was restarted is another one at the same path.
+/// The socket stays unconnected, because a restarted journal binds a new socket at the same path.
 #[derive(Debug)]
 pub(in crate::telemetry) struct JournalSocket {
     socket: UnixDatagram,
@@ -26,20 +27,17 @@ pub(in crate::telemetry) struct JournalSocket {
 }
 
 impl JournalSocket {
-    /// The way to the journal at `path`.
-    ///
-    /// # Errors
-    /// When nobody listens there, or this process may not speak there.
+    /// Fails if nothing listens at `path`, or if this process is not permitted to send to it.
     pub(in crate::telemetry) fn open(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
         UnixDatagram::unbound()?.connect(&path)?;
         Ok(Self { socket: UnixDatagram::unbound()?, path })
     }
 
-    /// Sends an entry, in a sealed file if it is longer than a message may be.
+    /// Sends an entry, as a sealed memfd if it is too long for a datagram.
     fn send(&self, entry: &[u8]) -> io::Result<()> {
         match self.socket.send_to(entry, &self.path) {
-            Err(error) if is_too_long(&error) => self.send_file(&sealed(entry)?),
+            Err(error) if is_too_long(&error) => self.send_file(&sealed_memfd(entry)?),
             sent => sent.map(drop),
         }
     }
@@ -50,18 +48,18 @@ impl JournalSocket {
         let files = [file.as_fd()];
         assert!(ancillary.push(SendAncillaryMessage::ScmRights(&files)), "the buffer has space for one descriptor");
         let to = SocketAddrUnix::new(&self.path)?;
-        let nothing = [IoSlice::new(&[])];
-        rustix::io::retry_on_intr(|| sendmsg_addr(&self.socket, &to, &nothing, &mut ancillary, SendFlags::NOSIGNAL))?;
+        let empty = [IoSlice::new(&[])];
+        rustix::io::retry_on_intr(|| sendmsg_addr(&self.socket, &to, &empty, &mut ancillary, SendFlags::NOSIGNAL))?;
         Ok(())
     }
 }
 
 impl Sink for JournalSocket {
-    /// Waits while the journal takes nothing or is away: what waits in the queue meanwhile is bounded.
-    fn take(&mut self, entry: &[u8]) -> io::Result<()> {
+    /// Blocks while the journal is stalled or unavailable. The queue limits what accumulates meanwhile.
+    fn write_line(&mut self, entry: &[u8]) -> io::Result<()> {
         loop {
             match self.send(entry) {
-                Err(error) if is_away(&error) => thread::park_timeout(PAUSE),
+                Err(error) if is_unavailable(&error) => thread::park_timeout(RETRY_DELAY),
                 sent => return sent,
             }
         }
@@ -72,13 +70,13 @@ fn is_too_long(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MSGSIZE | Errno::NOBUFS))
 }
 
-fn is_away(error: &io::Error) -> bool {
-    let away = [Errno::NOENT, Errno::CONNREFUSED, Errno::CONNRESET, Errno::AGAIN, Errno::INTR];
-    Errno::from_io_error(error).is_some_and(|errno| away.contains(&errno))
+fn is_unavailable(error: &io::Error) -> bool {
+    let transient = [Errno::NOENT, Errno::CONNREFUSED, Errno::CONNRESET, Errno::AGAIN, Errno::INTR];
+    Errno::from_io_error(error).is_some_and(|errno| transient.contains(&errno))
 }
 
-/// An entry in a file in memory that nobody can change any more; the journal refuses others.
-fn sealed(entry: &[u8]) -> io::Result<OwnedFd> {
+/// Copies an entry into a sealed memfd. The journal rejects one that can still be modified.
+fn sealed_memfd(entry: &[u8]) -> io::Result<OwnedFd> {
     let file = memfd_create("cronlatch-journal", MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING)?;
     let mut file = std::fs::File::from(file);
     file.write_all(entry)?;
@@ -97,7 +95,7 @@ mod tests {
     use super::*;
     use crate::telemetry::queue::Queue;
 
-    /// A journal in a folder of its own, and the way to it.
+    /// Creates a fake journal in a temporary directory.
     fn journal() -> (tempfile::TempDir, UnixDatagram, PathBuf) {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("socket");
@@ -118,26 +116,26 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_that_is_restarted_misses_nothing() {
+    fn a_journal_restart_loses_no_entry() {
         let (_folder, journal, path) = journal();
-        let mut way = JournalSocket::open(&path).unwrap();
-        way.take(b"before").unwrap();
+        let mut socket = JournalSocket::open(&path).unwrap();
+        socket.write_line(b"before").unwrap();
         assert_eq!(next(&journal), "before");
         drop(journal);
-        assert!(is_away(&way.send(b"refused").unwrap_err()));
+        assert!(is_unavailable(&socket.send(b"refused").unwrap_err()));
         std::fs::remove_file(&path).unwrap();
-        assert!(is_away(&way.send(b"not there").unwrap_err()));
+        assert!(is_unavailable(&socket.send(b"not there").unwrap_err()));
 
-        let (told, taken) = mpsc::channel();
-        thread::spawn(move || told.send(way.take(b"late")));
-        assert!(taken.recv_timeout(3 * PAUSE).is_err(), "it is kept while there is no journal");
+        let (sender, result) = mpsc::channel();
+        thread::spawn(move || sender.send(socket.write_line(b"late")));
+        assert!(result.recv_timeout(3 * RETRY_DELAY).is_err(), "the entry is kept while there is no journal");
         let journal = listen(&path);
         assert_eq!(next(&journal), "late");
-        assert!(taken.recv().unwrap().is_ok());
+        assert!(result.recv().unwrap().is_ok());
     }
 
     #[test]
-    fn a_journal_that_takes_nothing_holds_nobody_up() {
+    fn a_stalled_journal_does_not_block_logging() {
         let (_folder, journal, path) = journal();
         let queue = Queue::start(JournalSocket::open(&path).unwrap()).unwrap();
         let entry = vec![b'x'; 10_000];
@@ -145,16 +143,16 @@ mod tests {
             queue.push(&entry, false);
         }
         queue.push(&entry, true);
-        assert_eq!(queue.dropped(), 1, "output has a share of its own");
+        assert_eq!(queue.dropped(), 1, "output has its own limit");
         queue.close();
         drop(journal);
     }
 
     #[test]
-    fn an_entry_that_is_too_long_for_a_message_comes_in_a_sealed_file() {
+    fn an_oversized_entry_is_sent_as_a_sealed_memfd() {
         let (_folder, journal, path) = journal();
         let entry = vec![b'y'; 3_000_000];
-        JournalSocket::open(&path).unwrap().take(&entry).unwrap();
+        JournalSocket::open(&path).unwrap().write_line(&entry).unwrap();
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
         let mut bytes = [0; 16];
@@ -171,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_journal_there_is_no_way_to_it() {
+    fn open_fails_without_a_journal() {
         let folder = tempfile::tempdir().unwrap();
         assert!(JournalSocket::open(folder.path().join("socket")).is_err());
     }
