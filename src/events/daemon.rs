@@ -1,36 +1,38 @@
+//! Events about the daemon, its host, the configuration, the database and the HTTP listener.
+
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::folding::{Failure, say};
+use super::folding::{Failure, log_or_count};
 use super::wording::{processes, with_period};
 use super::{at, event, host, human, ms};
 use crate::clock::counted;
 use crate::job::JobName;
 use crate::lock::FencingToken;
 
-/// The daemon ticks.
+/// The daemon has started scheduling jobs.
 pub fn daemon_started(version: &str, jobs: usize, database: &str, schedule_digest: &str) {
     event!(info, "daemon.started", {
         version, jobs, database, schedule_digest,
     }, "Started cronlatch {version} with {}. Database: {database}", counted(jobs, "job"));
 }
 
-/// A task of the daemon panicked: a bug.
+/// A daemon task panicked, which is a bug.
 pub fn daemon_panicked(what: &str) {
     event!(error, "daemon.panicked", {
         reason = what,
     }, "A daemon task panicked. This is a bug in cronlatch; please report it: {}", with_period(what));
 }
 
-/// A new schedule is in use.
+/// A reloaded configuration is in use.
 pub fn daemon_reloaded(jobs: usize, schedule_digest: &str) {
     event!(info, "daemon.reloaded", {
         jobs, schedule_digest,
     }, "Reloaded the configuration with {}.", counted(jobs, "job"));
 }
 
-/// The schedule was read again and is not fit; the old one stays in use.
+/// The configuration on disk is invalid, so the previous one stays in use.
 pub fn daemon_reload_refused(problems: usize) {
     event!(error, "daemon.reload_refused", {
         problems,
@@ -38,14 +40,14 @@ pub fn daemon_reload_refused(problems: usize) {
         Run `cronlatch check` for details.", counted(problems, "problem"));
 }
 
-/// The daemon goes on as another version, with the same process and the same runs.
+/// An in-place upgrade succeeded, keeping the process and its runs.
 pub fn daemon_upgraded(from: &str, to: &str, runs: usize, took: Duration) {
     event!(info, "daemon.upgraded", {
         from, to, runs, took_ms = ms(took),
     }, "Upgraded from version {from} to {to} in {} with {}.", human(took), counted(runs, "running job"));
 }
 
-/// The daemon stays what it is.
+/// An in-place upgrade failed, and the current version continues.
 pub fn daemon_upgrade_refused(reason: &str) {
     event!(error, "daemon.upgrade_refused", {
         reason,
@@ -53,19 +55,19 @@ pub fn daemon_upgrade_refused(reason: &str) {
         with_period(reason));
 }
 
-/// The schedule was read again, and holds settings that differ from those in use.
+/// A reload found changed settings that need a restart.
 pub fn daemon_reload_ignored(sections: &str) {
     event!(warn, "daemon.reload_ignored", {
         sections,
     }, "Changes to {sections} require a daemon restart. The previous settings stay in use until then.");
 }
 
-/// One problem of a schedule.
+/// A configuration file has a problem.
 pub fn schedule_problem(problem: &str) {
     event!(error, "schedule.problem", { problem, }, "{problem}");
 }
 
-/// Hosts have different versions of a job, or some have none.
+/// Hosts have different definitions of a job, or some lack it.
 pub fn schedule_disagreement(job: &str, hosts: &str) {
     event!(warn, "schedule.disagreement", {
         job, hosts,
@@ -73,42 +75,42 @@ pub fn schedule_disagreement(job: &str, hosts: &str) {
         reload.");
 }
 
-/// No live host may run a job.
+/// No live host is eligible to run a job.
 pub fn job_stranded(job: &JobName, asks: &str, drained: &str) {
-    let but = if drained.is_empty() { String::new() } else { format!(" Drained hosts: {drained}.") };
+    let drained_note = if drained.is_empty() { String::new() } else { format!(" Drained hosts: {drained}.") };
     event!(warn, "job.stranded", {
         job = job.as_str(), asks, drained,
     }, "No live host can run job {job}, which requires {asks}. It will not run until a matching host is \
-        available.{but}");
+        available.{drained_note}");
 }
 
-/// The service that hears that this daemon lives did not take a ping: said once until it does again.
+/// The monitoring service did not accept the health ping. Logged once until pings recover.
 pub fn daemon_ping_failed(service: &str, why: &str) {
     event!(warn, "daemon.ping_failed", {
         service, reason = why,
     }, "Health ping to {service} failed and will be retried at the next interval: {}", with_period(why));
 }
 
-/// The daemon is not well, and so says nothing to the service that hears that it lives: said once.
+/// Health pings are suspended because the daemon is unhealthy. Logged once until pings recover.
 pub fn daemon_ping_withheld(service: &str, why: &str) {
     event!(warn, "daemon.ping_withheld", {
         service, reason = why,
     }, "Health pings to {service} are suspended until the daemon is healthy again: {}", with_period(why));
 }
 
-/// The service has heard of this daemon again.
+/// Health pings work again.
 pub fn daemon_ping_recovered(service: &str, after: Duration, count: u64) {
     event!(info, "daemon.ping_recovered", {
         service, away_ms = ms(after), count,
     }, "Health pings to {service} resumed after {}.", human(after));
 }
 
-/// Some host may run a job again.
+/// A stranded job has an eligible host again.
 pub fn job_placed(job: &JobName) {
     event!(info, "job.placed", { job = job.as_str(), }, "A host that can run job {job} is available again.");
 }
 
-/// Two daemons have one host name.
+/// Several daemons have the same host name.
 pub fn host_duplicated(name: &str, instances: usize) {
     event!(warn, "host.duplicated", {
         name, instances,
@@ -116,7 +118,7 @@ pub fn host_duplicated(name: &str, instances: usize) {
         Set a unique `daemon.host` for each.");
 }
 
-/// Somebody has drained this host: it takes nothing more, other hosts do.
+/// An operator drained this host, so it starts no new runs.
 pub fn host_drained(by: &str, reason: Option<&str>, since: &str, running: usize) {
     let because = reason.map(|reason| format!(" (reason: {reason:?})")).unwrap_or_default();
     event!(warn, "host.drained", {
@@ -125,14 +127,14 @@ pub fn host_drained(by: &str, reason: Option<&str>, since: &str, running: usize)
         continue.", host(), counted(running, "running job"));
 }
 
-/// Somebody has ended that.
+/// An operator ended the drain of this host.
 pub fn host_undrained(drained: Duration) {
     event!(info, "host.undrained", {
         drained_ms = ms(drained),
     }, "Host {} was undrained after {} and accepts runs again.", host(), human(drained));
 }
 
-/// No new runs; those that run have so long.
+/// Shutdown began. Running jobs have `drain` to finish, or unlimited time if it is `None`.
 pub fn daemon_draining(signal: &str, running: usize, drain: Option<Duration>) {
     let jobs = counted(running, "running job");
     let next = match drain {
@@ -145,7 +147,7 @@ pub fn daemon_draining(signal: &str, running: usize, drain: Option<Duration>) {
     }, "Received {signal}. {next}.");
 }
 
-/// The second signal: what runs is killed.
+/// A second stop signal arrived, so running jobs are killed.
 pub fn daemon_hurried(signal: &str, running: usize) {
     let next = match running {
         0 => "Exiting now".to_owned(),
@@ -154,14 +156,14 @@ pub fn daemon_hurried(signal: &str, running: usize) {
     event!(warn, "daemon.hurried", { signal, running, }, "Received {signal} during shutdown. {next}.");
 }
 
-/// What was told to stop didn't in time: it is killed.
+/// Jobs did not exit in time after SIGTERM and are killed.
 pub fn daemon_overstayed(running: usize, after: Duration) {
     event!(warn, "daemon.overstayed", {
         running, after_ms = ms(after),
     }, "Killing {} that did not stop within {} of SIGTERM.", counted(running, "job"), human(after));
 }
 
-/// This host takes no more runs, and there are some to take.
+/// This host has reached `max_running_jobs`, and triggers are waiting.
 pub fn host_filled(max_running_jobs: u32) {
     event!(warn, "host.filled", {
         max_running_jobs,
@@ -169,20 +171,20 @@ pub fn host_filled(max_running_jobs: u32) {
         another host.", host());
 }
 
-/// It has had room for a while again.
+/// This host has had free run slots again for a while.
 pub fn host_freed(full: Duration) {
     event!(info, "host.freed", {
         full_ms = ms(full),
     }, "Host {} has free run slots again after {}.", host(), human(full));
 }
 
-/// All is over.
+/// The daemon stopped with `left` unfinished runs.
 pub fn daemon_stopped(left: usize) {
     let unfinished = if left == 0 { String::new() } else { format!(" with {}", counted(left, "unfinished run")) };
     event!(info, "daemon.stopped", { left, }, "The daemon stopped{unfinished}.");
 }
 
-/// What the daemon is at, asked for by a signal.
+/// Logs the daemon's current state, in response to SIGUSR1.
 pub fn daemon_state(running: usize, queued: usize, live_hosts: usize, database: &str, offset_ms: Option<i64>) {
     let database_state = match database {
         "away" => "unreachable",
@@ -203,24 +205,24 @@ pub fn clock_skewed(offset_ms: i64) {
         clock. Check time synchronization on both machines.", host());
 }
 
-/// The database's clock jumped.
-pub fn clock_stepped(off_ms: i64, hold_back: Duration) {
+/// The database clock jumped, so lock takeovers are suspended for `hold_back`.
+pub fn clock_stepped(offset_ms: i64, hold_back: Duration) {
     event!(warn, "clock.stepped", {
-        offset_ms = off_ms,
-    }, "The database clock jumped by {off_ms} ms. As a precaution, this host will not take over expired locks for {}.",
-        human(hold_back));
+        offset_ms,
+    }, "The database clock jumped by {offset_ms} ms. As a precaution, this host will not take over expired locks \
+        for {}.", human(hold_back));
 }
 
-/// The database doesn't answer any more. `times`: how often it went since that was said last.
+/// The database stopped responding. `times` counts the outages since this was last logged.
 pub fn database_lost(error: &str, times: u32) {
-    let again = if times > 1 { format!(" ({times} times since this was last logged)") } else { String::new() };
+    let repeats = if times > 1 { format!(" ({times} times since this was last logged)") } else { String::new() };
     event!(error, "database.lost", {
         reason = error, count = times,
-    }, "Lost access to the database{again}. Retrying. Running jobs continue while their leases last, and missed \
+    }, "Lost access to the database{repeats}. Retrying. Running jobs continue while their leases last, and missed \
         triggers are handled by catch-up afterwards. Cause: {}", with_period(error));
 }
 
-/// The database has not answered since the start.
+/// The database has been unreachable since the daemon started.
 pub fn database_not_reached(error: &str) {
     event!(error, "database.not_reached", {
         reason = error,
@@ -228,23 +230,23 @@ pub fn database_not_reached(error: &str) {
         Cause: {}", with_period(error));
 }
 
-/// The database still doesn't answer: a reminder.
-pub fn database_missed(error: &str, away: Duration, was_reached: bool) {
+/// A periodic reminder that the database is still unreachable.
+pub fn database_missed(error: &str, outage: Duration, was_reached: bool) {
     let since =
         if was_reached { "The database has been unavailable for" } else { "Still waiting for the database after" };
     event!(error, "database.missed", {
-        reason = error, away_ms = ms(away),
-    }, "{since} {}. Retrying. Cause: {}", human(away), with_period(error));
+        reason = error, away_ms = ms(outage),
+    }, "{since} {}. Retrying. Cause: {}", human(outage), with_period(error));
 }
 
-/// The database answers again.
-pub fn database_recovered(away: Duration) {
+/// The database responds again.
+pub fn database_recovered(outage: Duration) {
     event!(info, "database.recovered", {
-        away_ms = ms(away),
-    }, "The database is available again after {}.", human(away));
+        away_ms = ms(outage),
+    }, "The database is available again after {}.", human(outage));
 }
 
-/// The database is older than what was seen of it.
+/// The database lacks lock grants that a daemon has already seen.
 pub fn database_behind(last: FencingToken, highest: FencingToken) {
     event!(error, "database.behind", {
         token = last.get(), highest_token = highest.get(),
@@ -266,7 +268,7 @@ pub(crate) fn why_behind(last: FencingToken, highest: FencingToken) -> String {
     }
 }
 
-/// The database was put right after it had been restored from a backup.
+/// The database was repaired after a restore from a backup.
 pub fn database_restored(last: FencingToken, held_until: Option<DateTime<Utc>>) {
     let held = held_until.map(at);
     let then = match &held {
@@ -278,7 +280,7 @@ pub fn database_restored(last: FencingToken, held_until: Option<DateTime<Utc>>) 
     }, "The database was repaired; fencing tokens continue from {last}. {then}.");
 }
 
-/// The state directory can't be written.
+/// The highest fencing token cannot be saved in the state directory.
 pub fn state_unwritable(state_dir: &str, error: &str) {
     event!(warn, "state.unwritable", {
         state_dir, reason = error,
@@ -286,26 +288,26 @@ pub fn state_unwritable(state_dir: &str, error: &str) {
         restored database. Set `daemon.state_dir` to a writable directory. Cause: {}", with_period(error));
 }
 
-/// The database answers for the first time, and it took some time.
+/// The database responded for the first time, after a wait.
 pub fn database_reached(waited: Duration) {
     event!(info, "database.reached", {
         away_ms = ms(waited),
     }, "The database is available after a wait of {}.", human(waited));
 }
 
-/// Processes of jobs have lost their shim and their fork server, both killed; they are killed.
+/// Job processes are being killed because both their shim and the fork server have died.
 pub fn orphans_killed(names: &[String], count: usize) {
     event!(error, "orphans.killed", {
         processes = count, names = names.join(" "),
     }, "Killing {} ({}) left by jobs whose shim and fork server have both died.", processes(count), names.join(", "));
 }
 
-/// The process that forks shims has died; it is started again. Jobs that run don't notice.
+/// The fork server died and is restarted. Running jobs are unaffected. Repeats are summarized.
 pub fn fork_server_died(how: &str) {
-    say(Failure::ForkServer { reason: how.to_owned() });
+    log_or_count(Failure::ForkServer { reason: how.to_owned() });
 }
 
-/// Lines of the log itself were lost: nobody took them, or their disk is full.
+/// Log lines were dropped because the destination is too slow or not writable.
 pub fn log_dropped(count: usize) {
     event!(warn, "log.dropped", {
         count,
@@ -313,26 +315,26 @@ pub fn log_dropped(count: usize) {
         free disk space.", counted(count, "log line"));
 }
 
-/// The daemon answers over HTTP.
+/// The HTTP listener is ready.
 pub fn http_listening(address: &str) {
     event!(info, "http.listening", { address = address, }, "Listening for HTTP requests on {address}");
 }
 
-/// The daemon, which has become another version, can't answer over HTTP.
+/// The HTTP listener could not be opened after an upgrade.
 pub fn http_not_listening(error: &str) {
     event!(error, "http.not_listening", {
         error = error,
     }, "The daemon continues without its HTTP listener. Fix the cause and restart it: {}", with_period(error));
 }
 
-/// A token file that was changed can't be used.
+/// The changed token file is invalid, so the previous tokens stay in use.
 pub fn http_tokens_refused(problem: &str) {
     event!(error, "http.tokens_refused", {
         error = problem,
     }, "Cannot reload the HTTP token file, so the previous tokens stay valid: {}", with_period(problem));
 }
 
-/// A request was refused, or could not be served; its caller has the same id.
+/// An HTTP request was rejected or failed. The client receives the same `request` ID.
 pub fn http_refused(request: &str, method: &str, path: &str, status: u16) {
     event!(debug, "http.refused", {
         request, method, path, status,
@@ -340,8 +342,8 @@ pub fn http_refused(request: &str, method: &str, path: &str, status: u16) {
 }
 
 /// A reload removed, disabled, moved or rescheduled a job while one of its triggers waited here to be claimed.
-pub(crate) fn trigger_dropped(job: &crate::job::JobName, scheduled_at: chrono::DateTime<chrono::Utc>) {
-    let scheduled_at = super::at(scheduled_at);
+pub(crate) fn trigger_dropped(job: &JobName, scheduled_at: DateTime<Utc>) {
+    let scheduled_at = at(scheduled_at);
     event!(info, "trigger.dropped", { job = job.as_str(), scheduled_at, },
         "Job {job} (scheduled for {scheduled_at}) will not start on this host: the job changed while the trigger \
          was waiting.");

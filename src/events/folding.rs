@@ -1,14 +1,17 @@
+//! Deduplicates repeated failures: the first occurrence is logged, and later ones are counted and summarized.
+
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::wording::with_period;
 use super::{event, human, ms};
 
-/// How long equal failures are counted before they are said once more, with their number.
-const SPAN: Duration = Duration::from_secs(600);
+/// How long identical failures are counted before a summary is logged.
+const INTERVAL: Duration = Duration::from_secs(600);
 
-/// Failures that a lasting cause repeats, run after run. What is about one run's own end is never folded.
+/// A failure that a lasting cause repeats on every run. The result of a run is never deduplicated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Failure {
     /// `ping.failed`
@@ -19,100 +22,97 @@ pub(super) enum Failure {
     ForkServer { reason: String },
 }
 
-/// How often each failure came since it was said last.
+/// The repeats of each failure since it was last logged.
 #[derive(Debug)]
-struct Folds(BTreeMap<Failure, Fold>);
+struct RepeatedFailures(BTreeMap<Failure, Repeats>);
 
 #[derive(Debug)]
-struct Fold {
+struct Repeats {
     since: Instant,
     count: u64,
 }
 
-/// A failure, how often it came in which time.
+/// How often a failure occurred within a period.
 #[derive(Debug, PartialEq, Eq)]
-struct Told {
+struct Summary {
     failure: Failure,
     count: u64,
     within: Duration,
 }
 
-static FOLDS: Mutex<Folds> = Mutex::new(Folds(BTreeMap::new()));
+static FAILURES: Mutex<RepeatedFailures> = Mutex::new(RepeatedFailures(BTreeMap::new()));
 
-/// Says a failure, unless an equal one was said less than ten minutes ago: then it is counted.
-pub(super) fn say(failure: Failure) {
-    if folds().is_first(&failure, Instant::now()) {
-        emit(&Told { failure, count: 1, within: Duration::ZERO });
+/// Logs a failure, or only counts it if an identical one is already being tracked.
+pub(super) fn log_or_count(failure: Failure) {
+    if FAILURES.lock().is_first(&failure, Instant::now()) {
+        emit(&Summary { failure, count: 1, within: Duration::ZERO });
     }
 }
 
-/// Says what has been counted for ten minutes; to be called now and then.
-pub fn folded_failures() {
-    let told = folds().take(Instant::now(), SPAN);
-    told.iter().for_each(emit);
+/// Logs a summary of each repeated failure that has been counted for ten minutes. Call this periodically.
+pub fn log_repeated_failures() {
+    let summaries = FAILURES.lock().take(Instant::now(), INTERVAL);
+    summaries.iter().for_each(emit);
 }
 
-/// Says all that has been counted, at the end.
-pub fn last_folded_failures() {
-    let told = folds().take(Instant::now(), Duration::ZERO);
-    told.iter().for_each(emit);
+/// Logs a summary of all repeated failures that have not been reported yet. Call this at shutdown.
+pub fn flush_repeated_failures() {
+    let summaries = FAILURES.lock().take(Instant::now(), Duration::ZERO);
+    summaries.iter().for_each(emit);
 }
 
-fn folds() -> MutexGuard<'static, Folds> {
-    FOLDS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl Folds {
+impl RepeatedFailures {
+    /// Records an occurrence and returns whether it is the first.
     fn is_first(&mut self, failure: &Failure, now: Instant) -> bool {
-        if let Some(fold) = self.0.get_mut(failure) {
-            fold.count += 1;
+        if let Some(repeats) = self.0.get_mut(failure) {
+            repeats.count += 1;
             return false;
         }
-        self.0.insert(failure.clone(), Fold { since: now, count: 0 });
+        self.0.insert(failure.clone(), Repeats { since: now, count: 0 });
         true
     }
 
-    /// What has been counted for so long. Goes on counting what came again, and forgets what didn't.
-    fn take(&mut self, now: Instant, span: Duration) -> Vec<Told> {
-        let mut told = Vec::new();
-        self.0.retain(|failure, fold| {
-            let within = now.saturating_duration_since(fold.since);
+    /// Takes the counts that are at least `span` old. Failures that recurred stay tracked; the others are forgotten.
+    fn take(&mut self, now: Instant, span: Duration) -> Vec<Summary> {
+        let mut summaries = Vec::new();
+        self.0.retain(|failure, repeats| {
+            let within = now.saturating_duration_since(repeats.since);
             if within < span {
                 return true;
             }
-            let count = std::mem::take(&mut fold.count);
-            fold.since = now;
+            let count = std::mem::take(&mut repeats.count);
+            repeats.since = now;
             if count > 0 {
-                told.push(Told { failure: failure.clone(), count, within });
+                summaries.push(Summary { failure: failure.clone(), count, within });
             }
             count > 0
         });
-        told
+        summaries
     }
 }
 
-fn emit(told: &Told) {
-    let (count, within_ms) = (told.count, ms(told.within));
-    let again = match told.count {
-        _ if told.within.is_zero() => String::new(),
-        1 => format!(" (repeated once in the last {})", human(told.within)),
-        count => format!(" (repeated {count} times in the last {})", human(told.within)),
+fn emit(summary: &Summary) {
+    let (count, within_ms) = (summary.count, ms(summary.within));
+    let repeats = match summary.count {
+        _ if summary.within.is_zero() => String::new(),
+        1 => format!(" (repeated once in the last {})", human(summary.within)),
+        count => format!(" (repeated {count} times in the last {})", human(summary.within)),
     };
-    match &told.failure {
+    match &summary.failure {
         Failure::Ping { job, service, reason } => {
             event!(warn, "ping.failed", {
                 job, service, reason, count, within_ms,
-            }, "Ping for job {job} to {service} failed and was discarded{again}: {}", with_period(reason));
+            }, "Ping for job {job} to {service} failed and was discarded{repeats}: {}", with_period(reason));
         }
         Failure::Notice { job, reason } => {
             event!(error, "notice.failed", {
                 job, reason, count, within_ms,
-            }, "Notification for job {job} failed{again}: {}", with_period(reason));
+            }, "Notification for job {job} failed{repeats}: {}", with_period(reason));
         }
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {
                 reason, count, within_ms,
-            }, "The fork server died and is being restarted{again}. Running jobs are unaffected. Cause: {}",
+            }, "The fork server died and is being restarted{repeats}. Running jobs are unaffected. Cause: {}",
                 with_period(reason));
         }
     }
@@ -127,28 +127,28 @@ mod tests {
     }
 
     #[test]
-    fn equal_failures_are_said_once_then_counted_and_told_with_their_number() {
-        let mut folds = Folds(BTreeMap::new());
-        let began = Instant::now();
-        let at = |seconds| began + Duration::from_secs(seconds);
-        assert!(folds.is_first(&ping("a", "refused"), at(0)));
-        assert!((1..=5).all(|second| !folds.is_first(&ping("a", "refused"), at(second))));
-        assert!(folds.is_first(&ping("b", "refused"), at(1)) && folds.is_first(&ping("a", "timed out"), at(1)));
-        assert_eq!(folds.take(at(599), SPAN), []);
-        let told = Told { failure: ping("a", "refused"), count: 5, within: SPAN };
-        assert_eq!(folds.take(at(600), SPAN), [told]);
-        assert!(!folds.is_first(&ping("a", "refused"), at(700)), "it goes on counting");
-        let last = Told { failure: ping("a", "refused"), count: 1, within: Duration::from_secs(120) };
-        assert_eq!(folds.take(at(720), Duration::ZERO), [last]);
+    fn identical_failures_are_logged_once_then_summarized() {
+        let mut failures = RepeatedFailures(BTreeMap::new());
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        assert!(failures.is_first(&ping("a", "refused"), at(0)));
+        assert!((1..=5).all(|second| !failures.is_first(&ping("a", "refused"), at(second))));
+        assert!(failures.is_first(&ping("b", "refused"), at(1)) && failures.is_first(&ping("a", "timed out"), at(1)));
+        assert_eq!(failures.take(at(599), INTERVAL), []);
+        let summary = Summary { failure: ping("a", "refused"), count: 5, within: INTERVAL };
+        assert_eq!(failures.take(at(600), INTERVAL), [summary]);
+        assert!(!failures.is_first(&ping("a", "refused"), at(700)), "the failure is still tracked");
+        let last = Summary { failure: ping("a", "refused"), count: 1, within: Duration::from_secs(120) };
+        assert_eq!(failures.take(at(720), Duration::ZERO), [last]);
     }
 
     #[test]
-    fn what_did_not_come_again_is_forgotten_and_said_at_once_the_next_time() {
-        let mut folds = Folds(BTreeMap::new());
-        let began = Instant::now();
-        assert!(folds.is_first(&ping("a", "refused"), began));
-        assert_eq!(folds.take(began + SPAN, SPAN), []);
-        assert!(folds.0.is_empty());
-        assert!(folds.is_first(&ping("a", "refused"), began + SPAN));
+    fn a_failure_that_did_not_recur_is_logged_immediately_next_time() {
+        let mut failures = RepeatedFailures(BTreeMap::new());
+        let start = Instant::now();
+        assert!(failures.is_first(&ping("a", "refused"), start));
+        assert_eq!(failures.take(start + INTERVAL, INTERVAL), []);
+        assert!(failures.0.is_empty());
+        assert!(failures.is_first(&ping("a", "refused"), start + INTERVAL));
     }
 }

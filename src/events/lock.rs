@@ -1,3 +1,5 @@
+//! Events about locks and their leases.
+
 use std::time::Duration;
 
 use super::wording::{scheduled, with_period};
@@ -7,51 +9,51 @@ use crate::lock::{FencingToken, PublicOwner, Resource};
 use crate::metrics::{self, Margin};
 use crate::trigger::RunId;
 
-/// By this name metrics count whoever is no job.
+/// The job name under which metrics count HTTP clients.
 const NO_JOB: &str = "";
 
-/// What stood in the way of a trigger.
+/// The lock holder that blocked a trigger.
 #[derive(Clone, Copy, Debug)]
 pub struct Contention<'a> {
-    /// Who holds the lock.
+    /// The owner of the lock.
     pub holder: &'a PublicOwner,
-    /// Which run of the holder.
+    /// The run that holds the lock, if any.
     pub holder_run: Option<RunId>,
-    /// What is held: not always the trigger's own lock.
+    /// The lock that is held, which is not always the trigger's own.
     pub held_lock: &'a Resource,
-    /// Since how long.
+    /// How long the lock has been held.
     pub held: Duration,
-    /// How long is left unless renewed.
+    /// The time until the lock expires, unless it is renewed.
     pub remaining: Duration,
-    /// What became of the trigger.
+    /// What happens to the blocked trigger, as a clause for the message.
     pub became: &'a str,
 }
 
-/// From whom a lock was taken over.
+/// The previous holder of a lock that was taken over.
 #[derive(Clone, Copy, Debug)]
 pub struct Takeover<'a> {
-    /// Who let it expire.
+    /// The owner that let the lock expire.
     pub holder: &'a PublicOwner,
-    /// Its token.
+    /// That owner's fencing token.
     pub holder_token: FencingToken,
-    /// How long it had the lock.
+    /// How long that owner held the lock.
     pub held: Duration,
 }
 
-/// Which lease an event is about.
+/// Identifies the lease that an event is about.
 #[derive(Clone, Copy, Debug)]
 pub struct LeaseLabel<'a> {
-    /// What is locked.
+    /// The locked resource.
     pub lock: &'a Resource,
-    /// Whose.
+    /// The owner of the lease.
     pub owner: &'a PublicOwner,
-    /// Under which token.
+    /// The fencing token of the lease.
     pub token: FencingToken,
-    /// What becomes of its job without it.
+    /// What happens to the job if the lease is lost.
     pub on_lost: OnLeaseLost,
 }
 
-/// A run has its lock.
+/// A run acquired its lock.
 pub fn lock_acquired(label: RunLabel<'_>, remaining: Duration) {
     metrics::lock_granted(label.trigger.job.as_str());
     event!(debug, "lock.acquired", {
@@ -60,7 +62,7 @@ pub fn lock_acquired(label: RunLabel<'_>, remaining: Duration) {
     }, "Job {} acquired lock {}.", scheduled(label.trigger), label.lock);
 }
 
-/// A run has a lock whose holder never released it.
+/// A run acquired a lock that its previous holder had let expire.
 pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
     metrics::lock_taken_over(label.trigger.job.as_str());
     event!(warn, "lock.taken_over", {
@@ -71,7 +73,7 @@ pub fn lock_taken_over(label: RunLabel<'_>, from: Takeover<'_>) {
         connection.", scheduled(label.trigger), label.lock, from.holder);
 }
 
-/// The lock was still held when a trigger came.
+/// A trigger found its lock held.
 pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     metrics::lock_contended(label.trigger.job.as_str());
     let (held, remaining) = (human(by.held), human(by.remaining));
@@ -92,7 +94,7 @@ pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     }, "Job {} is blocked, so {}. Lock {} {state}.", scheduled(label.trigger), by.became, by.held_lock);
 }
 
-/// A renewal went well: it `took` so long, and came when there was this `margin` left.
+/// A lease was renewed. The renewal `took` this long and completed with `margin` to spare.
 pub fn lock_renewed(lease: LeaseLabel<'_>, remaining: Duration, took: Duration, margin: Margin) {
     metrics::lease_renewed(took, margin);
     event!(debug, "lock.renewed", {
@@ -101,22 +103,22 @@ pub fn lock_renewed(lease: LeaseLabel<'_>, remaining: Duration, took: Duration, 
     }, "Renewed lock {}.", lease.lock);
 }
 
-/// A lease could not be renewed when it was due; it is tried again until its deadline.
+/// A renewal failed and is retried until the lease's deadline.
 pub fn lock_renew_late(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
     metrics::lease_not_renewed(margin);
-    let threat = match lease.on_lost {
+    let consequence = match lease.on_lost {
         OnLeaseLost::Kill => "its job will be stopped",
         OnLeaseLost::Continue => "its job continues but another holder can take the lock",
     };
     event!(warn, "lock.renew_late", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(),
         remaining_ms = ms(margin.left), reason,
-    }, "Cannot renew lock {}. Retrying. Unless a renewal succeeds within {}, {threat}. Cause: {}",
+    }, "Cannot renew lock {}. Retrying. Unless a renewal succeeds within {}, {consequence}. Cause: {}",
         lease.lock, human(margin.left), with_period(reason));
 }
 
-/// Nor could it be at a later try, after [`lock_renew_late`] has said so.
-pub fn lock_still_late(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
+/// Logs `lock.renew_late` at debug level, because [`lock_renew_late`] has already warned.
+pub fn lock_renew_failed_again(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
     metrics::lease_not_renewed(margin);
     event!(debug, "lock.renew_late", {
         lock = lease.lock.as_str(), owner = lease.owner.as_str(), token = lease.token.get(),
@@ -124,7 +126,7 @@ pub fn lock_still_late(lease: LeaseLabel<'_>, margin: Margin, reason: &str) {
     }, "Still cannot renew lock {} ({} left): {}", lease.lock, human(margin.left), with_period(reason));
 }
 
-/// A lease is gone for good.
+/// A lease was lost and cannot be renewed.
 pub fn lock_lost(lease: LeaseLabel<'_>, reason: &str) {
     metrics::lock_lost();
     let outcome = match lease.on_lost {
@@ -136,7 +138,7 @@ pub fn lock_lost(lease: LeaseLabel<'_>, reason: &str) {
     }, "Lost lock {}: {reason}. Its job {outcome}.", lease.lock);
 }
 
-/// A run's lock is free.
+/// A run released its lock.
 pub fn lock_released(label: RunLabel<'_>, held: Duration) {
     metrics::lock_held(held);
     event!(debug, "lock.released", {
@@ -145,18 +147,18 @@ pub fn lock_released(label: RunLabel<'_>, held: Duration) {
     }, "Released lock {} after {}.", label.lock, human(held));
 }
 
-/// What became of a run whose lock somebody took away.
+/// What happened to a run whose lock was force-released.
 #[derive(Clone, Copy, Debug)]
 pub enum Evicted {
-    /// It has ended, and the lock is free.
+    /// The run ended, and the lock is free.
     Ended,
-    /// It has ended after its lock was free.
+    /// The run ended after the lock had become free.
     OutlivedIt,
-    /// Its host is gone, and it had its time.
+    /// The run's host is gone, and the time allowed for stopping the run has passed.
     LostWithItsHost,
 }
 
-/// Somebody took a run's lock away, and nobody waits for the run any more.
+/// A run's lock was force-released, and the run has now ended or been lost.
 pub fn lock_forced(label: RunLabel<'_>, held: Duration, reason: &str, run: Evicted) {
     let became = match run {
         Evicted::Ended => "has ended and the lock is free",
@@ -172,7 +174,7 @@ pub fn lock_forced(label: RunLabel<'_>, held: Duration, reason: &str, run: Evict
     }, "Lock {} was force-released after {}. Job {} {became}.", label.lock, human(held), scheduled(label.trigger));
 }
 
-/// A run ended after its lock, and nobody had noticed until then: another may have run beside it.
+/// A run ended after its lock did, and this was not detected earlier. Another run may have overlapped with it.
 pub fn lock_outlived(label: RunLabel<'_>, found: &str) {
     event!(warn, "lock.outlived", {
         job = label.trigger.job.as_str(), run = %label.run, lock = label.lock.as_str(),
@@ -181,7 +183,7 @@ pub fn lock_outlived(label: RunLabel<'_>, found: &str) {
         scheduled(label.trigger), label.lock);
 }
 
-/// Somebody who asked over HTTP for a lock has it. `holder`: whoever had let it expire.
+/// An HTTP client acquired a lock. `holder` is the previous owner, if it let the lock expire.
 pub fn hold_acquired(lock: &Resource, owner: &PublicOwner, token: FencingToken, holder: Option<&PublicOwner>) {
     let count = if holder.is_some() { metrics::lock_taken_over } else { metrics::lock_granted };
     count(NO_JOB);
@@ -190,7 +192,7 @@ pub fn hold_acquired(lock: &Resource, owner: &PublicOwner, token: FencingToken, 
     }, "HTTP client {owner} acquired lock {lock}.");
 }
 
-/// Somebody who asked over HTTP for a lock met its holder.
+/// An HTTP client found a lock held.
 pub fn hold_contended(lock: &Resource, owner: &PublicOwner, holder: &PublicOwner, held: Duration, remaining: Duration) {
     metrics::lock_contended(NO_JOB);
     event!(debug, "hold.contended", {

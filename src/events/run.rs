@@ -1,55 +1,58 @@
+//! Events about runs, triggers and notifications.
+
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::folding::{Failure, say};
+use super::folding::{Failure, log_or_count};
 use super::wording::{because, count_of, processes, scheduled, with_period};
 use super::{at, event, human, ms};
+use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::metrics::{self, Outcome};
 use crate::trigger::{EndingSignal, MissedReason, RunId, SkipReason, Trigger};
 
-/// Which run an event is about.
+/// Identifies the run that an event is about.
 #[derive(Clone, Copy, Debug)]
 pub struct RunLabel<'a> {
-    /// Its trigger.
+    /// The trigger of the run.
     pub trigger: &'a Trigger,
-    /// Its name.
+    /// The run ID.
     pub run: RunId,
-    /// Which attempt.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Its lock.
+    /// The lock that the run needs.
     pub lock: &'a Resource,
-    /// Its lock's token; `None` before it has one.
+    /// The fencing token, or `None` before the lock is granted.
     pub token: Option<FencingToken>,
 }
 
 /// How a run ended.
 #[derive(Clone, Debug)]
 pub struct RunEnded<'a> {
-    /// How long its process ran.
+    /// How long the process ran.
     pub duration: Duration,
-    /// The exit code.
+    /// The exit code, if the process exited normally.
     pub exit_code: Option<i32>,
-    /// The signal that ended it.
+    /// The signal that terminated the process.
     pub signal: Option<i32>,
-    /// Why, where the code doesn't say.
+    /// The cause, if the exit status does not explain it.
     pub reason: Option<&'a str>,
 }
 
 impl RunLabel<'_> {
-    fn count(&self, outcome: Outcome, took: Option<Duration>) {
-        metrics::run_ended(self.trigger.job.as_str(), outcome, took);
+    fn count(&self, outcome: Outcome, duration: Option<Duration>) {
+        metrics::run_ended(self.trigger.job.as_str(), outcome, duration);
     }
 }
 
 impl RunEnded<'_> {
-    /// `None` if there was no process.
-    fn took(&self) -> Option<Duration> {
+    /// Returns the duration, or `None` if no process was started.
+    fn process_duration(&self) -> Option<Duration> {
         (self.exit_code.is_some() || self.signal.is_some()).then_some(self.duration)
     }
 
-    fn how(&self) -> String {
+    fn describe(&self) -> String {
         match (self.exit_code, self.signal, self.reason) {
             (_, _, Some(reason)) => because(reason),
             (Some(code), ..) => format!("exit code {code}."),
@@ -59,35 +62,35 @@ impl RunEnded<'_> {
     }
 }
 
-/// What becomes of a run that was lost.
+/// What happens after a run is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterLoss {
-    /// It is run again, as this run.
+    /// The job is rerun under this run ID.
     Rerun(RunId),
-    /// That was all.
+    /// The job is not rerun.
     NotRerun,
-    /// That was all of a job that is run again: it has been so often, or somebody wanted it stopped.
+    /// The job allows reruns, but `max_reruns` was reached or a stop was requested.
     NoRerunLeft {
-        /// How often it may be.
+        /// The job's `max_reruns`.
         max: u32,
     },
-    /// The teller doesn't know: the tables decide.
+    /// Not known yet: the database decides when it records the loss.
     Undecided,
 }
 
-/// An event about a run, with the fields that all of them have.
+/// Logs an event with the fields that all run events share.
 macro_rules! run_event {
-    ($level:ident $(target: $target:expr)?, $name:literal, $label:expr, { $($fields:tt)* }, $($sentence:tt)+) => {
+    ($level:ident $(target: $target:expr)?, $name:literal, $label:expr, { $($fields:tt)* }, $($message:tt)+) => {
         event!($level $(target: $target)?, $name, {
             job = $label.trigger.job.as_str(), run = %$label.run, scheduled_at = at($label.trigger.scheduled_at),
             attempt = $label.attempt, lock = $label.lock.as_str(), token = $label.token.map(FencingToken::get),
             $($fields)*
-        }, $($sentence)+)
+        }, $($message)+)
     };
 }
 pub(super) use run_event;
 
-/// Another host has this trigger: the normal case on all hosts but one.
+/// Another host claimed the trigger first, which is normal on all hosts but one.
 pub fn run_claimed_elsewhere(trigger: &Trigger, other: RunId, by: Option<&str>) {
     event!(debug, "run.claimed_elsewhere", {
         job = trigger.job.as_str(), run = %other, scheduled_at = at(trigger.scheduled_at), holder_host = by,
@@ -95,13 +98,12 @@ pub fn run_claimed_elsewhere(trigger: &Trigger, other: RunId, by: Option<&str>) 
         by.map_or_else(|| "recorded, but no host has claimed it yet".to_owned(), |by| format!("claimed by host {by}")));
 }
 
-/// The process is there.
+/// The job's process started.
 pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid: i32) {
-    // A later attempt waited for the one before.
+    // Retries wait for the previous attempt, so only the first one counts towards lateness.
     metrics::run_started(late.filter(|_| label.attempt == 1));
     run_event!(
-        info, "run.started", label,
-        { late_ms = late.map(ms), trigger = kind, pid, },
+        info, "run.started", label, { late_ms = late.map(ms), trigger = kind, pid, },
         "Job {} started.", label.trigger.job
     );
 }
@@ -120,25 +122,23 @@ pub(crate) fn run_left_behind_at_stop(label: RunLabel<'_>, names: &[String], cou
 
 fn left_behind(label: RunLabel<'_>, names: &[String], count: usize, when: &str) {
     run_event!(
-        warn, "run.left_behind", label,
-        { processes = count, names = names.join(" "), },
+        warn, "run.left_behind", label, { processes = count, names = names.join(" "), },
         "Job {} had exited but still had {} running ({}) {when}.",
         label.trigger.job, processes(count), names.join(", ")
     );
 }
 
-/// Processes of it were killed and don't die; its lock is renewed until they have.
+/// Processes survived SIGKILL. The lock is renewed until they exit.
 pub fn run_unkillable(label: RunLabel<'_>, names: &[String], count: usize) {
     run_event!(
-        error, "run.unkillable", label,
-        { processes = count, names = names.join(" "), },
+        error, "run.unkillable", label, { processes = count, names = names.join(" "), },
         "Job {} still has {} ({}) after SIGKILL. Lock {} stays held until no process remains. \
          Check for hung I/O, such as an unresponsive network mount.",
         label.trigger.job, processes(count), names.join(", "), label.lock
     );
 }
 
-/// Its shim is gone without a word, or nobody listens to it any more, and nobody can say when its last process is gone.
+/// Contact with the run's shim was lost, so the daemon cannot tell when the last process exits.
 pub fn run_abandoned(label: RunLabel<'_>) {
     run_event!(
         error,
@@ -152,62 +152,52 @@ pub fn run_abandoned(label: RunLabel<'_>) {
     );
 }
 
-/// It ended well.
+/// The run succeeded.
 pub fn run_succeeded(label: RunLabel<'_>, ended: &RunEnded<'_>) {
-    label.count(Outcome::Succeeded, ended.took());
+    label.count(Outcome::Succeeded, ended.process_duration());
     run_event!(
-        info, "run.succeeded", label,
-        { duration_ms = ms(ended.duration), exit_code = ended.exit_code, },
+        info, "run.succeeded", label, { duration_ms = ms(ended.duration), exit_code = ended.exit_code, },
         "Job {} succeeded after {}.", label.trigger.job, human(ended.duration)
     );
 }
 
-/// It ended badly, or could not be started.
+/// The run failed or could not be started.
 pub fn run_failed(label: RunLabel<'_>, ended: &RunEnded<'_>) {
-    label.count(Outcome::Failed, ended.took());
+    label.count(Outcome::Failed, ended.process_duration());
+    let RunEnded { duration, exit_code, signal, reason } = *ended;
     run_event!(
-        error, "run.failed", label,
-        {
-            duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
-            reason = ended.reason,
-        },
-        "Job {} failed after {}: {}", label.trigger.job, human(ended.duration), ended.how()
+        error, "run.failed", label, { duration_ms = ms(duration), exit_code, signal, reason, },
+        "Job {} failed after {}: {}", label.trigger.job, human(duration), ended.describe()
     );
 }
 
-/// It took longer than its `timeout` and was stopped.
+/// The run exceeded its `timeout` and was stopped.
 pub fn run_timed_out(label: RunLabel<'_>, ended: &RunEnded<'_>) {
-    label.count(Outcome::TimedOut, ended.took());
+    label.count(Outcome::TimedOut, ended.process_duration());
+    let RunEnded { duration, exit_code, signal, reason } = *ended;
     run_event!(
-        error, "run.timed_out", label,
-        {
-            duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
-            reason = ended.reason,
-        },
-        "Job {} exceeded its `timeout` and was stopped after {}.", label.trigger.job, human(ended.duration)
+        error, "run.timed_out", label, { duration_ms = ms(duration), exit_code, signal, reason, },
+        "Job {} exceeded its `timeout` and was stopped after {}.", label.trigger.job, human(duration)
     );
 }
 
-/// It was stopped on purpose.
+/// The run was cancelled while running.
 pub fn run_cancelled(label: RunLabel<'_>, ended: &RunEnded<'_>) {
-    label.count(Outcome::Cancelled, ended.took());
+    label.count(Outcome::Cancelled, ended.process_duration());
+    let RunEnded { duration, exit_code, signal, reason } = *ended;
     // For a running job, `drained` means a shutdown: draining a host lets its jobs finish.
-    let why = match ended.reason {
+    let why = match reason {
         Some("drained") => "the daemon is shutting down.".to_owned(),
         reason => because(reason.unwrap_or("cancelled")),
     };
     run_event!(
-        warn, "run.cancelled", label,
-        {
-            duration_ms = ms(ended.duration), exit_code = ended.exit_code, signal = ended.signal,
-            reason = ended.reason,
-        },
-        "Job {} was stopped after {}: {why}", label.trigger.job, human(ended.duration)
+        warn, "run.cancelled", label, { duration_ms = ms(duration), exit_code, signal, reason, },
+        "Job {} was stopped after {}: {why}", label.trigger.job, human(duration)
     );
 }
 
-/// Somebody cancelled it while it waited: it has never run.
-pub fn run_withdrawn(label: RunLabel<'_>, reason: &str) {
+/// Logs `run.cancelled` for a run that never started.
+pub fn run_cancelled_while_waiting(label: RunLabel<'_>, reason: &str) {
     label.count(Outcome::Cancelled, None);
     run_event!(
         warn, "run.cancelled", label, { reason, },
@@ -215,7 +205,7 @@ pub fn run_withdrawn(label: RunLabel<'_>, reason: &str) {
     );
 }
 
-/// Somebody triggered it by hand, and this host has claimed it.
+/// This host claimed a manual trigger.
 pub fn run_requested(label: RunLabel<'_>, by: &str, reason: Option<&str>) {
     run_event!(
         info, "run.requested", label, { by, reason, },
@@ -223,22 +213,21 @@ pub fn run_requested(label: RunLabel<'_>, by: &str, reason: Option<&str>) {
     );
 }
 
-/// Somebody wants it stopped, or a newer trigger of its job; it gets TERM, its grace and KILL.
-pub fn run_stop_asked(run: RunId, reason: &str) {
+/// An operator or a newer trigger requested a stop. The run gets SIGTERM, then SIGKILL after the grace period.
+pub fn run_stop_requested(run: RunId, reason: &str) {
     event!(info, "run.stop_asked", { run = %run, reason, }, "Stopping run {run}: {}", with_period(reason));
 }
 
-/// A failed run is tried again after a pause; this is the next attempt.
+/// A failed run will be retried after `pause`. `label` identifies the next attempt.
 pub fn run_retrying(label: RunLabel<'_>, pause: Duration) {
     run_event!(
-        warn, "run.retrying", label,
-        { pause_ms = ms(pause), },
+        warn, "run.retrying", label, { pause_ms = ms(pause), },
         "Retrying job {} in {} (attempt {}).", label.trigger.job, human(pause), label.attempt
     );
 }
 
-/// Its lease ended before it did, or its host died. `held` is the time from its claim until it was counted as lost, where
-/// that is known: it may never have started, and then nothing else says when it had its lock.
+/// The run's lease ended before the run did, or its host died. `held` is the time from the claim to the loss, if known.
+/// For a run that never started, no other event shows when it held the lock.
 pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reason: &str, after: AfterLoss) {
     label.count(Outcome::Lost, None);
     let (rerun, next) = match after {
@@ -250,16 +239,14 @@ pub fn run_lost(label: RunLabel<'_>, on_host: &str, held: Option<Duration>, reas
         AfterLoss::Undecided => (None, "Once the loss is recorded, `on_crash` decides whether it is rerun".to_owned()),
     };
     run_event!(
-        error, "run.lost", label,
-        { holder_host = on_host, held_ms = held.map(ms), reason, rerun, },
+        error, "run.lost", label, { holder_host = on_host, held_ms = held.map(ms), reason, rerun, },
         "Job {} was lost on host {on_host} and may have done only part of its work. {next}. Cause: {}",
         scheduled(label.trigger), because(reason)
     );
 }
 
-/// It was held off, of which [`lock_contended`](super::lock_contended) has warned, and is over as its job has it: its end
-/// alone is no warning.
-pub fn run_skipped_as_said(label: RunLabel<'_>, reason: SkipReason) {
+/// Logs `run.skipped` at info level, because [`lock_contended`](super::lock_contended) has already warned.
+pub fn run_skipped_after_contention(label: RunLabel<'_>, reason: SkipReason) {
     label.count(Outcome::Skipped, None);
     run_event!(
         info, "run.skipped", label, { reason = reason.as_str(), },
@@ -267,7 +254,7 @@ pub fn run_skipped_as_said(label: RunLabel<'_>, reason: SkipReason) {
     );
 }
 
-/// It was held off and is over, and nothing was said of it yet.
+/// A blocked trigger was skipped, and no warning has been logged for it yet.
 pub fn run_skipped(label: RunLabel<'_>, reason: SkipReason) {
     label.count(Outcome::Skipped, None);
     run_event!(
@@ -276,27 +263,25 @@ pub fn run_skipped(label: RunLabel<'_>, reason: SkipReason) {
     );
 }
 
-/// It has run while this host did not reach the database, which knows of it now.
+/// An offline run was recorded after the database became reachable.
 pub fn run_recorded(label: RunLabel<'_>, state: &str) {
     run_event!(
-        info, "run.recorded", label,
-        { state, },
+        info, "run.recorded", label, { state, },
         "Recorded the offline run of job {} in the database with state {state}.", scheduled(label.trigger)
     );
 }
 
-/// The host's own lock can't be had for a run, or for a trigger that is due while the database is away.
+/// The host-local lock cannot be taken for a run, or for a trigger that is due during a database outage.
 pub fn host_unlockable(label: RunLabel<'_>, error: &str) {
     run_event!(
-        warn, "host.unlockable", label,
-        { reason = error, },
+        warn, "host.unlockable", label, { reason = error, },
         "Cannot take the host-local lock for job {}. The job relies on its database lock and cannot run while the \
          database is unreachable. Set `daemon.state_dir` to a writable directory. Cause: {}",
         scheduled(label.trigger), with_period(error)
     );
 }
 
-/// Nobody could take it in time.
+/// No host could claim the trigger in time.
 pub fn run_missed(label: RunLabel<'_>, reason: &str) {
     label.count(Outcome::Missed, None);
     run_event!(
@@ -305,7 +290,7 @@ pub fn run_missed(label: RunLabel<'_>, reason: &str) {
     );
 }
 
-/// A claim was given back before anything was started; any host may take it.
+/// A claimed run was requeued without being started. Any eligible host may claim it.
 pub fn run_given_back(label: RunLabel<'_>, reason: &str) {
     run_event!(
         warn, "run.given_back", label, { reason, },
@@ -313,7 +298,7 @@ pub fn run_given_back(label: RunLabel<'_>, reason: &str) {
     );
 }
 
-/// The end of a run could not be written; recovery will count it as lost.
+/// The result could not be written, so recovery will record the run as lost.
 pub fn run_unrecorded(label: RunLabel<'_>, error: &str) {
     run_event!(
         error, "run.unrecorded", label, { reason = error, },
@@ -322,7 +307,7 @@ pub fn run_unrecorded(label: RunLabel<'_>, error: &str) {
     );
 }
 
-/// Another end of it was recorded before this one.
+/// The result was discarded because the run already has one or belongs to another host.
 pub fn run_second_result(label: RunLabel<'_>) {
     run_event!(
         warn,
@@ -334,28 +319,16 @@ pub fn run_second_result(label: RunLabel<'_>) {
     );
 }
 
-/// Triggers that are over without a row each.
-pub fn triggers_missed(
-    job: &crate::job::JobName,
-    from: DateTime<Utc>,
-    to: DateTime<Utc>,
-    count: u64,
-    reason: MissedReason,
-) {
+/// Logs `run.missed` for a range of triggers that are not recorded individually.
+pub fn triggers_missed(job: &JobName, from: DateTime<Utc>, to: DateTime<Utc>, count: u64, reason: MissedReason) {
     metrics::triggers_missed(job.as_str(), count);
     event!(warn, "run.missed", {
         job = job.as_str(), from = at(from), to = at(to), count, reason = reason.as_str(),
     }, "Job {job} missed {}: {}", trigger_range(from, to, count), because(reason.as_str()));
 }
 
-/// Triggers that a pause or a blackout took: as somebody wanted.
-pub fn triggers_left_out(
-    job: &crate::job::JobName,
-    from: DateTime<Utc>,
-    to: DateTime<Utc>,
-    count: u64,
-    reason: MissedReason,
-) {
+/// Logs `run.left_out` for a range of triggers that fell in a pause or a blackout.
+pub fn triggers_left_out(job: &JobName, from: DateTime<Utc>, to: DateTime<Utc>, count: u64, reason: MissedReason) {
     event!(info, "run.left_out", {
         job = job.as_str(), from = at(from), to = at(to), count, reason = reason.as_str(),
     }, "Job {job} skipped {}: {}", trigger_range(from, to, count), because(reason.as_str()));
@@ -370,34 +343,33 @@ fn trigger_range(from: DateTime<Utc>, to: DateTime<Utc>, count: u64) -> String {
     }
 }
 
-/// The success of one job has made another one due.
-pub fn run_followed(label: RunLabel<'_>, follower: &crate::job::JobName, run: RunId) {
+/// A successful run made a downstream job due.
+pub fn run_followed(label: RunLabel<'_>, follower: &JobName, run: RunId) {
     run_event!(
-        info, "run.followed", label,
-        { follower = follower.as_str(), next = %run, },
+        info, "run.followed", label, { follower = follower.as_str(), next = %run, },
         "Job {} triggered downstream job {follower}.", scheduled(label.trigger)
     );
 }
 
-/// A command has told how a job fares.
-pub fn notice_sent(job: &crate::job::JobName, what: &str) {
+/// An `on_failure` or `on_recovery` command succeeded.
+pub fn notice_sent(job: &JobName, what: &str) {
     event!(info, "notice.sent", { job = job.as_str(), notice = what, }, "Ran the `{what}` command of job {job}.");
 }
 
-/// Nobody was told how a job fares, or not well.
-pub fn notice_failed(job: &crate::job::JobName, why: &str) {
-    say(Failure::Notice { job: job.to_string(), reason: why.to_owned() });
+/// A notification failed. Repeats are summarized.
+pub fn notice_failed(job: &JobName, why: &str) {
+    log_or_count(Failure::Notice { job: job.to_string(), reason: why.to_owned() });
 }
 
-/// Of what ended of a job more waited to be told than may; the oldest is told no more.
-pub fn notice_dropped(job: &crate::job::JobName) {
+/// Too many notifications of a job were queued, so the oldest was dropped.
+pub fn notice_dropped(job: &JobName) {
     event!(error, "notice.dropped", {
         job = job.as_str(),
     }, "Dropped the oldest notification for job {job} because too many are queued. Check whether its `on_failure` or \
         `on_recovery` command is slow.");
 }
 
-/// A monitoring service was not reached. What its address holds after the host is as good as a password.
-pub fn ping_failed(job: &crate::job::JobName, service: &str, why: &str) {
-    say(Failure::Ping { job: job.to_string(), service: service.to_owned(), reason: why.to_owned() });
+/// A ping failed. Repeats are summarized. `service` must be only the host, because the rest of the URL is a secret.
+pub fn ping_failed(job: &JobName, service: &str, why: &str) {
+    log_or_count(Failure::Ping { job: job.to_string(), service: service.to_owned(), reason: why.to_owned() });
 }

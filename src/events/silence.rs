@@ -1,3 +1,5 @@
+//! Events about jobs that have not succeeded within `alert_if_no_success`.
+
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -6,22 +8,22 @@ use super::{at, event, human, ms};
 use crate::job::JobName;
 use crate::trigger::Target;
 
-/// How long a job has not succeeded.
+/// Identifies an overdue job and how long it has gone without a success.
 #[derive(Clone, Copy, Debug)]
-pub struct SilenceLabel<'a> {
-    /// Which job.
+pub struct OverdueLabel<'a> {
+    /// The name of the job.
     pub job: &'a JobName,
-    /// For whom.
+    /// The host, if the job runs on every host.
     pub target: &'a Target,
-    /// Its last success, if there was any since it is watched.
+    /// The last success since monitoring began, if any.
     pub last_success: Option<DateTime<Utc>>,
-    /// How long it has been silent, without the time in which it was paused.
+    /// The time without a success, excluding pauses.
     pub quiet: Duration,
-    /// How long it may be.
+    /// The job's `alert_if_no_success` period.
     pub alert_after: Duration,
 }
 
-impl SilenceLabel<'_> {
+impl OverdueLabel<'_> {
     /// `job`, or `job on host NAME`.
     fn subject(&self) -> String {
         match self.target.as_str() {
@@ -31,8 +33,8 @@ impl SilenceLabel<'_> {
     }
 }
 
-/// A job has not succeeded for longer than it may. One host of all says so, once a silence.
-pub fn job_overdue(label: SilenceLabel<'_>) {
+/// A job became overdue. Only one host logs this, once for each overdue period.
+pub fn job_overdue(label: OverdueLabel<'_>) {
     let last = label.last_success.map_or_else(|| "never".to_owned(), at);
     event!(error, "job.overdue", {
         job = label.job.as_str(), target = label.target.as_str(), last_success_at = label.last_success.map(at),
@@ -42,8 +44,8 @@ pub fn job_overdue(label: SilenceLabel<'_>) {
         label.subject(), human(label.quiet), human(label.alert_after), label.job);
 }
 
-/// It has succeeded after that was said.
-pub fn job_recovered(label: SilenceLabel<'_>) {
+/// An overdue job succeeded.
+pub fn job_recovered(label: OverdueLabel<'_>) {
     event!(info, "job.recovered", {
         job = label.job.as_str(), target = label.target.as_str(), last_success_at = label.last_success.map(at),
         alert_after_ms = ms(label.alert_after),

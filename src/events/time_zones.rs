@@ -1,3 +1,5 @@
+//! Events about changes to time zone rules.
+
 use chrono::{DateTime, Utc};
 
 use super::{at, event};

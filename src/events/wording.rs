@@ -1,7 +1,5 @@
 //! Phrases that the messages of several events share. Log fields keep the raw values; only messages use these.
 
-use std::borrow::Cow;
-
 use chrono::SecondsFormat;
 
 use crate::trigger::Trigger;
@@ -31,13 +29,9 @@ pub(super) fn with_period(text: &str) -> String {
 
 /// Ends a message with the explanation of a run's `reason`. A reason that is not a known identifier is already prose.
 pub(super) fn because(reason: &str) -> String {
-    with_period(&explain(reason))
-}
-
-/// The database may append details to an identifier, after a semicolon.
-fn explain(reason: &str) -> Cow<'_, str> {
-    let identifier = reason.split_once("; ").map_or(reason, |(identifier, _)| identifier);
-    meaning(identifier).map_or(reason.into(), |meaning| format!("{meaning}{}", &reason[identifier.len()..]).into())
+    // The database may append details to an identifier, after a semicolon.
+    let (identifier, details) = reason.split_at(reason.find("; ").unwrap_or(reason.len()));
+    with_period(&format!("{}{details}", meaning(identifier).unwrap_or(identifier)))
 }
 
 fn meaning(identifier: &str) -> Option<&'static str> {
