@@ -27,7 +27,7 @@ impl fmt::Display for ScheduleWarning {
 }
 
 impl Schedule {
-    /// Returns warnings about the expressions, in their order: misleading combinations of the day fields, days that some
+    /// Returns warnings about the expressions, in their order: misleading combinations of day fields, days that some
     /// months lack, uneven steps, and clock changes in the 366 days after `from`.
     pub fn warnings(&self, from: DateTime<Utc>) -> Vec<ScheduleWarning> {
         let transitions = dst::upcoming_transitions(self, from);
