@@ -1,62 +1,44 @@
-//! Runs as people name them, and as they are listed.
+//! Looks up runs by job name or abbreviated ID, and lists the history of runs and trigger ranges.
 
 use uuid::Uuid;
 
+use super::timestamp;
 use crate::job::JobName;
-use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::{RunId, RunIdEnd, RunState};
+use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::trigger::{RangeKind, RunId, RunIdEnd, RunState};
 
-/// So many runs of each state are listed at most.
-const MOST_RUNS: u32 = 1_000;
+/// The maximum number of open runs listed for each state.
+const MAX_OPEN_RUNS: u32 = 1_000;
 
-/// So many runs are named where a word may mean each of them.
-pub const MOST_NAMED: u32 = 10;
+/// The maximum number of runs read for an ambiguous ID prefix or suffix.
+pub const MAX_MATCHES: u32 = 10;
 
-/// The digits of an id.
-const DIGITS: usize = 32;
+const ID_DIGITS: usize = 32;
 
-/// Fewer digits mean no run: who types them may mean another one in a minute.
-const FEWEST_DIGITS: usize = 6;
+/// Shorter abbreviations are rejected, because they could soon match a different run.
+const MIN_ID_DIGITS: usize = 6;
 
-/// No restriction but a number of rows, newest first.
+/// Returns a filter for the newest `limit` runs.
 pub fn newest(limit: u32) -> RunFilter {
     RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit }
 }
 
-/// One run by its id: the newest of those before the id that follows it.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
-pub async fn run_of(store: &SharedStore, run: RunId) -> Result<Option<RunRow>, StoreError> {
+/// Reads the run with this ID. Cancel safe.
+pub async fn run_by_id(store: &SharedStore, run: RunId) -> Result<Option<RunRow>, StoreError> {
     let rows = store.history(&RunFilter::of_run(run)).await?;
     Ok(rows.into_iter().find(|row| row.run == run))
 }
 
-/// The newest run of a job.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
-pub async fn newest_of(store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
+/// Reads the newest run of a job. Cancel safe.
+pub async fn newest_run(store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
     Ok(store.history(&RunFilter { job: Some(job.clone()), ..newest(1) }).await?.pop())
 }
 
-/// The runs that are not over, of one job or of all: running, claimed and waiting, each with its oldest first.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
+/// Lists the running, then claimed, then waiting runs of one job or all jobs, each group oldest first. Cancel safe.
 pub async fn open_runs(store: &SharedStore, job: Option<&JobName>) -> Result<Vec<RunRow>, StoreError> {
     let mut open = Vec::new();
     for state in [RunState::Running, RunState::Claimed, RunState::Waiting] {
-        let filter = RunFilter { job: job.cloned(), state: Some(state), ..newest(MOST_RUNS) };
+        let filter = RunFilter { job: job.cloned(), state: Some(state), ..newest(MAX_OPEN_RUNS) };
         let mut runs = store.history(&filter).await?;
         runs.reverse();
         open.append(&mut runs);
@@ -64,118 +46,225 @@ pub async fn open_runs(store: &SharedStore, job: Option<&JobName>) -> Result<Vec
     Ok(open)
 }
 
-/// Which run a word means.
+/// The result of looking up a run.
 #[derive(Debug)]
 pub enum Found {
-    /// None.
+    /// No run matches.
     None,
-    /// This one.
+    /// Exactly one run matches.
     One(Box<RunRow>),
-    /// Each of these, and perhaps more.
+    /// These runs match, and possibly more.
     Many(Vec<RunRow>),
 }
 
 impl From<Vec<RunRow>> for Found {
     fn from(mut rows: Vec<RunRow>) -> Self {
-        match (rows.pop(), rows.is_empty()) {
-            (None, _) => Self::None,
-            (Some(row), true) => Self::One(Box::new(row)),
-            (Some(row), false) => {
-                rows.push(row);
-                Self::Many(rows)
-            }
+        match rows.len() {
+            0 => Self::None,
+            1 => Self::One(Box::new(rows.remove(0))),
+            _ => Self::Many(rows),
         }
     }
 }
 
-/// A job's name may look like a part of an id, and comes first.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
-pub async fn wanted(store: &SharedStore, typed: &str) -> Result<Found, StoreError> {
-    if let Ok(job) = JobName::new(typed) {
+/// Finds the active or newest run of the job named `text`, or else a run by ID as in [`find`]. A job name takes
+/// precedence, since it may look like part of an ID. Cancel safe.
+pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
+    if let Ok(job) = JobName::new(text) {
         for state in [RunState::Running, RunState::Claimed] {
             let filter = RunFilter { job: Some(job.clone()), state: Some(state), ..newest(1) };
             if let Some(row) = store.history(&filter).await?.pop() {
                 return Ok(Found::One(Box::new(row)));
             }
         }
-        if let Some(row) = newest_of(store, &job).await? {
+        if let Some(row) = newest_run(store, &job).await? {
             return Ok(Found::One(Box::new(row)));
         }
     }
-    find(store, typed).await
+    find(store, text).await
 }
 
-/// The run whose id is, begins or ends with what was typed, with dashes or without.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
-pub async fn find(store: &SharedStore, typed: &str) -> Result<Found, StoreError> {
-    let Some(part) = IdPart::new(typed) else { return Ok(Found::None) };
+/// Finds the runs whose ID equals, starts with or ends with `text`, ignoring dashes. Cancel safe.
+pub async fn find(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
+    let Some(part) = IdPart::new(text) else { return Ok(Found::None) };
     let (first, last) = part.range();
     let before = last.checked_add(1).map(|next| RunId::from_uuid(Uuid::from_u128(next)));
-    let mut rows = store.history(&RunFilter { before, ..newest(MOST_NAMED) }).await?;
+    let mut rows = store.history(&RunFilter { before, ..newest(MAX_MATCHES) }).await?;
     rows.retain(|row| row.run.as_uuid().as_u128() >= first);
-    if part.0.len() < DIGITS {
-        let by_end = store.history(&RunFilter { id_end: RunIdEnd::new(&part.0), ..newest(MOST_NAMED) }).await?;
+    if part.0.len() < ID_DIGITS {
+        let by_suffix = store.history(&RunFilter { id_end: RunIdEnd::new(&part.0), ..newest(MAX_MATCHES) }).await?;
         let known: Vec<_> = rows.iter().map(|row| row.run).collect();
-        rows.extend(by_end.into_iter().filter(|row| !known.contains(&row.run)));
+        rows.extend(by_suffix.into_iter().filter(|row| !known.contains(&row.run)));
     }
     Ok(rows.into())
 }
 
-/// Whether an id is, begins or ends with what was typed.
-pub fn is_part_of(typed: &str, id: Uuid) -> bool {
+/// Returns whether `id` equals, starts with or ends with `text`, ignoring dashes.
+pub fn matches_id(text: &str, id: Uuid) -> bool {
     let whole = id.simple().to_string();
-    IdPart::new(typed).is_some_and(|part| {
+    IdPart::new(text).is_some_and(|part| {
         let digits = part.0.to_ascii_lowercase();
         whole.starts_with(&digits) || whole.ends_with(&digits)
     })
 }
 
-/// Hexadecimal digits with which an id may begin or end.
+/// The hexadecimal digits of an ID prefix or suffix.
 struct IdPart(String);
 
 impl IdPart {
-    fn new(typed: &str) -> Option<Self> {
-        let digits: String = typed.chars().filter(|c| *c != '-').collect();
-        let is_part = (FEWEST_DIGITS..=DIGITS).contains(&digits.len()) && digits.chars().all(|c| c.is_ascii_hexdigit());
+    fn new(text: &str) -> Option<Self> {
+        let digits: String = text.chars().filter(|c| *c != '-').collect();
+        let is_part =
+            (MIN_ID_DIGITS..=ID_DIGITS).contains(&digits.len()) && digits.chars().all(|c| c.is_ascii_hexdigit());
         is_part.then_some(Self(digits))
     }
 
-    /// The first and the last id that begin so.
+    /// Returns the lowest and highest ID with this prefix.
     fn range(&self) -> (u128, u128) {
         let digits = &self.0;
         let bound = |fill: &str| {
-            let whole = format!("{digits}{}", fill.repeat(DIGITS - digits.len()));
+            let whole = format!("{digits}{}", fill.repeat(ID_DIGITS - digits.len()));
             u128::from_str_radix(&whole, 16).expect("32 hexadecimal digits fit in a u128")
         };
         (bound("0"), bound("f"))
     }
 }
 
+/// A value of the history's state column to filter by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StateFilter {
+    /// Runs in this state.
+    Run(RunState),
+    /// Ranges of triggers that were paused or blacked out.
+    Range(RangeKind),
+}
+
+/// A line of the history.
+#[derive(Clone, Debug)]
+pub enum Entry {
+    /// A run.
+    Run(Box<RunRow>),
+    /// A range of triggers that ended without a run: missed, paused or blacked out.
+    Range(MissedRow),
+}
+
+/// How many ranges are scanned to find those of one kind.
+const MAX_SCANNED_RANGES: u32 = 10_000;
+
+/// Lists the newest runs and trigger ranges, restricted to `states` unless that is empty. Cancel safe.
+pub async fn entries(
+    store: &SharedStore,
+    filter: &RunFilter,
+    states: &[StateFilter],
+) -> Result<Vec<Entry>, StoreError> {
+    let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
+    if states.is_empty() {
+        return Ok(interleave(store.history(filter).await?, store.missed(filter).await?, limit));
+    }
+    let (mut runs, mut ranges) = (Vec::new(), Vec::new());
+    for state in states {
+        match *state {
+            StateFilter::Run(state) => {
+                let filter = RunFilter { state: Some(state), ..filter.clone() };
+                runs.append(&mut store.history(&filter).await?);
+                ranges.append(&mut store.missed(&filter).await?);
+            }
+            StateFilter::Range(kind) => {
+                let all = store.missed(&RunFilter { limit: MAX_SCANNED_RANGES, ..filter.clone() }).await?;
+                ranges.extend(all.into_iter().filter(|range| range.kind == kind));
+            }
+        }
+    }
+    // Rows of a single state keep their index order. Rows of several states are sorted by ID, newest first.
+    if states.len() > 1 {
+        runs.sort_by(|a, b| b.run.as_uuid().cmp(a.run.as_uuid()));
+        runs.dedup_by_key(|run| run.run);
+        runs.truncate(limit);
+    }
+    Ok(interleave(runs, ranges, limit))
+}
+
+/// Inserts each range before the first run that was scheduled earlier. The runs keep their order, because the last one
+/// is the cursor for the next page.
+fn interleave(runs: Vec<RunRow>, mut ranges: Vec<MissedRow>, limit: usize) -> Vec<Entry> {
+    ranges.sort_by_key(|range| std::cmp::Reverse(range.to));
+    let mut ranges = ranges.into_iter().peekable();
+    let mut entries = Vec::new();
+    for run in runs {
+        while let Some(range) = ranges.next_if(|range| range.to > run.scheduled_at) {
+            entries.push(Entry::Range(range));
+        }
+        entries.push(Entry::Run(Box::new(run)));
+    }
+    entries.extend(ranges.map(Entry::Range));
+    entries.truncate(limit);
+    entries
+}
+
+impl Entry {
+    /// Returns the run ID, or `None` for a range.
+    pub fn id(&self) -> Option<RunId> {
+        match self {
+            Self::Run(run) => Some(run.run),
+            Self::Range(_) => None,
+        }
+    }
+}
+
+/// Returns the reason of a range, with the number of triggers if there is more than one.
+pub fn describe_range(missed: &MissedRow) -> String {
+    if missed.count == 1 {
+        return missed.reason.clone();
+    }
+    format!("{} (last of {} triggers since {})", missed.reason, missed.count, timestamp::utc(missed.from))
+}
+
+/// Parses a state filter. The error lists the valid values.
+pub fn parse_state_filter(text: &str) -> Result<StateFilter, String> {
+    if let Some(state) = RunState::from_column(text) {
+        return Ok(StateFilter::Run(state));
+    }
+    match RangeKind::from_column(text) {
+        Some(kind @ (RangeKind::Paused | RangeKind::Blackout)) => Ok(StateFilter::Range(kind)),
+        _ => {
+            let names: Vec<_> = RunState::ALL.iter().map(|state| state.as_str()).collect();
+            Err(format!("expected one of {}, paused, blackout", names.join(", ")))
+        }
+    }
+}
+
+#[doc(hidden)]
+pub use MAX_MATCHES as MOST_NAMED;
+#[doc(hidden)]
+pub use StateFilter as ShownState;
+#[doc(hidden)]
+pub use describe_range as missed_why;
+#[doc(hidden)]
+pub use find_by_job_or_id as wanted;
+#[doc(hidden)]
+pub use matches_id as is_part_of;
+#[doc(hidden)]
+pub use newest_run as newest_of;
+#[doc(hidden)]
+pub use parse_state_filter as shown_state;
+#[doc(hidden)]
+pub use run_by_id as run_of;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_beginning_of_an_id_is_a_range_of_ids() {
+    fn id_prefix_maps_to_a_range() {
         let whole = "019a2b3c-4d5e-7f80-8123-456789abcdef";
         let id = Uuid::parse_str(whole).expect("an id").as_u128();
-        let range = |typed| IdPart::new(typed).map(|part| part.range());
+        let range = |text| IdPart::new(text).map(|part| part.range());
         assert_eq!(range(whole), Some((id, id)));
         let (first, last) = range("019a2b3c-4D").expect("hexadecimal digits");
         assert!(first <= id && id <= last && last - first == u128::MAX >> 40);
         assert_eq!(range("ffffff"), Some((0xff_ffff << 104, u128::MAX)));
-        for odd in ["", "-", "019a2", "0-1-9-a-2", "backup", "019a2b3c-4d5e-7f80-8123-456789abcdef0"] {
-            assert_eq!(range(odd), None, "{odd:?}");
+        for invalid in ["", "-", "019a2", "0-1-9-a-2", "backup", "019a2b3c-4d5e-7f80-8123-456789abcdef0"] {
+            assert_eq!(range(invalid), None, "{invalid:?}");
         }
     }
 }

@@ -1,63 +1,44 @@
-//! Floor 3½: what an operator is told and may ask for, whether by a command or on a page.
+//! The queries, actions and messages that the command line and the web interface share.
 //!
-//! | file | tells |
-//! |---|---|
-//! | `situation`, `roll` | who lives, what is under way, waits, is paused, drained or overdue: a few statements |
-//! | `jobs` | which there are, and what each came to last |
-//! | `verdict` | what of that somebody should know of, the worst first |
-//! | `history`, `entry`, `fate`, `told` | runs: which one is meant, how it fares, who held it off |
-//! | `held` | locks, and what they guard |
-//! | `time_zones` | tzdata versions, and the jobs that a difference affects |
-//! | `why` | what became of one trigger |
-//! | `overdue`, `restored`, `when` | words |
+//! - Cluster state: [`ClusterStatus`], [`HostRoster`] and [`JobOutcomes`] read it, and [`health`] finds its problems.
+//! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
+//! - Actions: [`manual_run`], [`cancel`], [`pause`] and [`held_locks`].
 //!
-//! | file | does |
-//! |---|---|
-//! | `starting` | triggers by hand: judged before they are asked for |
-//! | `stopping`, `pausing`, `releasing` | runs, jobs and locks |
-//!
-//! How that is laid out is for whoever shows it. It asks the tables by their port and decides nothing for a daemon.
+//! This layer returns data and sentences and leaves their layout to the caller. It uses only the store traits and makes
+//! no scheduling decisions. Values that take several queries to read are not a consistent snapshot.
 
-pub mod entry;
-pub mod fate;
-pub mod held;
+pub mod cancel;
+mod compat;
+pub mod health;
+pub mod held_locks;
 pub mod history;
-mod jobs;
-mod names;
+pub mod manual_run;
 pub mod overdue;
-pub mod pausing;
+pub mod pause;
 mod refusal;
-pub mod releasing;
 pub mod restored;
-mod roll;
-mod situation;
-pub mod starting;
-pub mod stopping;
+pub mod run_details;
+mod status;
+mod suggest;
 pub(crate) mod time_zones;
-pub mod told;
-pub mod verdict;
-pub mod when;
+pub mod timestamp;
 pub mod why;
 
-pub use jobs::Jobs;
-pub use names::did_you_mean;
-pub use refusal::{Because, Refusal};
-pub use roll::{Roll, clock};
-pub use situation::Situation;
+#[doc(hidden)]
+pub use compat::*;
+pub use refusal::{Refusal, RefusalKind};
+pub use status::{ClusterStatus, HostRoster, JobOutcomes, describe_clock_offset};
+pub use suggest::did_you_mean;
 
-/// More is no reason but a report.
-const LONGEST_REASON: usize = 500;
+const MAX_REASON_CHARS: usize = 500;
 
-/// A reason that was typed: one line.
-///
-/// # Errors
-/// A sentence that says what may be written.
-pub fn reason(text: &str) -> Result<String, String> {
+/// Validates and trims the one-line reason that a user gives for an action. The error states what is allowed.
+pub fn parse_reason(text: &str) -> Result<String, String> {
     if text.chars().any(char::is_control) || text.trim().is_empty() {
         return Err("expected one non-empty line of text".to_owned());
     }
-    if text.chars().count() > LONGEST_REASON {
-        return Err(format!("expected at most {LONGEST_REASON} characters"));
+    if text.chars().count() > MAX_REASON_CHARS {
+        return Err(format!("expected at most {MAX_REASON_CHARS} characters"));
     }
     Ok(text.trim().to_owned())
 }

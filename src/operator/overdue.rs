@@ -1,10 +1,10 @@
-//! Jobs that have not succeeded for longer than they may.
+//! Describes jobs that have not succeeded within `alert_if_no_success`.
 
-use super::when;
+use super::timestamp;
 use crate::clock::human;
 use crate::store::Silence;
 
-/// The job, and its host if it has to succeed on each.
+/// Names the job, and the host if the job has to succeed on every host.
 pub fn subject(silence: &Silence) -> String {
     match silence.target.as_str() {
         "" => silence.job.clone(),
@@ -12,11 +12,11 @@ pub fn subject(silence: &Silence) -> String {
     }
 }
 
-/// That it is overdue, and since when.
+/// States that the job is overdue and when it last succeeded.
 pub fn sentence(silence: &Silence) -> String {
     let last = match silence.last_success {
-        Some(at) => format!("Its last success was at {}.", when::people(at)),
-        None => format!("It has had no successful run since it was first seen at {}.", when::people(silence.since)),
+        Some(at) => format!("Its last success was at {}.", timestamp::utc(at)),
+        None => format!("It has had no successful run since it was first seen at {}.", timestamp::utc(silence.since)),
     };
     format!(
         "Job {} has not succeeded for {} (`alert_if_no_success` is {}). {last}",

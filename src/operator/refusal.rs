@@ -1,39 +1,41 @@
+//! The error for an operator's request that is not carried out.
+
 use std::fmt;
 
-/// Why nothing was done of what somebody asked for.
+/// The reason why an operator's request was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// What kind of reason it is.
-    pub because: Because,
-    /// The reason, and what to do about it.
+    /// The category of the refusal.
+    pub because: RefusalKind,
+    /// The message, with the cause and the fix.
     pub text: String,
 }
 
-/// Kinds of reasons.
+/// The category of a [`Refusal`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Because {
-    /// It can't be meant: a name that nobody knows, a host that may not run the job.
+pub enum RefusalKind {
+    /// The request is invalid, for example because it names an unknown or ineligible host.
     Senseless,
-    /// Those who could do it are away, or take nothing now.
+    /// The hosts that could carry it out are down, stopping or drained.
     Unavailable,
-    /// As things stand there is nothing to do, or it may not be done.
+    /// In the current state there is nothing to do, or the action is not allowed.
     Needless,
 }
 
 impl Refusal {
-    /// It can't be meant.
-    pub fn senseless(text: impl Into<String>) -> Self {
-        Self { because: Because::Senseless, text: text.into() }
+    /// Refuses an invalid request.
+    pub fn invalid(text: impl Into<String>) -> Self {
+        Self { because: RefusalKind::Senseless, text: text.into() }
     }
 
-    /// Nobody is there who could do it.
+    /// Refuses a request that no host can carry out at present.
     pub fn unavailable(text: impl Into<String>) -> Self {
-        Self { because: Because::Unavailable, text: text.into() }
+        Self { because: RefusalKind::Unavailable, text: text.into() }
     }
 
-    /// There is nothing to do.
-    pub fn needless(text: impl Into<String>) -> Self {
-        Self { because: Because::Needless, text: text.into() }
+    /// Refuses a request that does not apply in the current state.
+    pub fn not_applicable(text: impl Into<String>) -> Self {
+        Self { because: RefusalKind::Needless, text: text.into() }
     }
 }
 

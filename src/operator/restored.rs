@@ -1,41 +1,46 @@
-//! A database that came from a backup.
+//! Messages about a database that was restored from a backup and is behind the fencing tokens already issued.
 
 use chrono::{DateTime, Utc};
 
-use super::when;
+use super::timestamp;
 use crate::events::why_behind;
 use crate::lock::FencingToken;
 use crate::store::Counter;
 
-/// What is to be done about a database that is older than what was seen of it.
+/// The fix for a database that is behind.
 pub const REMEDY: &str = "run `cronlatch migrate --after-restore`";
 
-/// The highest token that a daemon has seen, if the database is older than that.
-pub fn highest(counter: &Counter) -> Option<FencingToken> {
+/// Returns the highest token that a daemon has seen, if the database is behind it.
+pub fn highest_seen_token(counter: &Counter) -> Option<FencingToken> {
     counter.behind(FencingToken::new(0))
 }
 
-/// What is wrong, if it is.
+/// Explains why no jobs can start, if the database is behind.
 pub fn behind(counter: &Counter) -> Option<String> {
-    Some(format!("no jobs can start because {}", why_behind(counter.last, highest(counter)?)))
+    Some(format!("no jobs can start because {}", why_behind(counter.last, highest_seen_token(counter)?)))
 }
 
-/// The cause and the fix, if the database is behind.
+/// Like [`behind`], followed by the fix.
 pub(crate) fn behind_with_fix(counter: &Counter) -> Option<String> {
     behind(counter).map(|behind| format!("{behind}; {REMEDY}"))
 }
 
-/// Why the database grants no locks at present, if that is so.
+/// Explains why the database currently grants no locks, if that is the case.
 pub(crate) fn refusal(counter: &Counter) -> Option<String> {
-    behind_with_fix(counter).or_else(|| held_back(counter, Utc::now()))
+    behind_with_fix(counter).or_else(|| describe_repair_wait(counter, Utc::now()))
 }
 
-/// What is yet to be waited for, if it is.
-pub fn held_back(counter: &Counter, now: DateTime<Utc>) -> Option<String> {
+/// Describes the wait for earlier locks to expire after a repair, if it is still in progress.
+pub fn describe_repair_wait(counter: &Counter, now: DateTime<Utc>) -> Option<String> {
     let until = counter.held_until?;
     Some(format!(
         "the database was repaired; no jobs start before {} ({}), when all earlier locks will have expired",
-        when::people(until),
-        when::relative(until, now)
+        timestamp::utc(until),
+        timestamp::relative(until, now)
     ))
 }
+
+#[doc(hidden)]
+pub use describe_repair_wait as held_back;
+#[doc(hidden)]
+pub use highest_seen_token as highest;

@@ -13,7 +13,7 @@ use crate::job::tzdata::{self, History, Version, Zone, released};
 use crate::store::{HostTzdata, SharedStore, StoreError, zone_histories};
 
 /// A job is affected if one of its triggers moves within this time.
-const AHEAD: TimeDelta = TimeDelta::days(366);
+const LOOKAHEAD: TimeDelta = TimeDelta::days(366);
 
 /// Messages name this many jobs. JSON and log fields have all of them.
 const MAX_NAMED: usize = 20;
@@ -37,7 +37,7 @@ pub(crate) struct TzdataReport {
     pub mismatches: Vec<Mismatch>,
 }
 
-/// Makes the cluster's rules known to this process, for a command that looks at past or future triggers.
+/// Loads the cluster's rules into this process, for commands that compute past or future triggers.
 pub(crate) async fn load_shared_rules(store: &SharedStore) -> Result<(), StoreError> {
     if let Some(store) = store.time_zones() {
         tzdata::share(zone_histories(store).await?);
@@ -73,8 +73,8 @@ impl TzdataReport {
     }
 
     pub(crate) fn newest_version(&self) -> Option<Version> {
-        let of_zones = self.zones.iter().map(|history| history.latest().rules.version.clone());
-        self.hosts.iter().map(version).chain(of_zones).max()
+        let zone_versions = self.zones.iter().map(|history| history.latest().rules.version.clone());
+        self.hosts.iter().map(version).chain(zone_versions).max()
     }
 }
 
@@ -82,7 +82,7 @@ fn version(host: &HostTzdata) -> Version {
     host.version.as_deref().and_then(Version::parse).unwrap_or_else(released::version)
 }
 
-/// One entry for each zone in which daemons that report no version put some of these jobs at other times.
+/// Returns one entry for each zone in which daemons without a tzdata version schedule some of `jobs` differently.
 pub(crate) fn mismatches<'a>(
     jobs: impl Iterator<Item = &'a Job>,
     hosts: &[HostTzdata],
@@ -90,12 +90,12 @@ pub(crate) fn mismatches<'a>(
 ) -> Vec<Mismatch> {
     let old = hosts.iter().filter(|host| host.version.is_none());
     let hosts: Vec<_> = old.map(|host| host.name.to_string()).collect();
-    let (mut found, mut judged) = (BTreeMap::new(), HashMap::new());
+    let (mut found, mut differs_by_schedule) = (BTreeMap::new(), HashMap::new());
     for job in jobs.filter(|job| job.enabled && !hosts.is_empty()) {
         let Some(zone) = job.schedule.rules_zone() else { continue };
         let outdated = Zone { name: zone, offsets: released::rules(zone).offsets };
-        let differs = || job.schedule.differs_between([&outdated, &Zone::current(zone)], now, now + AHEAD);
-        if *judged.entry(job.schedule.to_stored()).or_insert_with(differs) {
+        let differs = || job.schedule.differs_between([&outdated, &Zone::current(zone)], now, now + LOOKAHEAD);
+        if *differs_by_schedule.entry(job.schedule.to_stored()).or_insert_with(differs) {
             let may_run_twice = tzdata::shared(zone).is_some_and(|it| it.latest().rules.version != released::version());
             let new = || Mismatch { zone, hosts: hosts.clone(), jobs: Vec::new(), may_run_twice };
             found.entry(zone.name()).or_insert_with(new).jobs.push(job.name.to_string());

@@ -1,88 +1,78 @@
+//! Reads what the database records about a trigger and selects the findings that explain it.
+
 use chrono::{DateTime, Utc};
 
-use super::finding::Finding;
-use super::{attempts, drained, unclaimed};
+use super::{Finding, attempts, unclaimed};
 use crate::fleet::HostRow;
-use crate::job::{Job, JobName};
-use crate::operator::when;
+use crate::job::{Job, JobName, RunOn};
+use crate::operator::timestamp;
 use crate::store::{Attempt, HostDrain, JobStanding, Outage, RangeAt, SharedStore, Silence, StoreError};
+use crate::trigger::{RangeKind, RunState, TriggerKind};
 
-/// How a job stands, and who could have run it.
+/// The state of a job and the hosts that could have run it.
 #[derive(Clone, Debug)]
-pub struct Standing {
-    /// `None` if no host has ever registered it.
+pub struct JobContext {
+    /// The job's stored state, or `None` if no host has ever registered it.
     pub job: Option<JobStanding>,
-    /// Daemons that are known, whether they live or not.
+    /// All daemons on record, live or dead.
     pub hosts: Vec<HostRow>,
-    /// Whether it has not succeeded for longer than it may, for whom.
+    /// The targets for which the job is overdue.
     pub overdue: Vec<Silence>,
-    /// The database's.
+    /// The database's time, or the local time if the job is not registered.
     pub now: DateTime<Utc>,
 }
 
-impl Standing {
-    /// Asks the tables.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+impl JobContext {
+    /// Reads the context of a job. Cancel safe.
     pub async fn gather(store: &SharedStore, name: &JobName) -> Result<Self, StoreError> {
         let job = store.job_standing(name).await?;
-        let is_meant = |silence: &Silence| silence.job == name.as_str() && silence.is_overdue();
-        let overdue = store.silences().await?.into_iter().filter(is_meant).collect();
+        let is_relevant = |silence: &Silence| silence.job == name.as_str() && silence.is_overdue();
+        let overdue = store.silences().await?.into_iter().filter(is_relevant).collect();
         let now = job.as_ref().map_or_else(Utc::now, |standing| standing.now);
         Ok(Self { job, hosts: store.known_hosts().await?, overdue, now })
     }
 }
 
-/// All that the tables know of one trigger.
+/// Everything that the database records about one trigger.
 pub struct Evidence {
-    /// The instant.
+    /// The scheduled time.
     pub at: DateTime<Utc>,
-    /// The database's.
+    /// The current time, from the [`JobContext`].
     pub now: DateTime<Utc>,
-    /// Its runs.
+    /// The trigger's runs.
     pub attempts: Vec<Attempt>,
-    /// What took it without one.
+    /// The missed, paused or blacked-out ranges that contain the trigger.
     pub ranges: Vec<RangeAt>,
-    /// How its job stands.
+    /// The job's stored state.
     pub standing: Option<JobStanding>,
-    /// Daemons that are known, whether they live or not.
+    /// All daemons on record, live or dead.
     pub hosts: Vec<HostRow>,
-    /// When hosts did not reach the database.
+    /// Database outages that hosts reported for that time.
     pub outages: Vec<Outage>,
-    /// Hosts that were drained then.
+    /// The drains in effect at that time.
     pub drains: Vec<HostDrain>,
 }
 
 impl Evidence {
-    /// Asks the tables for what the attempts at an instant don't tell.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    ///
-    /// # Cancel safety
-    /// Safe: it only reads.
+    /// Reads the ranges, outages and drains at the scheduled time `at`. Cancel safe.
     pub async fn gather(
         store: &SharedStore,
         job: &JobName,
         at: DateTime<Utc>,
         attempts: Vec<Attempt>,
-        Standing { job: standing, hosts, now, .. }: Standing,
+        JobContext { job: standing, hosts, now, .. }: JobContext,
     ) -> Result<Self, StoreError> {
         let ranges = store.ranges_at(job, at).await?;
         let (outages, drains) = (store.outages_at(at).await?, store.drains_at(at).await?);
         Ok(Self { at, now, attempts, ranges, standing, hosts, outages, drains })
     }
 
-    /// Whether nobody has ever heard of the job.
+    /// Returns whether the database has no record of the job.
     pub fn is_empty(&self) -> bool {
         self.attempts.is_empty() && self.ranges.is_empty() && self.standing.is_none()
     }
 
-    /// What became of the trigger; never nothing.
+    /// Explains the trigger. Returns at least one finding.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
         self.findings_with_upstream(job, &[])
     }
@@ -90,29 +80,28 @@ impl Evidence {
     /// Like [`Self::findings`], but uses the attempts of the job's upstream jobs at the same scheduled time to explain
     /// why a downstream job has no run.
     pub(crate) fn findings_with_upstream(&self, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
-        let mut findings: Vec<_> =
-            self.attempts.iter().flat_map(|attempt| attempts::findings(self, attempt, job)).collect();
-        // What runs late has a range for those before it; one that ran on some host may be missed on another.
-        findings.extend(self.ranges.iter().map(|range| unclaimed::of_range(range, job)));
+        let mut findings: Vec<_> = self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job)).collect();
+        // A trigger can have both a run and a range: it may have run on one host and been missed on another, and
+        // catch-up records a range for the triggers before a late run.
+        findings.extend(self.ranges.iter().map(|range| unclaimed::range_finding(range, job)));
         if findings.is_empty() {
             findings = unclaimed::findings(self, job, upstream);
         }
-        // Of a trigger that never was to run, nobody asks who could have.
+        // Host availability is only relevant if the trigger was due to run.
         let was_due = findings.iter().any(|finding| ["missed", "open", "unknown", "ran"].contains(&finding.kind));
-        if was_due && self.was_left_undone() {
-            findings.extend(self.outages.iter().map(outage));
-            findings.extend(unclaimed::nobody_up(self));
+        if was_due && self.was_late_or_missed() {
+            findings.extend(self.outages.iter().map(outage_finding));
+            findings.extend(unclaimed::no_daemon_finding(self));
         }
-        let concerns = was_due || findings.iter().any(|finding| ["waiting", "running"].contains(&finding.kind));
-        if concerns && self.at <= self.now {
-            findings.extend(drained::findings(self, job));
+        let drains_matter = was_due || findings.iter().any(|finding| ["waiting", "running"].contains(&finding.kind));
+        if drains_matter && self.at <= self.now {
+            findings.extend(drain_findings(self, job));
         }
         findings
     }
 
-    /// Whether an outage, or no daemon, may be the cause: it ran late, or never.
-    fn was_left_undone(&self) -> bool {
-        use crate::trigger::{RangeKind, RunState, TriggerKind};
+    /// Returns whether the trigger ran late or never, which an outage or a stopped daemon might explain.
+    fn was_late_or_missed(&self) -> bool {
         let late =
             |attempt: &Attempt| attempt.row.kind == TriggerKind::CatchUp || attempt.row.state == RunState::Missed;
         let is_past = self.at <= self.now;
@@ -121,11 +110,41 @@ impl Evidence {
     }
 }
 
-fn outage(outage: &Outage) -> Finding {
-    let (from, to) = (when::people(outage.from), when::people(outage.to));
+fn outage_finding(outage: &Outage) -> Finding {
+    let (from, to) = (timestamp::utc(outage.from), timestamp::utc(outage.to));
     let sentence = format!("Host {} could not reach the database between {from} and {to}.", outage.host);
     Finding::new("outage", sentence)
         .with("host", outage.host.as_str())
-        .with("from", when::json(outage.from))
-        .with("to", when::json(outage.to))
+        .with("from", timestamp::json(outage.from))
+        .with("to", timestamp::json(outage.to))
+}
+
+/// Returns a finding for each drained host that may have been eligible. For a per-host trigger, only its own host is
+/// relevant.
+fn drain_findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
+    let mut targets: Vec<&str> = evidence.attempts.iter().map(|attempt| attempt.row.target.as_str()).collect();
+    targets.extend(evidence.ranges.iter().map(|range| range.range.target.as_str()));
+    let is_any_host = targets.iter().all(|target| target.is_empty());
+    // A host whose per-host trigger has no row yet is missing from `targets`.
+    let runs_on_every_host = job.is_some_and(|job| job.placement.run_on == RunOn::Every);
+    let is_relevant = |drain: &&HostDrain| {
+        let labels = evidence.hosts.iter().find(|host| host.name == drain.host).map(|host| &host.labels);
+        let admits = match (job, labels) {
+            (Some(job), Some(labels)) => job.placement.admits(&drain.host, labels),
+            _ => true,
+        };
+        admits && (is_any_host || runs_on_every_host || targets.contains(&drain.host.as_str()))
+    };
+    evidence.drains.iter().filter(is_relevant).map(drain_finding).collect()
+}
+
+fn drain_finding(drain: &HostDrain) -> Finding {
+    let (host, since) = (&drain.host, timestamp::utc(drain.from));
+    let until = drain.to.map(|to| format!(" until {}", timestamp::utc(to))).unwrap_or_default();
+    Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.in_words()))
+        .with("host", host.as_str())
+        .with("drained_by", drain.by.clone())
+        .with("drained_reason", drain.reason.clone())
+        .with("from", timestamp::json(drain.from))
+        .with("to", drain.to.map(timestamp::json))
 }

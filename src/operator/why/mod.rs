@@ -1,23 +1,68 @@
-//! What became of one trigger, and why: sentences for people, each with a word and values for programs.
+//! Explains what happened to one trigger, for `cronlatch why` and the run page.
+//!
+//! [`Evidence`] holds what the database records about the trigger and turns it into [`Finding`]s, each with a message
+//! and JSON fields. The explanation is only as complete as those records: the history may have been pruned.
 
 mod attempts;
-mod drained;
 mod evidence;
-mod finding;
 mod unclaimed;
 mod upstream;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
+use serde_json::{Map, Value, json};
 
-use super::when;
-pub use attempts::in_words;
-pub use evidence::{Evidence, Standing};
-pub use finding::Finding;
-pub use unclaimed::reason_in_words;
+use super::timestamp;
+use crate::job::JobName;
+pub use attempts::describe_reason;
+pub use evidence::{Evidence, JobContext};
+pub use unclaimed::describe_missed_reason;
 pub(crate) use upstream::upstream_attempts;
 
-/// By the clocks of the zone, and in UTC where that is another time.
-pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
-    if zone == Tz::UTC { when::people(at) } else { format!("{}, {}", when::local(at, zone), when::people(at)) }
+/// One part of the explanation of a trigger.
+#[derive(Clone, Debug)]
+pub struct Finding {
+    /// A stable identifier, such as `ran`, `waiting`, `lost`, `skipped`, `missed`, `paused` or `outage`.
+    pub kind: &'static str,
+    /// The message.
+    pub sentence: String,
+    /// Additional JSON fields. Their names are stable.
+    pub more: Map<String, Value>,
 }
+
+impl Finding {
+    /// Creates a finding without additional fields.
+    pub fn new(kind: &'static str, sentence: impl Into<String>) -> Self {
+        Self { kind, sentence: sentence.into(), more: Map::new() }
+    }
+
+    /// Adds a JSON field. Null means that the value is unknown.
+    pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.more.insert(name.to_owned(), value.into());
+        self
+    }
+
+    /// Returns the finding as a JSON object.
+    pub fn object(&self, job: &JobName, at: DateTime<Utc>) -> Value {
+        let mut object = json!({
+            "kind": self.kind, "job": job.as_str(), "scheduled_at": timestamp::json(at), "sentence": self.sentence,
+        });
+        if let Value::Object(fields) = &mut object {
+            fields.extend(self.more.clone());
+        }
+        object
+    }
+}
+
+/// Formats a time in `zone`, followed by UTC unless the zone is UTC.
+pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
+    let utc = timestamp::utc(at);
+    if zone == Tz::UTC { utc } else { format!("{}, {utc}", timestamp::local(at, zone)) }
+}
+
+#[doc(hidden)]
+pub use JobContext as Standing;
+#[doc(hidden)]
+pub use describe_missed_reason as reason_in_words;
+#[doc(hidden)]
+pub use describe_reason as in_words;

@@ -1,19 +1,17 @@
-//! Triggers without a run: what took them, or why there is none of them.
+//! Explains a trigger that has no run.
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::evidence::Evidence;
-use super::finding::Finding;
-use super::{local, upstream};
-use crate::fleet::Label;
+use super::{Evidence, Finding, local, upstream};
+use crate::fleet::{HostPattern, Label};
 use crate::job::Job;
 use crate::job::schedule::Schedule;
-use crate::operator::when;
+use crate::operator::timestamp;
 use crate::store::{Attempt, RangeAt};
 use crate::trigger::{MissedReason, RangeKind};
 
-/// Who paused a job and why, as a phrase to follow "paused".
-pub(super) fn paused(by: Option<&str>, reason: Option<&str>) -> String {
+/// Returns the user and reason of a pause, as a phrase to follow "paused".
+pub(super) fn pause_details(by: Option<&str>, reason: Option<&str>) -> String {
     let by = by.map(|by| format!(" by {by}")).unwrap_or_default();
     let because = reason.filter(|reason| !reason.is_empty()).map(|reason| format!(" because {reason:?}"));
     format!("{by}{}", because.unwrap_or_default())
@@ -24,8 +22,8 @@ pub(super) fn for_target(target: &str) -> String {
     if target.is_empty() { String::new() } else { format!(" for host {target}") }
 }
 
-/// Why nobody ran a trigger.
-pub fn reason_in_words(reason: MissedReason) -> &'static str {
+/// Explains why a trigger was missed.
+pub fn describe_missed_reason(reason: MissedReason) -> &'static str {
     match reason {
         MissedReason::Superseded => "no host could run it on time, and a later trigger was caught up instead",
         MissedReason::StartDeadline => "no host claimed it within `start_deadline`",
@@ -42,26 +40,28 @@ pub fn reason_in_words(reason: MissedReason) -> &'static str {
     }
 }
 
-/// A range that holds the trigger.
-pub(super) fn of_range(at: &RangeAt, job: Option<&Job>) -> Finding {
+/// Explains a trigger that is part of a recorded range.
+pub(super) fn range_finding(at: &RangeAt, job: Option<&Job>) -> Finding {
     let range = &at.range;
     let target = for_target(range.target.as_str());
     let (kind, why) = match range.kind {
         RangeKind::Paused => {
-            let by = paused(at.paused_by.as_deref(), at.paused_reason.as_deref());
+            let by = pause_details(at.paused_by.as_deref(), at.paused_reason.as_deref());
             ("paused", format!("Did not run{target}: the job was paused{by}."))
         }
         RangeKind::Blackout => ("blackout", format!("Did not run{target}: it fell in a blackout period.")),
         RangeKind::Missed => {
             let reason = MissedReason::from_column(&range.reason);
-            let words = reason.map_or_else(|| range.reason.clone(), |reason| reason_in_words(reason).to_owned());
-            let asks = asked(job).filter(|_| reason == Some(MissedReason::NoHost)).unwrap_or_default();
-            ("missed", format!("Missed{target}: {words}.{asks}"))
+            let explanation =
+                reason.map_or_else(|| range.reason.clone(), |reason| describe_missed_reason(reason).to_owned());
+            let requirements =
+                placement_requirements(job).filter(|_| reason == Some(MissedReason::NoHost)).unwrap_or_default();
+            ("missed", format!("Missed{target}: {explanation}.{requirements}"))
         }
     };
-    let (from, to) = (when::people(range.from), when::people(range.to));
+    let (from, to) = (timestamp::utc(range.from), timestamp::utc(range.to));
     let all = match range.count {
-        // Of a job that the host didn't have that recorded it.
+        // The host that recorded the range did not have the job, so it could not count the triggers.
         0 => format!(" The same may apply to other triggers from {from} to {to}."),
         1 => String::new(),
         count => format!(" This applies to {count} triggers from {from} to {to}."),
@@ -69,47 +69,49 @@ pub(super) fn of_range(at: &RangeAt, job: Option<&Job>) -> Finding {
     Finding::new(kind, format!("{why}{all}"))
         .with("reason", range.reason.clone())
         .with("target", range.target.as_str())
-        .with("from", when::json(range.from))
-        .with("to", when::json(range.to))
+        .with("from", timestamp::json(range.from))
+        .with("to", timestamp::json(range.to))
         .with("count", range.count)
         .with("paused_by", at.paused_by.clone())
         .with("paused_reason", at.paused_reason.clone())
 }
 
-/// What a job asks of a host, for a sentence.
-fn asked(job: Option<&Job>) -> Option<String> {
+/// Returns a sentence about the job's placement requirements, if it has any.
+fn placement_requirements(job: Option<&Job>) -> Option<String> {
     let placement = &job?.placement;
     let labels: Vec<_> = placement.labels.iter().map(Label::as_str).collect();
-    let hosts: Vec<_> = placement.hosts.iter().map(crate::fleet::HostPattern::as_str).collect();
+    let hosts: Vec<_> = placement.hosts.iter().map(HostPattern::as_str).collect();
     let labels = (!labels.is_empty()).then(|| format!("label {}", labels.join(", ")));
     let hosts = (!hosts.is_empty()).then(|| format!("name {}", hosts.join(", ")));
-    let asked: Vec<_> = [labels, hosts].into_iter().flatten().collect();
-    (!asked.is_empty()).then(|| format!(" The job requires a host with {}.", asked.join(" and ")))
+    let parts: Vec<_> = [labels, hosts].into_iter().flatten().collect();
+    (!parts.is_empty()).then(|| format!(" The job requires a host with {}.", parts.join(" and ")))
 }
 
-/// Nothing of the trigger is in the tables.
+/// Explains a trigger for which the database has neither a run nor a range.
 pub(super) fn findings(evidence: &Evidence, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
-    if let Some(finding) = job.and_then(|job| not_an_instant(evidence.at, job, upstream)) {
+    if let Some(finding) = job.and_then(|job| unscheduled_finding(evidence.at, job, upstream)) {
         return vec![finding];
     }
     if evidence.at > evidence.now {
-        return vec![not_due(evidence)];
+        let pause = pause_finding(evidence).map(|pause| format!(" {}", pause.sentence)).unwrap_or_default();
+        return vec![Finding::new("not_due", format!("Not due yet.{pause}"))];
     }
     let standing = evidence.standing.as_ref();
-    if let Some(through) =
-        standing.and_then(|standing| standing.pruned_through).filter(|through| *through >= evidence.at)
-    {
-        let sentence = format!("No record is left: the history has been pruned through {}.", when::people(through));
-        return vec![Finding::new("pruned", sentence).with("pruned_through", when::json(through))];
+    let pruned_through = standing.and_then(|standing| standing.pruned_through);
+    if let Some(through) = pruned_through.filter(|through| *through >= evidence.at) {
+        let sentence = format!("No record is left: the history has been pruned through {}.", timestamp::utc(through));
+        return vec![Finding::new("pruned", sentence).with("pruned_through", timestamp::json(through))];
     }
-    let mut findings: Vec<_> = under_pause(evidence).into_iter().chain(nobody_may(evidence, job)).collect();
-    let accounted = standing.and_then(|standing| standing.caught_up_through.iter().map(|(_, through)| *through).min());
-    findings.push(match accounted {
+    let mut findings: Vec<_> =
+        pause_finding(evidence).into_iter().chain(no_eligible_host_finding(evidence, job)).collect();
+    let processed_through =
+        standing.and_then(|standing| standing.caught_up_through.iter().map(|(_, through)| *through).min());
+    findings.push(match processed_through {
         None => {
             Finding::new("unknown", "No host has registered the job. Start a daemon whose configuration includes it.")
         }
         Some(through) if through < evidence.at => {
-            let through = when::people(through);
+            let through = timestamp::utc(through);
             Finding::new(
                 "open",
                 format!("No host has claimed it yet. The job's triggers have been processed through {through}."),
@@ -127,8 +129,8 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>, upstream: &[Attem
     findings
 }
 
-/// Where the schedule has no such instant.
-fn not_an_instant(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<Finding> {
+/// Returns a finding if the job is not scheduled to run at `at`.
+fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<Finding> {
     let schedule = &job.schedule;
     if !job.enabled {
         return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
@@ -148,7 +150,7 @@ fn not_an_instant(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<
     if passed.live.is_some_and(|span| span.last == at) {
         return None;
     }
-    let (before, after) = (before(schedule, at), schedule.next_after(at));
+    let (before, after) = (previous_time(schedule, at), schedule.next_after(at));
     let zone = schedule.zone();
     let nearest: Vec<_> = [before, after].into_iter().flatten().map(|near| local(near, zone)).collect();
     let nearest = match nearest.as_slice() {
@@ -159,65 +161,60 @@ fn not_an_instant(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<
     let sentence = format!("This is not a scheduled time of the job ({}). {nearest}", schedule.words());
     Some(
         Finding::new("not_an_instant", sentence)
-            .with("before", before.map(when::json))
-            .with("after", after.map(when::json)),
+            .with("before", before.map(timestamp::json))
+            .with("after", after.map(timestamp::json)),
     )
 }
 
-/// The last instant before another.
-fn before(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
+/// Returns the last scheduled time before `at`, searching windows of increasing length.
+fn previous_time(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
     const DAYS: [i64; 5] = [1, 31, 366, 1_464, 36_525];
     let through = at - TimeDelta::seconds(1);
     DAYS.iter().find_map(|days| Some(schedule.passed(through - TimeDelta::days(*days), through).live?.last))
 }
 
-fn not_due(evidence: &Evidence) -> Finding {
-    let mut sentence = "Not due yet.".to_owned();
-    if let Some(pause) = under_pause(evidence) {
-        sentence.push_str(&format!(" {}", pause.sentence));
-    }
-    Finding::new("not_due", sentence)
-}
-
-/// The pause that the job is in, or was in last, if that holds the instant: its triggers are recorded when it is over.
-fn under_pause(evidence: &Evidence) -> Option<Finding> {
+/// Returns a finding if the trigger falls in the job's current or latest pause. Such triggers are only recorded when
+/// the pause ends.
+fn pause_finding(evidence: &Evidence) -> Option<Finding> {
     let standing = evidence.standing.as_ref()?;
     let pause = standing.pause.as_ref()?;
     let is_inside =
         pause.from.is_some_and(|from| from <= evidence.at) && pause.until.is_none_or(|until| until > evidence.at);
-    let until = pause.until.map(|until| format!(" until {}", when::people(until))).unwrap_or_default();
-    let since = pause.from.map(|from| format!(" from {}", when::people(from))).unwrap_or_default();
-    let who = paused(pause.by.as_deref(), pause.reason.as_deref());
+    let until = pause.until.map(|until| format!(" until {}", timestamp::utc(until))).unwrap_or_default();
+    let since = pause.from.map(|from| format!(" from {}", timestamp::utc(from))).unwrap_or_default();
+    let details = pause_details(pause.by.as_deref(), pause.reason.as_deref());
     let is = if standing.is_paused { "is" } else { "was" };
     is_inside.then(|| {
-        Finding::new("paused", format!("The job {is} paused{since}{until}{who}."))
+        Finding::new("paused", format!("The job {is} paused{since}{until}{details}."))
             .with("paused_by", pause.by.clone())
             .with("paused_reason", pause.reason.clone())
-            .with("from", pause.from.map(when::json))
-            .with("to", pause.until.map(when::json))
+            .with("from", pause.from.map(timestamp::json))
+            .with("to", pause.until.map(timestamp::json))
     })
 }
 
-/// Daemons live, but none that the job admits.
-fn nobody_may(evidence: &Evidence, job: Option<&Job>) -> Option<Finding> {
-    let asks = asked(job)?;
+/// Returns a finding if no known host meets the job's placement requirements.
+fn no_eligible_host_finding(evidence: &Evidence, job: Option<&Job>) -> Option<Finding> {
+    let requirements = placement_requirements(job)?;
     let placement = &job?.placement;
     let none = !evidence.hosts.iter().any(|host| placement.admits(&host.name, &host.labels));
-    none.then(|| Finding::new("no_host", format!("No known host is eligible to run it.{asks}")))
+    none.then(|| Finding::new("no_host", format!("No known host is eligible to run it.{requirements}")))
 }
 
 /// Every daemon on record started after the trigger. A daemon that shuts down removes its record, so this does not
 /// show that none was running.
-pub(super) fn nobody_up(evidence: &Evidence) -> Option<Finding> {
+pub(super) fn no_daemon_finding(evidence: &Evidence) -> Option<Finding> {
     let first = evidence.hosts.iter().min_by_key(|host| host.started_at)?;
     let later = first.started_at > evidence.at;
     later.then(|| {
-        let since = when::people(first.started_at);
+        let since = timestamp::utc(first.started_at);
         let sentence = format!(
             "It is unknown whether a daemon was running at that time: stopped daemons leave no record, and the oldest \
              one on record (on {}) started later, at {since}.",
             first.name
         );
-        Finding::new("no_daemon", sentence).with("host", first.name.as_str()).with("from", when::json(first.started_at))
+        Finding::new("no_daemon", sentence)
+            .with("host", first.name.as_str())
+            .with("from", timestamp::json(first.started_at))
     })
 }

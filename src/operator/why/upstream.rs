@@ -10,13 +10,7 @@ use crate::job::{Job, JobName};
 use crate::store::{Attempt, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
-/// Reads the attempts of the job's upstream jobs that are scheduled within a time range.
-///
-/// # Errors
-/// [`StoreError`].
-///
-/// # Cancel safety
-/// Safe: it only reads.
+/// Reads the attempts of the job's upstream jobs that are scheduled within a time range. Cancel safe.
 pub(crate) async fn upstream_attempts(
     store: &SharedStore,
     job: Option<&Job>,

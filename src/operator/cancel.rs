@@ -1,0 +1,69 @@
+//! Cancels runs and pending manual triggers.
+
+use super::{Refusal, timestamp};
+use crate::job::{Job, JobName};
+use crate::store::{Cancel, CancelAsked, CancelledStart, OpenStart, RunRow, SharedStore, StoreError};
+use crate::trigger::{RunId, Target};
+
+/// Describes the outcome of a request to cancel a run.
+///
+/// # Errors
+/// Returns a [`Refusal`] if there was nothing to cancel.
+pub fn describe_outcome(run: &RunRow, outcome: CancelAsked) -> Result<String, Refusal> {
+    let name = format!("{} ({} at {})", run.run, run.job, timestamp::utc(run.scheduled_at));
+    match outcome {
+        CancelAsked::Cancelled => Ok(format!("Cancelled waiting run {name}.")),
+        CancelAsked::Asked => {
+            let host = run.host.as_deref().unwrap_or("its host");
+            Ok(format!(
+                "Requested cancellation of run {name}. The daemon on {host} will see the request within two seconds."
+            ))
+        }
+        CancelAsked::Over(state) => {
+            Err(Refusal::not_applicable(format!("cannot cancel run {name}: it has already ended ({state})")))
+        }
+        CancelAsked::Unknown => {
+            Err(Refusal::not_applicable(format!("cannot cancel run {name}: it is no longer in the history")))
+        }
+    }
+}
+
+/// Cancels a manual trigger that no host has claimed. `job` is its local definition, if there is one.
+///
+/// Returns `None` if the trigger was cancelled, or the run if a host claimed it first. After an error, or if the future
+/// is dropped, the trigger may have been cancelled. Retrying is safe.
+pub async fn cancel_pending(
+    store: &SharedStore,
+    open: &OpenStart,
+    name: &JobName,
+    job: Option<&Job>,
+    cancel: Cancel,
+) -> Result<Option<RunId>, StoreError> {
+    // Use the same target as a claiming host, so that only one of the two rows can be inserted.
+    let target = match (job, &open.host) {
+        (None, Some(host)) if runs_on_every_host(store, name).await? => Target::of_host(host),
+        _ => open.target(job),
+    };
+    let cancelled = CancelledStart {
+        request: open.request,
+        target,
+        run: RunId::generate(),
+        resource: open.resource(name, job),
+        cancel,
+    };
+    if store.cancel_start(&cancelled).await? {
+        return Ok(None);
+    }
+    store.run_of_start(name, open.at, open.request).await
+}
+
+/// Returns whether any host has registered the job with per-host triggers.
+async fn runs_on_every_host(store: &SharedStore, name: &JobName) -> Result<bool, StoreError> {
+    let row = store.job(name).await?;
+    Ok(row.is_some_and(|row| row.hosts.iter().any(|host| host.own_triggers)))
+}
+
+#[doc(hidden)]
+pub use cancel_pending as take_back;
+#[doc(hidden)]
+pub use describe_outcome as cancel_in_words;

@@ -1,0 +1,52 @@
+//! Messages about pausing and resuming a job. Each is one line including its newline, or empty.
+
+use chrono::{DateTime, Utc};
+
+use super::timestamp;
+use crate::job::JobName;
+
+/// Describes a pause. If `until` is `None`, the message ends with "until" and the `resume_hint`.
+pub fn paused(
+    job: &JobName,
+    from: DateTime<Utc>,
+    until: Option<DateTime<Utc>>,
+    now: DateTime<Utc>,
+    resume_hint: &str,
+) -> String {
+    let end = match until {
+        Some(until) => format!("until {} ({})", timestamp::utc(until), timestamp::relative(until, now)),
+        None => format!("until {resume_hint}"),
+    };
+    format!("Job {job} is paused from {} {end}.\n", timestamp::utc(from))
+}
+
+/// Reports that a job was resumed from a pause that began at `from`.
+pub fn resumed(job: &JobName, from: DateTime<Utc>) -> String {
+    format!(
+        "Resumed job {job}, which had been paused since {}. Runs due during the pause are not made up.\n",
+        timestamp::utc(from)
+    )
+}
+
+/// Reports how many runs continue during the pause.
+pub fn still_running(runs: u64) -> String {
+    match runs {
+        0 => String::new(),
+        1 => "1 run is in progress and will continue.\n".to_owned(),
+        many => format!("{many} runs are in progress and will continue.\n"),
+    }
+}
+
+/// Reports how many waiting runs were recorded as missed because of the pause.
+pub fn recorded_as_missed(runs: u64) -> String {
+    match runs {
+        0 => String::new(),
+        1 => "1 waiting run was recorded as missed.\n".to_owned(),
+        many => format!("{many} waiting runs were recorded as missed.\n"),
+    }
+}
+
+#[doc(hidden)]
+pub use recorded_as_missed as closed;
+#[doc(hidden)]
+pub use still_running as goes_on;

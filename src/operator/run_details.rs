@@ -1,0 +1,213 @@
+//! Describes a single run: the reason for its state, what blocked it and who requested it.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::history::run_by_id;
+use super::timestamp::elapsed;
+use super::why::{describe_missed_reason, describe_reason};
+use crate::clock::human;
+use crate::job::JobName;
+use crate::store::{HeldBy, Holding, RunRow, SharedStore, StartedBy, StoreError};
+use crate::trigger::{EndingSignal, MissedReason, RunId, RunState, SkipReason};
+
+/// Information about a run that is not in its own row.
+#[derive(Clone, Debug)]
+pub struct RunContext {
+    /// The run that blocked it.
+    pub blocker: Option<RunRow>,
+    /// The manual request that started it.
+    pub started_by: Option<StartedBy>,
+    /// The holder of its lock when it became due, if it was blocked.
+    pub held: Option<HeldBy>,
+}
+
+impl RunContext {
+    /// Reads the context of a run. Cancel safe.
+    pub async fn read(store: &SharedStore, row: &RunRow) -> Result<Self, StoreError> {
+        let blocker = match row.blocked_by {
+            Some(run) => run_by_id(store, run).await?,
+            None => None,
+        };
+        let at = row.scheduled_at;
+        let attempts = match JobName::new(row.job.as_str()) {
+            Ok(job) => store.attempts(&job, &(at..at + TimeDelta::milliseconds(1))).await?,
+            Err(_) => Vec::new(),
+        };
+        let held = attempts.into_iter().find(|attempt| attempt.row.run == row.run).and_then(|attempt| attempt.held);
+        Ok(Self { blocker, started_by: store.started_by(&row.origin).await?, held })
+    }
+}
+
+/// Describes the holder of a lock: a run, a command, another owner or a forced release.
+pub fn describe_holder(held: &HeldBy) -> String {
+    if let Some(by) = &held.forced_by {
+        return format!("a force release by {by}");
+    }
+    let run = held.run.map(|run| format!("run {run}"));
+    let job = held.job.as_deref().map(|job| format!("of {job}"));
+    let command = held.holding.as_ref().map(describe_command);
+    let is_named = run.is_some() || command.is_some();
+    let host = held.host.as_deref().map(|host| if is_named { format!("on {host}") } else { host.to_owned() });
+    [run, job, command, host].into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+/// Describes a command that holds a lock, for example `anna: deploy, pid 4242`.
+pub fn describe_command(holding: &Holding) -> String {
+    let pid = holding.pid.map(|pid| format!(", pid {pid}")).unwrap_or_default();
+    format!("{}: {}{pid}", holding.user, holding.command)
+}
+
+/// Lists the parameters of a manual trigger, for example `day=2026-12-01, mode=full`.
+pub fn parameters(request: &StartedBy) -> String {
+    let given = request.particulars.parameters.iter();
+    given.map(|(name, value)| format!("{name}={}", printable(value))).collect::<Vec<_>>().join(", ")
+}
+
+/// Describes a blocking run: its ID and, if its row is available, its job, host and state.
+pub fn blocked_by(run: RunId, blocker: Option<&RunRow>) -> String {
+    let Some(blocker) = blocker else { return run.to_string() };
+    let host = blocker.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+    format!("{run} ({}{host}, {})", blocker.job, blocker.state)
+}
+
+/// Formats an amount of memory in KiB or MiB.
+pub fn memory(kib: u64) -> String {
+    const MIB: u64 = 1_024;
+    match kib {
+        0..MIB => format!("{kib} KiB"),
+        _ => format!("{}.{} MiB", kib / MIB, kib % MIB * 10 / MIB),
+    }
+}
+
+/// Removes carriage returns and replaces other control characters except tab and newline, so that a job's output cannot
+/// send escape sequences to the terminal.
+pub fn printable(output: &str) -> String {
+    let replace = |c: char| if c.is_control() && !matches!(c, '\n' | '\t') { '\u{fffd}' } else { c };
+    output.chars().filter(|c| *c != '\r').map(replace).collect()
+}
+
+/// Formats how long the run's process took, or returns `None` if it has not finished.
+pub fn run_duration(row: &RunRow) -> Option<String> {
+    Some(elapsed(row.started_at?, row.finished_at?))
+}
+
+/// Returns the recorded reason, exit code or signal that explains the run's state. The reason for waiting is omitted
+/// once a host has claimed the run.
+pub fn state_reason(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
+    if matches!(row.state, RunState::Claimed | RunState::Running) {
+        return retry_delay(row, now);
+    }
+    row.reason.clone().or_else(|| abnormal_exit(row))
+}
+
+pub(super) fn abnormal_exit(row: &RunRow) -> Option<String> {
+    match (row.exit_code, row.signal) {
+        (Some(code), _) if code != 0 => Some(format!("exit code {code}")),
+        (None, Some(signal)) => Some(EndingSignal(signal).to_string()),
+        _ => None,
+    }
+}
+
+/// Like [`state_reason`], but expands reason codes into phrases.
+pub fn explain_state(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
+    let reason = row.reason.as_deref();
+    let skipped = reason.and_then(SkipReason::from_column).map(|reason| match reason {
+        SkipReason::LockHeld => "its lock was held",
+        SkipReason::WaitTimedOut => "it timed out waiting for its lock",
+        SkipReason::AlreadyWaiting => "an earlier trigger of the job was already waiting",
+        SkipReason::Superseded => "it was superseded by a later trigger of the job",
+    });
+    let missed = || reason.and_then(MissedReason::from_column).map(describe_missed_reason);
+    match row.state {
+        RunState::Skipped => skipped.map(str::to_owned),
+        RunState::Missed => missed().map(str::to_owned),
+        RunState::Waiting => {
+            Some(skipped.map_or_else(|| "no host has claimed it yet".to_owned(), |_| "its lock is held".to_owned()))
+        }
+        _ => state_reason(row, now).map(|reason| describe_reason(&reason)),
+    }
+}
+
+/// Returns the remaining delay of a retry that is claimed but not yet due.
+fn retry_delay(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
+    let not_before = row.not_before.filter(|_| row.state == RunState::Claimed)?;
+    let left = (not_before - now).to_std().ok().filter(|left| !left.is_zero())?;
+    Some(format!("retry starts in {}", human(left)))
+}
+
+/// Like [`state_reason`], but adds the attempt number after the first attempt, since each is listed separately.
+pub fn state_reason_with_attempt(row: &RunRow, now: DateTime<Utc>) -> String {
+    match (state_reason(row, now), row.attempt) {
+        (reason, 1) => reason.unwrap_or_default(),
+        (Some(reason), attempt) => format!("{reason} (attempt {attempt})"),
+        (None, attempt) => format!("attempt {attempt}"),
+    }
+}
+
+#[doc(hidden)]
+pub use RunContext as Told;
+#[doc(hidden)]
+pub use describe_command as whose;
+#[doc(hidden)]
+pub use describe_holder as who;
+#[doc(hidden)]
+pub use explain_state as explained;
+#[doc(hidden)]
+pub use run_duration as took;
+#[doc(hidden)]
+pub use state_reason as why;
+#[doc(hidden)]
+pub use state_reason_with_attempt as why_of_attempt;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trigger::{Origin, Target, TriggerKind};
+
+    fn row(state: RunState, reason: Option<&str>, not_before: Option<DateTime<Utc>>) -> RunRow {
+        RunRow {
+            run: RunId::generate(),
+            job: "job".to_owned(),
+            scheduled_at: DateTime::UNIX_EPOCH,
+            target: Target::fleet(),
+            origin: Origin::schedule(),
+            attempt: 2,
+            kind: TriggerKind::Retry,
+            state,
+            host: None,
+            resource: "job:job".to_owned(),
+            token: None,
+            claimed_at: None,
+            started_at: None,
+            finished_at: None,
+            wait_until: None,
+            not_before,
+            exit_code: None,
+            signal: None,
+            reason: reason.map(str::to_owned),
+            blocked_by: None,
+            output_tail: None,
+            cpu: None,
+            memory_peak_kib: None,
+        }
+    }
+
+    #[test]
+    fn wait_reason_is_hidden_once_claimed() {
+        let now = DateTime::UNIX_EPOCH;
+        for (state, shown) in [(RunState::Waiting, true), (RunState::Claimed, false), (RunState::Running, false)] {
+            let reason = state_reason(&row(state, Some("lock_held"), None), now);
+            assert_eq!(reason.as_deref(), shown.then_some("lock_held"), "{state}");
+        }
+    }
+
+    #[test]
+    fn claimed_retry_shows_its_remaining_delay() {
+        let now = DateTime::UNIX_EPOCH;
+        let reason =
+            |state, seconds| state_reason_with_attempt(&row(state, None, Some(now + TimeDelta::seconds(seconds))), now);
+        assert_eq!(reason(RunState::Claimed, 8), "retry starts in 8s (attempt 2)");
+        assert_eq!(reason(RunState::Claimed, 0), "attempt 2");
+        assert_eq!(reason(RunState::Running, 8), "attempt 2");
+    }
+}

@@ -1,0 +1,40 @@
+//! Formats timestamps for messages and JSON.
+
+use chrono::{DateTime, SecondsFormat, Utc};
+use chrono_tz::Tz;
+
+use crate::clock::human;
+use crate::job::tzdata;
+
+/// Formats a time as RFC 3339 in UTC.
+pub fn json(at: DateTime<Utc>) -> String {
+    at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
+}
+
+/// Formats a time in UTC for display, for example `2026-12-01 02:15:00Z`.
+pub fn utc(at: DateTime<Utc>) -> String {
+    at.format("%Y-%m-%d %H:%M:%SZ").to_string()
+}
+
+/// Formats a time in `zone` for display, with the weekday and the UTC offset.
+pub fn local(at: DateTime<Utc>, zone: Tz) -> String {
+    tzdata::local_time(at, zone).format("%a %Y-%m-%d %H:%M:%S %:z").to_string()
+}
+
+/// Formats a time relative to `now`, for example `in 5m` or `5m ago`.
+pub fn relative(at: DateTime<Utc>, now: DateTime<Utc>) -> String {
+    if at > now { format!("in {}", elapsed(now, at)) } else { format!("{} ago", elapsed(at, now)) }
+}
+
+/// Formats the age of a past time, such as `5m`. A future time is formatted as `in 5m`.
+pub fn ago(at: DateTime<Utc>, now: DateTime<Utc>) -> String {
+    if at > now { relative(at, now) } else { elapsed(at, now) }
+}
+
+/// Formats the time between `from` and `to`, or zero if `to` is earlier.
+pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
+    human((to - from).to_std().unwrap_or_default())
+}
+
+#[doc(hidden)]
+pub use utc as people;
