@@ -1,166 +1,167 @@
+//! The input of a [`Tally`](super::Tally): observations about locks, from the database or from logs.
+
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
 use crate::trigger::RunState;
 
-/// One thing that was seen of a lock.
+/// One observation about a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
-    /// Somebody has it, or had it.
+    /// The lock is or was held.
     Held(Hold),
-    /// A run under a hold was given back before anything was started: it did not hold the lock.
+    /// A run was requeued before it started, so its time does not count as holding the lock.
     GivenBack {
-        /// Which lock.
+        /// The lock's name.
         lock: String,
-        /// Which hold of it.
+        /// The hold's fencing token.
         token: i64,
-        /// Which run: one before it under the same hold may have run.
+        /// The requeued run. An earlier attempt under the same token may have run.
         run: Option<String>,
     },
-    /// A hold was the next one after an owner that let the lock expire.
+    /// A new holder took over an expired lock.
     TakenOver {
-        /// Which lock.
+        /// The lock's name.
         lock: String,
-        /// The new owner's token.
+        /// The new holder's token.
         token: i64,
-        /// The token of the owner that let it expire.
+        /// The expired holder's token.
         from: i64,
     },
-    /// Nobody renewed a hold in time. A lost run and a takeover say so, too.
+    /// A lease was not renewed in time. A takeover, or a run lost through expiry, also implies this.
     Expired {
-        /// Which lock.
+        /// The lock's name.
         lock: String,
-        /// Which hold of it.
+        /// The hold's fencing token.
         token: i64,
     },
-    /// Somebody took a lock away from its holder.
+    /// The lock was force-released.
     TakenAway {
-        /// Which lock.
+        /// The lock's name.
         lock: String,
-        /// From which hold of it.
+        /// The evicted holder's token.
         token: i64,
-        /// Who, and why, in words; empty if that is forgotten.
+        /// Who released it and why. Empty if that is no longer recorded.
         why: String,
     },
     /// A run was lost.
     Lost(Loss),
-    /// A trigger came, and its lock was somebody else's.
-    HeldOff(HeldOff),
-    /// What was held off is over without having run.
+    /// A trigger was blocked by another holder.
+    HeldOff(LockConflict),
+    /// A run ended without ever getting its lock.
     Closed {
-        /// Which run.
+        /// The run ID.
         run: String,
-        /// When.
+        /// When it ended.
         at: DateTime<Utc>,
-        /// How, as the history has it.
+        /// Its final state.
         state: RunState,
-        /// Why, in one word.
+        /// The reason code.
         reason: String,
     },
 }
 
-/// A command that somebody runs under a lock.
+/// An ad hoc command that runs under a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// The user.
+    /// The user who started it.
     pub user: String,
     /// The program.
     pub program: String,
-    /// Its process, if it was started.
+    /// Its process ID, if it was started.
     pub pid: Option<i32>,
 }
 
-/// One ownership of a lock, or what is known of it.
+/// What one observation shows about a hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// Which lock.
+    /// The lock's name.
     pub lock: String,
-    /// Its token.
+    /// The fencing token.
     pub token: i64,
-    /// Where its owner is; the owner itself, where that is no host's.
+    /// The holder's host, or the owner's name if the owner is not a host.
     pub host: Option<String>,
-    /// The job that it guards.
+    /// The job, if a run holds the lock.
     pub job: Option<String>,
-    /// Or the command.
+    /// The command, if an ad hoc command holds the lock.
     pub command: Option<Command>,
-    /// The run that it guards; the newest, if one is tried again.
+    /// The run ID. Each retry under the same token has its own.
     pub run: Option<String>,
-    /// From when on, as far as this fact knows.
+    /// When the hold began, if this observation shows it.
     pub from: Option<DateTime<Utc>>,
-    /// Until when, as far as this fact knows.
-    pub end: Option<End>,
+    /// When the hold ended, if this observation shows it.
+    pub end: Option<HoldEnd>,
 }
 
-/// When a hold ended.
+/// The end of a hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct End {
-    /// When.
+pub struct HoldEnd {
+    /// When it ended.
     pub at: DateTime<Utc>,
-    /// How long it was held in all, if that was measured.
+    /// The total time held, if it was measured.
     pub held: Option<Duration>,
 }
 
 /// A run that was lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
-    /// Under which lock.
+    /// The lock's name.
     pub lock: String,
-    /// Under which token.
+    /// The run's fencing token.
     pub token: i64,
-    /// Which run.
+    /// The run ID.
     pub run: String,
-    /// Of which job.
+    /// The job's name.
     pub job: String,
-    /// On which host.
+    /// The host that was running it.
     pub host: Option<String>,
-    /// When that was found.
+    /// When the loss was detected.
     pub at: DateTime<Utc>,
-    /// Why, in one word.
+    /// The reason code.
     pub reason: String,
 }
 
 impl Loss {
-    /// Whether nobody renewed its lock in time.
     pub(super) fn is_by_expiry(&self) -> bool {
         self.reason.starts_with("lease_expired")
     }
 }
 
-/// A trigger that was held off.
+/// An observation that a trigger found its lock held.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeldOff {
-    /// What was held.
+pub struct LockConflict {
+    /// The lock's name.
     pub lock: String,
-    /// Which run would have run.
+    /// The blocked run's ID.
     pub run: String,
-    /// Of which job.
+    /// The job's name.
     pub job: String,
-    /// Its nominal instant.
+    /// The scheduled time.
     pub scheduled_at: Option<DateTime<Utc>>,
-    /// When it came.
+    /// When it was blocked.
     pub at: DateTime<Utc>,
-    /// Who held the lock.
+    /// The lock's holder at that time.
     pub by: Blocker,
-    /// When it had the lock itself, if the fact knows.
+    /// When it got the lock, if this observation shows it.
     pub granted_at: Option<DateTime<Utc>>,
 }
 
-/// Who held a trigger off.
+/// The holder that blocked a trigger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blocker {
-    /// Which run, if the lock guarded one.
+    /// The run ID, if a run held the lock.
     pub run: Option<String>,
-    /// Of which job, if that is known.
+    /// The job's name, if known.
     pub job: Option<String>,
-    /// Which command, if the lock guarded one.
+    /// The command, if an ad hoc command held the lock.
     pub command: Option<Command>,
-    /// Who had taken the lock away, if nobody held it for that.
+    /// The user who force-released the lock, if it was not yet free after that.
     pub forced_by: Option<String>,
-    /// On which host; the owner itself, where that is no host's.
+    /// The holder's host, or the owner's name if the owner is not a host.
     pub host: Option<String>,
-    /// For how long already.
+    /// How long the lock had been held.
     pub held: Option<Duration>,
-    /// How long was left of it unless renewed.
+    /// The time left on the lease.
     pub left: Option<Duration>,
 }

@@ -1,33 +1,32 @@
-//! Floor 1: who had which lock, and whom that held off. Pure.
+//! Lock contention analysis: who held each lock and which triggers that blocked. This layer does no I/O.
 //!
-//! What was seen of locks is told as a [`Fact`] each, whether the tables say so or the logs of the hosts
-//! ([`facts_of_line`]); a [`Tally`] makes a [`LockReport`] a lock of them, or a [`Lane`] to be drawn. Facts may come in any order, twice,
+//! Database rows and log lines ([`parse_log_line`]) are converted to [`Fact`]s. A [`Tally`] merges them and produces a
+//! [`LockReport`] (statistics) or a [`Lane`] (timeline) for each lock. Facts may arrive in any order, more than once
 //! and from several hosts.
 //!
-//! # Vocabulary
-//! - A *hold* is one ownership of a lock, from its grant to its end; it is known by lock and token, for a
-//!   token is never given twice. Retries go on under one hold.
-//! - A trigger is *held off* when its lock is somebody else's at its time. Then it *waits*, or is skipped.
-//! - A lock *expired* when nobody renewed it in time; it is *taken over* when the next owner comes before
-//!   anybody has cleared up.
-//! - A run is *lost* when its hold ended before it did.
+//! # Terms
+//! - A *hold* lasts from the grant of a lock to its end. Lock name and fencing token identify it, since tokens are
+//!   never reused. Retries of a run share one hold.
+//! - A trigger is *blocked* if its lock is held when it becomes due. It then waits or is skipped.
+//! - A lock *expires* if it is not renewed in time. It is *taken over* if it is granted again before recovery frees it.
+//! - A run is *lost* if its hold ends before it does.
 //!
-//! # What it does not know
-//! Who lost the race for a trigger: that is the normal case on all hosts but one, and no contention. Where logs
-//! begin in the middle of a hold, it is as long as what is logged of it.
+//! # Limits
+//! Losing the race to claim a trigger is not contention, since all hosts but one normally lose it. If the logs begin
+//! during a hold, only the logged part of it is counted.
 
+mod compat;
 mod fact;
-mod lane;
-mod line;
+mod format;
+mod log_line;
 mod report;
-mod spark;
 mod tally;
-mod words;
 
-pub use fact::{Blocker, Command, End, Fact, HeldOff, Hold, Loss};
-pub use lane::{Ended, Lane, LaneHold, TakenFrom};
-pub use line::{Line, facts_of_line};
-pub use report::{Became, HeldOffTrigger, Holder, HostShare, LockReport, Spread};
-pub use spark::{bar, spark_line};
+#[doc(hidden)]
+pub use compat::*;
+pub use fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+pub use format::{bar, format_holder, spark_line, summarize_outcomes, times};
+pub use log_line::{LogLine, parse_log_line};
+pub use report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
+pub use tally::lanes::{HoldOutcome, Lane, LaneHold, PreviousHolder};
 pub use tally::{Tally, Window};
-pub use words::{fates, times, who};

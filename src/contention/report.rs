@@ -1,3 +1,5 @@
+//! The per-lock statistics that a [`Tally`](super::Tally) produces.
+
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -5,98 +7,98 @@ use chrono::{DateTime, Utc};
 use super::fact::{Blocker, Command, Loss};
 use crate::trigger::RunState;
 
-/// What was seen of one lock in a window of time.
+/// The statistics of one lock in a time window.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LockReport {
-    /// Which lock.
+    /// The lock's name.
     pub lock: String,
-    /// How often it was given to somebody.
+    /// How often it was granted.
     pub grants: usize,
-    /// To whom, most often first.
+    /// The hosts it was granted to, most grants first.
     pub hosts: Vec<HostShare>,
-    /// How long those were that have ended.
-    pub held: Spread,
-    /// For how much of the window it was somebody's, from 0 to 1.
+    /// The durations of the holds that have ended.
+    pub held: DurationStats,
+    /// The fraction of the window in which it was held, from 0 to 1.
     pub share: f64,
-    /// The same of each part of the window.
+    /// The same fraction for each part of the window.
     pub parts: Vec<f64>,
-    /// Who has it now.
+    /// The current holder.
     pub holder: Option<Holder>,
-    /// Triggers that were held off, in the order in which they came.
-    pub held_off: Vec<HeldOffTrigger>,
-    /// How long those waited that have run, or wait no more.
-    pub waits: Spread,
-    /// How often nobody renewed it in time.
+    /// The blocked triggers, oldest first.
+    pub held_off: Vec<BlockedTrigger>,
+    /// The wait times of the blocked triggers, except those that were skipped immediately.
+    pub waits: DurationStats,
+    /// How often a lease expired.
     pub expired: usize,
-    /// How often somebody took it from an owner that had let it expire.
+    /// How often an expired lock was taken over.
     pub taken_over: usize,
-    /// Runs that were lost under it, in the order in which that was found.
+    /// The runs lost while holding it, in order of detection.
     pub lost: Vec<Loss>,
 }
 
-/// Who has a lock.
+/// The holder of a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
-    /// On which host.
+    /// The holder's host.
     pub host: Option<String>,
-    /// Which job.
+    /// The job, if a run holds the lock.
     pub job: Option<String>,
-    /// Which command.
+    /// The command, if an ad hoc command holds the lock.
     pub command: Option<Command>,
-    /// Which run.
+    /// The ID of the latest attempt.
     pub run: Option<String>,
-    /// Since when.
+    /// When the hold began.
     pub since: DateTime<Utc>,
 }
 
-/// How often, and how long in all, one host had a lock.
+/// One host's use of a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostShare {
-    /// Which host.
+    /// The host's name.
     pub host: String,
-    /// How often.
+    /// How often it was granted the lock.
     pub grants: usize,
-    /// How long in all; what is still held up to now.
+    /// The total time held. An open hold counts until the end of the window.
     pub held: Duration,
 }
 
-/// A trigger that was held off, and what became of it.
+/// A blocked trigger and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeldOffTrigger {
-    /// Which run.
+pub struct BlockedTrigger {
+    /// The run ID.
     pub run: String,
-    /// Of which job.
+    /// The job's name.
     pub job: String,
-    /// Its nominal instant.
+    /// The scheduled time.
     pub scheduled_at: Option<DateTime<Utc>>,
-    /// When it came.
+    /// When it was blocked.
     pub at: DateTime<Utc>,
-    /// Who held the lock.
+    /// The lock's holder at that time.
     pub by: Blocker,
-    /// What became of it.
-    pub became: Became,
-    /// How long it waited: until it ran, was over, or now. Zero if it was skipped at once.
+    /// The outcome.
+    pub became: WaitOutcome,
+    /// The time until it ran or ended, or until the end of the window. Zero if it was skipped immediately.
     pub waited: Duration,
 }
 
-/// What became of a trigger that was held off.
+/// The outcome of a blocked trigger.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Became {
-    /// It has waited, and got the lock.
+pub enum WaitOutcome {
+    /// It got the lock after waiting.
     Ran,
-    /// It still waits.
+    /// It is still waiting.
     Waiting,
-    /// It is over without having run.
+    /// It ended without running.
     Over {
-        /// How, as the history has it.
+        /// Its final state.
         state: RunState,
-        /// Why.
+        /// The reason code.
         reason: String,
     },
 }
 
-impl Became {
-    /// In one word: `ran`, `waiting`, or as the history has it, `skipped`, `missed`, `cancelled`.
+impl WaitOutcome {
+    /// Returns `ran`, `waiting`, or the final state, such as `skipped`.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Ran => "ran",
@@ -106,29 +108,29 @@ impl Became {
     }
 }
 
-/// How long some durations are: those in the middle, and the long ones.
+/// Summary statistics of a set of durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Spread {
-    /// How many.
+pub struct DurationStats {
+    /// The number of durations.
     pub count: usize,
-    /// Half of them are not longer.
+    /// The 50th percentile.
     pub median: Duration,
-    /// 99 of 100 are not longer.
+    /// The 99th percentile.
     pub p99: Duration,
-    /// The longest.
+    /// The maximum.
     pub longest: Duration,
-    /// All together.
+    /// The sum.
     pub total: Duration,
 }
 
-impl Spread {
-    /// By the nearest rank: each figure is one of the durations. Zeros of none.
+impl DurationStats {
+    /// Computes nearest-rank percentiles, so each is one of the inputs. All values are zero for an empty input.
     pub fn of(mut durations: Vec<Duration>) -> Self {
         durations.sort_unstable();
         let count = durations.len();
         let Some(longest) = durations.last().copied() else { return Self::default() };
-        let ranked = |percent: usize| durations[(count * percent).div_ceil(100).max(1) - 1];
-        Self { count, median: ranked(50), p99: ranked(99), longest, total: durations.iter().sum() }
+        let percentile = |percent: usize| durations[(count * percent).div_ceil(100).max(1) - 1];
+        Self { count, median: percentile(50), p99: percentile(99), longest, total: durations.iter().sum() }
     }
 }
 
@@ -141,14 +143,14 @@ mod tests {
     }
 
     #[test]
-    fn the_figures_of_a_spread_are_of_the_durations_themselves() {
-        let figures = |spread: Spread| {
-            let all = [spread.median, spread.p99, spread.longest, spread.total];
+    fn percentiles_use_the_nearest_rank() {
+        let figures = |stats: DurationStats| {
+            let all = [stats.median, stats.p99, stats.longest, stats.total];
             all.map(|duration| duration.as_secs())
         };
-        assert_eq!(Spread::of(vec![]), Spread::default());
-        assert_eq!(figures(Spread::of(seconds([7]))), [7, 7, 7, 7]);
-        assert_eq!(figures(Spread::of(seconds([1, 9, 4]))), [4, 9, 9, 14]);
-        assert_eq!(figures(Spread::of(seconds((1..=200).rev()))), [100, 198, 200, 20_100]);
+        assert_eq!(DurationStats::of(vec![]), DurationStats::default());
+        assert_eq!(figures(DurationStats::of(seconds([7]))), [7, 7, 7, 7]);
+        assert_eq!(figures(DurationStats::of(seconds([1, 9, 4]))), [4, 9, 9, 14]);
+        assert_eq!(figures(DurationStats::of(seconds((1..=200).rev()))), [100, 198, 200, 20_100]);
     }
 }

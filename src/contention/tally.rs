@@ -1,86 +1,95 @@
+//! Merges facts into holds and computes the statistics of each lock.
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::fact::{Command, End, Fact, HeldOff, Hold, Loss};
-use super::report::{Became, HeldOffTrigger, Holder, HostShare, LockReport, Spread};
+use super::fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 use crate::trigger::RunState;
 
-mod lanes;
+pub(super) mod lanes;
 
-/// A stretch of time, and in how many parts its spark lines have it.
+/// The time range of a report.
 #[derive(Clone, Copy, Debug)]
 pub struct Window {
-    /// What came before is left out.
+    /// The start of the range.
     pub from: DateTime<Utc>,
-    /// Now, or where the logs end.
+    /// The end of the range: now, or the end of the logs.
     pub to: DateTime<Utc>,
-    /// At least one.
+    /// The number of equal parts for [`LockReport::parts`]. Zero counts as one.
     pub parts: u32,
 }
 
-/// What a trigger is skipped for that never waited.
-const AT_ONCE: [&str; 2] = ["lock_held", "already_waiting"];
+/// The skip reasons of triggers that never waited.
+const SKIPPED_IMMEDIATELY: [&str; 2] = ["lock_held", "already_waiting"];
 
-/// Facts, put together by what they are about.
+/// Accumulates [`Fact`]s, merging those about the same hold or run.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// By lock and token: of few locks there may be many holds.
-    holds: BTreeMap<String, BTreeMap<i64, Ownership>>,
-    /// Each with the token that let the lock expire.
+    /// By lock, then by token. The maps are nested because a few locks can have many holds.
+    holds: BTreeMap<String, BTreeMap<i64, HoldRecord>>,
+    /// Maps a lock and the new holder's token to the expired holder's token.
     taken_over: BTreeMap<(String, i64), i64>,
+    /// By lock and run ID.
     lost: BTreeMap<(String, String), Loss>,
-    held_off: BTreeMap<String, HeldOff>,
+    /// By run ID, as is `closed`.
+    blocked: BTreeMap<String, LockConflict>,
     closed: HashMap<String, (DateTime<Utc>, RunState, String)>,
 }
 
-/// What is known of a hold: of each run under it, from when to when.
+/// The merged facts about one hold.
 #[derive(Clone, Debug, Default)]
-struct Ownership {
+struct HoldRecord {
     host: Option<String>,
     job: Option<String>,
     command: Option<Command>,
-    /// Few: one, and those that it is tried again as.
-    runs: Vec<(Option<String>, Part)>,
-    given_back: BTreeSet<Option<String>>,
+    /// A run and its retries, so there are few enough for a linear search.
+    attempts: Vec<HoldAttempt>,
+    requeued: BTreeSet<Option<String>>,
     has_expired: bool,
-    taken_away: Option<String>,
+    force_release_reason: Option<String>,
 }
 
-/// From when on a run had the lock, and how that ended.
-type Part = (Option<DateTime<Utc>>, Option<End>);
+/// The part of a hold that belongs to one run.
+#[derive(Clone, Debug)]
+struct HoldAttempt {
+    run: Option<String>,
+    from: Option<DateTime<Utc>>,
+    end: Option<HoldEnd>,
+}
 
-/// A hold, all known of it.
+/// A hold whose start is known.
 #[derive(Clone, Copy, Debug)]
-struct Stretch {
+struct HoldInterval<'a> {
+    token: i64,
+    record: &'a HoldRecord,
     from: DateTime<Utc>,
-    /// `None` while it goes on.
+    /// `None` while the lock is still held.
     to: Option<DateTime<Utc>>,
 }
 
 impl Tally {
-    /// Takes one fact in.
+    /// Adds a fact. Of several reports that a run was lost or blocked, the earliest is kept.
     pub fn add(&mut self, fact: Fact) {
         match fact {
             Fact::Held(hold) => self.add_hold(hold),
-            Fact::GivenBack { lock, token, run } => {
-                self.ownership(lock, token).given_back.insert(run);
-            }
+            Fact::GivenBack { lock, token, run } => drop(self.record(lock, token).requeued.insert(run)),
             Fact::TakenOver { lock, token, from } => drop(self.taken_over.insert((lock, token), from)),
-            Fact::Expired { lock, token } => self.ownership(lock, token).has_expired = true,
-            Fact::TakenAway { lock, token, why } => self.ownership(lock, token).taken_away = Some(why),
+            Fact::Expired { lock, token } => self.record(lock, token).has_expired = true,
+            Fact::TakenAway { lock, token, why } => self.record(lock, token).force_release_reason = Some(why),
             Fact::Lost(loss) => {
                 let known = self.lost.entry((loss.lock.clone(), loss.run.clone())).or_insert_with(|| loss.clone());
                 if loss.at < known.at {
                     *known = loss;
                 }
             }
-            Fact::HeldOff(held_off) => {
-                let known = self.held_off.entry(held_off.run.clone()).or_insert_with(|| held_off.clone());
-                if held_off.at < known.at {
-                    *known = held_off;
+            Fact::HeldOff(conflict) => {
+                let known = self.blocked.entry(conflict.run.clone()).or_insert_with(|| conflict.clone());
+                if conflict.at < known.at {
+                    *known = conflict;
                 }
             }
             Fact::Closed { run, at, state, reason } => drop(self.closed.insert(run, (at, state, reason))),
@@ -88,218 +97,190 @@ impl Tally {
     }
 
     fn add_hold(&mut self, hold: Hold) {
-        let known = self.ownership(hold.lock, hold.token);
-        known.host = hold.host.or(known.host.take());
-        known.job = hold.job.or(known.job.take());
-        known.command = hold.command.or(known.command.take());
-        let (from, end) = known.part(hold.run);
-        *from = [*from, hold.from].into_iter().flatten().min();
-        *end = match (*end, hold.end) {
-            // One that was measured, else the later.
+        let record = self.record(hold.lock, hold.token);
+        record.host = hold.host.or(record.host.take());
+        record.job = hold.job.or(record.job.take());
+        record.command = hold.command.or(record.command.take());
+        let Some(attempt) = record.attempts.iter_mut().find(|attempt| attempt.run == hold.run) else {
+            return record.attempts.push(HoldAttempt { run: hold.run, from: hold.from, end: hold.end });
+        };
+        attempt.from = [attempt.from, hold.from].into_iter().flatten().min();
+        attempt.end = match (attempt.end, hold.end) {
+            // Prefer an end with a measured duration, then the later one.
             (Some(a), Some(b)) if a.held.is_some() == b.held.is_some() => Some(if a.at < b.at { b } else { a }),
             (Some(a), Some(b)) => Some(if a.held.is_some() { a } else { b }),
             (a, b) => a.or(b),
         };
     }
 
-    fn ownership(&mut self, lock: String, token: i64) -> &mut Ownership {
+    fn record(&mut self, lock: String, token: i64) -> &mut HoldRecord {
         self.holds.entry(lock).or_default().entry(token).or_default()
     }
 
-    /// The names of all locks that any fact was about.
+    /// Returns the names of all locks that the facts mention, sorted.
     pub fn locks(&self) -> impl Iterator<Item = &str> {
-        self.names().into_iter().map(String::as_str)
-    }
-
-    fn names(&self) -> BTreeSet<&String> {
         let locks = self.holds.keys().chain(self.taken_over.keys().map(|(lock, _)| lock));
         let lost = self.lost.keys().map(|(lock, _)| lock);
-        locks.chain(lost).chain(self.held_off.values().map(|off| &off.lock)).collect()
+        let blocked = self.blocked.values().map(|conflict| &conflict.lock);
+        locks.chain(lost).chain(blocked).map(String::as_str).collect::<BTreeSet<_>>().into_iter()
     }
 
-    /// One report a lock that saw anything, those that held most off first.
+    /// Returns a report for each lock with activity in the window, those with the most blocked triggers first.
     pub fn reports(&self, window: Window) -> Vec<LockReport> {
-        let mut held_off = self.triggers(window);
-        let reports =
-            self.names().into_iter().map(|lock| self.report(lock, held_off.remove(lock).unwrap_or_default(), window));
-        let mut reports: Vec<_> = reports.filter(LockReport::saw_anything).collect();
+        let mut blocked = self.blocked_triggers(window.to, |at| at >= window.from && at <= window.to);
+        let reports = self.locks().map(|lock| self.report(lock, blocked.remove(lock).unwrap_or_default(), window));
+        let mut reports: Vec<_> = reports.filter(has_activity).collect();
         reports.sort_by(|a, b| (b.held_off.len(), b.grants, &a.lock).cmp(&(a.held_off.len(), a.grants, &b.lock)));
         reports
     }
 
-    fn report(&self, lock: &str, held_off: Vec<HeldOffTrigger>, window: Window) -> LockReport {
-        let holds = self.stretches(lock);
-        let counted = || holds.iter().filter(|(_, _, hold)| hold.from >= window.from && hold.from <= window.to);
-        let ended = counted().filter_map(|(_, _, hold)| Some(length(hold.from, hold.to?)));
-        let lost: Vec<Loss> = self.of(&self.lost, lock).filter(|loss| loss.at >= window.from).cloned().collect();
-        let taken: Vec<i64> =
-            counted().filter_map(|(token, ..)| self.taken_over.get(&(lock.to_owned(), *token))).copied().collect();
-        let expired = lost.iter().filter(|loss| loss.is_by_expiry()).map(|loss| loss.token);
-        let ran_out = holds.iter().filter(|(_, known, hold)| known.has_expired && hold.to >= Some(window.from));
-        let expired: BTreeSet<i64> =
-            expired.chain(taken.iter().copied()).chain(ran_out.map(|(token, ..)| *token)).collect();
-        let waited = held_off.iter().filter(|off| off.has_waited()).map(|off| off.waited);
-        let parts = parts(&holds, window);
+    fn report(&self, lock: &str, blocked: Vec<BlockedTrigger>, window: Window) -> LockReport {
+        let holds = self.intervals(lock);
+        let granted = || holds.iter().filter(|hold| hold.from >= window.from && hold.from <= window.to);
+        let mut lost: Vec<Loss> = self.losses(lock).filter(|loss| loss.at >= window.from).cloned().collect();
+        lost.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run)));
+        let previous_token = |hold: &HoldInterval<'_>| self.taken_over.get(&(lock.to_owned(), hold.token)).copied();
+        let taken: Vec<i64> = granted().filter_map(previous_token).collect();
+        let mut expired: BTreeSet<i64> = taken.iter().copied().collect();
+        expired.extend(lost.iter().filter(|loss| loss.is_by_expiry()).map(|loss| loss.token));
+        let ended_in_window = holds.iter().filter(|hold| hold.to >= Some(window.from));
+        expired.extend(ended_in_window.filter(|hold| hold.record.has_expired).map(|hold| hold.token));
+        let waits = blocked.iter().filter(|trigger| has_waited(&trigger.became)).map(|trigger| trigger.waited);
+        let parts = utilization(&holds, window);
         LockReport {
             lock: lock.to_owned(),
-            grants: counted().count(),
-            hosts: hosts(counted(), window.to),
-            held: Spread::of(ended.collect()),
+            grants: granted().count(),
+            hosts: host_shares(granted(), window.to),
+            held: DurationStats::of(granted().filter_map(|hold| Some(elapsed(hold.from, hold.to?))).collect()),
             share: parts.iter().sum::<f64>() / f64::from(window.parts.max(1)),
             parts,
-            holder: holds.last().filter(|(.., hold)| hold.to.is_none()).map(|(_, known, hold)| known.holder(hold.from)),
-            waits: Spread::of(waited.collect()),
-            held_off,
+            holder: holds.last().filter(|hold| hold.to.is_none()).map(|hold| hold.record.holder(hold.from)),
+            waits: DurationStats::of(waits.collect()),
+            held_off: blocked,
             expired: expired.len(),
             taken_over: taken.len(),
-            lost: in_order(lost),
+            lost,
         }
     }
 
-    fn of<'a, T>(&self, all: &'a BTreeMap<(String, String), T>, lock: &str) -> impl Iterator<Item = &'a T> {
-        let first = (lock.to_owned(), String::new());
-        let lock = lock.to_owned();
-        all.range(first..).take_while(move |((of, _), _)| *of == lock).map(|(_, value)| value)
+    fn losses(&self, lock: &str) -> impl Iterator<Item = &Loss> {
+        let losses = self.lost.range((lock.to_owned(), String::new())..).map(|(_, loss)| loss);
+        losses.take_while(move |loss| loss.lock == lock)
     }
 
-    /// The holds of a lock by their tokens. Whatever is known of the end of one, it was over when the next began.
-    fn stretches(&self, lock: &str) -> Vec<(i64, &Ownership, Stretch)> {
-        let known = self.holds.get(lock).into_iter().flatten();
-        let mut holds: Vec<_> = known.filter_map(|(token, known)| Some((*token, known, known.stretch()?))).collect();
-        for place in 1..holds.len() {
-            let next = holds[place].2.from;
-            let to = &mut holds[place - 1].2.to;
+    /// Returns the holds of a lock in token order. Each is cut off where the next begins, even if it ended later.
+    fn intervals(&self, lock: &str) -> Vec<HoldInterval<'_>> {
+        let records = self.holds.get(lock).into_iter().flatten();
+        let mut holds: Vec<_> = records.filter_map(|(token, record)| record.interval(*token)).collect();
+        for index in 1..holds.len() {
+            let next = holds[index].from;
+            let to = &mut holds[index - 1].to;
             *to = Some(to.map_or(next, |to| to.min(next)));
         }
         holds
     }
 
-    /// Triggers that were held off in the window, by what was held, in the order in which they came.
-    fn triggers(&self, window: Window) -> BTreeMap<&String, Vec<HeldOffTrigger>> {
-        let mut by_lock: BTreeMap<&String, Vec<HeldOffTrigger>> = BTreeMap::new();
-        let granted = self.granted();
-        for off in self.held_off.values().filter(|off| off.at >= window.from && off.at <= window.to) {
-            by_lock.entry(&off.lock).or_default().push(self.trigger(off, granted.get(off.run.as_str()), window.to));
+    /// Groups by lock, oldest first, the triggers that were blocked at a time that `include` accepts.
+    fn blocked_triggers(
+        &self,
+        now: DateTime<Utc>,
+        include: impl Fn(DateTime<Utc>) -> bool,
+    ) -> BTreeMap<&str, Vec<BlockedTrigger>> {
+        let mut by_lock: BTreeMap<&str, Vec<BlockedTrigger>> = BTreeMap::new();
+        let grants = self.first_grants();
+        for conflict in self.blocked.values().filter(|conflict| include(conflict.at)) {
+            let trigger = self.trigger(conflict, grants.get(conflict.run.as_str()), now);
+            by_lock.entry(&conflict.lock).or_default().push(trigger);
         }
         by_lock.values_mut().for_each(|triggers| triggers.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run))));
         by_lock
     }
 
-    /// When each run that was held off first had a lock, if it ever had.
-    fn granted(&self) -> HashMap<&str, DateTime<Utc>> {
-        let told = self.held_off.values().filter_map(|off| Some((off.run.as_str(), off.granted_at?)));
-        let runs = self.holds.values().flat_map(BTreeMap::values).flat_map(|known| &known.runs);
-        let seen = runs.filter_map(|(run, (from, _))| Some((run.as_deref()?, (*from)?)));
-        let mut granted = HashMap::new();
-        for (run, at) in told.chain(seen.filter(|(run, _)| self.held_off.contains_key(*run))) {
-            earliest(granted.entry(run).or_insert(at), at);
+    /// Returns when each blocked run first got a lock, if it ever did.
+    fn first_grants(&self) -> HashMap<&str, DateTime<Utc>> {
+        let reported = self.blocked.values().filter_map(|conflict| Some((conflict.run.as_str(), conflict.granted_at?)));
+        let attempts = self.holds.values().flat_map(BTreeMap::values).flat_map(|record| &record.attempts);
+        let observed = attempts.filter_map(|attempt| Some((attempt.run.as_deref()?, attempt.from?)));
+        let mut grants = HashMap::new();
+        for (run, at) in reported.chain(observed.filter(|(run, _)| self.blocked.contains_key(*run))) {
+            grants.entry(run).and_modify(|first| *first = at.min(*first)).or_insert(at);
         }
-        granted
+        grants
     }
 
-    fn trigger(&self, off: &HeldOff, granted: Option<&DateTime<Utc>>, now: DateTime<Utc>) -> HeldOffTrigger {
-        let granted = granted.filter(|at| **at >= off.at);
-        let (became, until) = match (granted, self.closed.get(&off.run)) {
-            (Some(at), _) => (Became::Ran, *at),
-            (None, Some((at, state, reason))) => {
-                let until = if AT_ONCE.contains(&reason.as_str()) { off.at } else { *at };
-                (Became::Over { state: *state, reason: reason.clone() }, until)
-            }
-            (None, None) => (Became::Waiting, now),
+    fn trigger(&self, conflict: &LockConflict, granted: Option<&DateTime<Utc>>, now: DateTime<Utc>) -> BlockedTrigger {
+        let (outcome, until) = match (granted.filter(|at| **at >= conflict.at), self.closed.get(&conflict.run)) {
+            (Some(at), _) => (WaitOutcome::Ran, *at),
+            (None, Some((at, state, reason))) => (WaitOutcome::Over { state: *state, reason: reason.clone() }, *at),
+            (None, None) => (WaitOutcome::Waiting, now),
         };
-        HeldOffTrigger {
-            run: off.run.clone(),
-            job: off.job.clone(),
-            scheduled_at: off.scheduled_at,
-            at: off.at,
-            by: self.named(off),
-            became,
-            waited: length(off.at, until),
+        BlockedTrigger {
+            run: conflict.run.clone(),
+            job: conflict.job.clone(),
+            scheduled_at: conflict.scheduled_at,
+            at: conflict.at,
+            by: self.blocker(conflict),
+            waited: if has_waited(&outcome) { elapsed(conflict.at, until) } else { Duration::ZERO },
+            became: outcome,
         }
     }
 
-    /// Who held it off, with the job of that run if another fact knows it.
-    fn named(&self, off: &HeldOff) -> super::fact::Blocker {
-        let mut by = off.by.clone();
+    /// Returns the blocker, with its job filled in from the blocking run's hold if necessary.
+    fn blocker(&self, conflict: &LockConflict) -> Blocker {
+        let mut by = conflict.by.clone();
         if by.job.is_none() && by.run.is_some() {
-            let known = self.holds.get(&off.lock).into_iter().flat_map(|holds| holds.values().rev());
-            by.job = known
-                .filter(|known| known.runs.iter().any(|(run, _)| *run == by.run))
-                .find_map(|known| known.job.clone());
+            let records = self.holds.get(&conflict.lock).into_iter().flat_map(|holds| holds.values().rev());
+            by.job = records
+                .filter(|record| record.attempts.iter().any(|attempt| attempt.run == by.run))
+                .find_map(|record| record.job.clone());
         }
         by
     }
 }
 
-impl LockReport {
-    fn saw_anything(&self) -> bool {
-        self.grants + self.held_off.len() + self.lost.len() > 0 || self.holder.is_some() || self.share > 0.0
-    }
-}
-
-impl HeldOffTrigger {
-    /// Whether it waited, for however short a time.
-    fn has_waited(&self) -> bool {
-        match &self.became {
-            Became::Over { reason, .. } => !AT_ONCE.contains(&reason.as_str()),
-            Became::Ran | Became::Waiting => true,
-        }
-    }
-}
-
-impl Ownership {
-    fn part(&mut self, run: Option<String>) -> &mut Part {
-        let place = self.runs.iter().position(|(known, _)| *known == run).unwrap_or_else(|| {
-            self.runs.push((run, Part::default()));
-            self.runs.len() - 1
-        });
-        &mut self.runs[place].1
+impl HoldRecord {
+    /// Returns the attempts that were not requeued.
+    fn started(&self) -> impl Iterator<Item = &HoldAttempt> {
+        self.attempts.iter().filter(|attempt| !self.requeued.contains(&attempt.run))
     }
 
-    /// The runs that were not given back.
-    fn held(&self) -> impl Iterator<Item = &(Option<String>, Part)> {
-        self.runs.iter().filter(|(run, _)| !self.given_back.contains(run))
-    }
-
-    fn stretch(&self) -> Option<Stretch> {
-        let begin = |(from, end): &Part| {
-            let held = |end: &End| end.held.and_then(|held| TimeDelta::from_std(held).ok()).unwrap_or_default();
-            from.or_else(|| end.map(|end| end.at - held(&end)))
+    fn interval(&self, token: i64) -> Option<HoldInterval<'_>> {
+        let start = |attempt: &HoldAttempt| {
+            let held = |end: &HoldEnd| end.held.and_then(|held| TimeDelta::from_std(held).ok()).unwrap_or_default();
+            attempt.from.or_else(|| attempt.end.map(|end| end.at - held(&end)))
         };
-        let from = self.held().filter_map(|(_, part)| begin(part)).min()?;
-        let newest = self.held().map(|(_, part)| part).max_by_key(|part| begin(part))?;
-        let to = self.held().filter_map(|(_, (_, end))| Some(end.as_ref()?.at)).max();
-        // Where another attempt goes on, the end of the one before is not the hold's.
-        Some(Stretch { from, to: newest.1.and(to) })
+        let from = self.started().filter_map(start).min()?;
+        let newest = self.started().max_by_key(|attempt| start(attempt))?;
+        let to = self.started().filter_map(|attempt| Some(attempt.end?.at)).max();
+        // The hold continues while its newest attempt is running, even if earlier attempts have ended.
+        Some(HoldInterval { token, record: self, from, to: newest.end.and(to) })
     }
 
     fn holder(&self, since: DateTime<Utc>) -> Holder {
-        let run = self.held().max_by_key(|(_, (from, _))| *from).and_then(|(run, _)| run.clone());
-        let (host, job, command) = (self.host.clone(), self.job.clone(), self.command.clone());
-        Holder { host, job, command, run, since }
+        let run = self.started().max_by_key(|attempt| attempt.from).and_then(|attempt| attempt.run.clone());
+        Holder { host: self.host.clone(), job: self.job.clone(), command: self.command.clone(), run, since }
     }
 }
 
-fn earliest(known: &mut DateTime<Utc>, at: DateTime<Utc>) {
-    *known = at.min(*known);
+fn has_activity(report: &LockReport) -> bool {
+    report.grants + report.held_off.len() + report.lost.len() > 0 || report.holder.is_some() || report.share > 0.0
 }
 
-fn length(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
+fn has_waited(outcome: &WaitOutcome) -> bool {
+    !matches!(outcome, WaitOutcome::Over { reason, .. } if SKIPPED_IMMEDIATELY.contains(&reason.as_str()))
+}
+
+fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
     (to - from).to_std().unwrap_or_default()
 }
 
-fn in_order(mut lost: Vec<Loss>) -> Vec<Loss> {
-    lost.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run)));
-    lost
-}
-
-/// How often and how long each host had the lock, most often first.
-fn hosts<'a>(holds: impl Iterator<Item = &'a (i64, &'a Ownership, Stretch)>, now: DateTime<Utc>) -> Vec<HostShare> {
+/// Sums the grants and the time held for each host, most grants first.
+fn host_shares<'a>(holds: impl Iterator<Item = &'a HoldInterval<'a>>, now: DateTime<Utc>) -> Vec<HostShare> {
     let mut by_host: BTreeMap<&str, (usize, Duration)> = BTreeMap::new();
-    for (_, known, hold) in holds {
-        let share = by_host.entry(known.host.as_deref().unwrap_or("unknown")).or_default();
-        share.0 += 1;
-        share.1 += length(hold.from, hold.to.unwrap_or(now));
+    for hold in holds {
+        let (grants, held) = by_host.entry(hold.record.host.as_deref().unwrap_or("unknown")).or_default();
+        *grants += 1;
+        *held += elapsed(hold.from, hold.to.unwrap_or(now));
     }
     let share = |(host, (grants, held)): (&str, _)| HostShare { host: host.to_owned(), grants, held };
     let mut shares: Vec<_> = by_host.into_iter().map(share).collect();
@@ -307,24 +288,24 @@ fn hosts<'a>(holds: impl Iterator<Item = &'a (i64, &'a Ownership, Stretch)>, now
     shares
 }
 
-/// For how much of each part of the window the lock was somebody's.
-fn parts(holds: &[(i64, &Ownership, Stretch)], window: Window) -> Vec<f64> {
+/// Returns the fraction of each part of the window in which the lock was held.
+fn utilization(holds: &[HoldInterval<'_>], window: Window) -> Vec<f64> {
     let count = window.parts.max(1);
-    let whole = length(window.from, window.to).as_secs_f64();
-    let one = whole / f64::from(count);
+    let window_seconds = elapsed(window.from, window.to).as_secs_f64();
+    let part_seconds = window_seconds / f64::from(count);
     let mut held = vec![0.0; usize::try_from(count).unwrap_or(1)];
-    if whole <= 0.0 {
+    if window_seconds <= 0.0 {
         return held;
     }
-    for (.., hold) in holds {
-        let from = length(window.from, hold.from).as_secs_f64();
-        let to = length(window.from, hold.to.unwrap_or(window.to)).as_secs_f64();
+    for hold in holds {
+        let from = elapsed(window.from, hold.from).as_secs_f64();
+        let to = elapsed(window.from, hold.to.unwrap_or(window.to)).as_secs_f64();
         for (part, held) in (0_u32..).zip(&mut held) {
-            let begin = f64::from(part) * one;
-            *held += (to.min(begin + one) - from.max(begin)).max(0.0) / one;
+            let begin = f64::from(part) * part_seconds;
+            *held += (to.min(begin + part_seconds) - from.max(begin)).max(0.0) / part_seconds;
         }
     }
-    // Clocks of several hosts, and figures to the millisecond, may overlap a little.
+    // Holds can appear to overlap slightly, because of clock skew between hosts and rounding to milliseconds.
     held.iter_mut().for_each(|share| *share = share.min(1.0));
     held
 }

@@ -1,5 +1,7 @@
+//! Tests of reports and lanes.
+
 use super::*;
-use crate::contention::{Blocker, Ended, Lane, LaneHold};
+use crate::contention::{Blocker, HoldOutcome, Lane, LaneHold};
 
 fn at(seconds: i64) -> DateTime<Utc> {
     DateTime::from_timestamp(1_800_000_000 + seconds, 0).expect("in range")
@@ -19,13 +21,13 @@ fn hold(token: i64, from: Option<i64>, end: Option<i64>) -> Fact {
         command: None,
         run: Some(format!("r{token}")),
         from: from.map(at),
-        end: end.map(|end| End { at: at(end), held: None }),
+        end: end.map(|end| HoldEnd { at: at(end), held: None }),
     })
 }
 
-fn held_off(run: &str, seconds: i64, granted: Option<i64>) -> Fact {
+fn blocked(run: &str, seconds: i64, granted: Option<i64>) -> Fact {
     let by = Blocker { run: Some("r1".to_owned()), host: Some("web-1".to_owned()), ..Blocker::default() };
-    Fact::HeldOff(HeldOff {
+    Fact::HeldOff(LockConflict {
         lock: "shared".to_owned(),
         run: run.to_owned(),
         job: "report".to_owned(),
@@ -52,15 +54,15 @@ fn lost(token: i64, seconds: i64, reason: &str) -> Fact {
     })
 }
 
-/// The report of the one lock, which the order of the facts must not change, nor telling them twice.
+/// Returns the only lock's report, and checks that reordering and duplicating the facts does not change it.
 fn report(facts: &[Fact], window: Window) -> LockReport {
-    let of = |facts: Vec<Fact>| {
+    let build = |facts: Vec<Fact>| {
         let mut tally = Tally::default();
         facts.into_iter().for_each(|fact| tally.add(fact));
         tally.reports(window)
     };
-    let reports = of(facts.to_vec());
-    assert_eq!(of(facts.iter().rev().chain(facts).cloned().collect()), reports);
+    let reports = build(facts.to_vec());
+    assert_eq!(build(facts.iter().rev().chain(facts).cloned().collect()), reports);
     let [report] = reports.try_into().expect("one lock");
     report
 }
@@ -70,7 +72,7 @@ fn seconds(duration: Duration) -> u64 {
 }
 
 #[test]
-fn a_lock_is_reported_with_how_often_and_how_long_it_was_held() {
+fn report_counts_grants_and_time_held() {
     let facts = [hold(1, Some(0), Some(10)), hold(2, Some(20), None), hold(2, None, Some(50)), hold(3, Some(60), None)];
     let report = report(&facts, window(0, 100, 4));
     assert_eq!((report.grants, report.held.count), (3, 2));
@@ -82,7 +84,7 @@ fn a_lock_is_reported_with_how_often_and_how_long_it_was_held() {
 }
 
 #[test]
-fn a_hold_that_nobody_saw_end_was_over_when_the_next_began() {
+fn hold_without_an_end_stops_at_the_next_grant() {
     let report = report(&[hold(1, Some(0), None), hold(2, Some(30), Some(40))], window(0, 100, 1));
     assert_eq!([report.held.count, report.grants], [2, 2]);
     assert_eq!([report.held.longest, report.held.total].map(seconds), [30, 40]);
@@ -90,7 +92,7 @@ fn a_hold_that_nobody_saw_end_was_over_when_the_next_began() {
 }
 
 #[test]
-fn attempts_under_one_token_are_one_hold_that_goes_on_between_them() {
+fn attempts_with_one_token_form_one_hold() {
     let part = |run: &str, from, end| {
         let Fact::Held(hold) = hold(1, from, end) else { unreachable!() };
         Fact::Held(Hold { run: Some(run.to_owned()), ..hold })
@@ -104,35 +106,38 @@ fn attempts_under_one_token_are_one_hold_that_goes_on_between_them() {
 }
 
 #[test]
-fn held_off_triggers_are_told_with_what_became_of_them_and_how_long_they_waited() {
+fn blocked_triggers_have_an_outcome_and_a_wait_time() {
     let facts = [
         hold(1, Some(0), Some(50)),
-        held_off("skipped", 10, None),
+        blocked("skipped", 10, None),
         closed("skipped", 11, "lock_held"),
-        held_off("patient", 20, None),
-        Fact::Held(Hold { run: Some("patient".to_owned()), ..only_hold(hold(2, Some(50), Some(55))) }),
-        held_off("in_vain", 25, None),
+        blocked("patient", 20, None),
+        Fact::Held(Hold { run: Some("patient".to_owned()), ..into_hold(hold(2, Some(50), Some(55))) }),
+        blocked("in_vain", 25, None),
         closed("in_vain", 40, "wait_timed_out"),
-        held_off("still", 70, None),
-        held_off("before", -5, None),
+        blocked("still", 70, None),
+        blocked("before", -5, None),
     ];
     let report = report(&facts, window(0, 100, 1));
-    let told: Vec<_> =
-        report.held_off.iter().map(|off| (off.run.as_str(), off.became.as_str(), seconds(off.waited))).collect();
+    let actual: Vec<_> = report
+        .held_off
+        .iter()
+        .map(|trigger| (trigger.run.as_str(), trigger.became.as_str(), seconds(trigger.waited)))
+        .collect();
     let expected =
         [("skipped", "skipped", 0), ("patient", "ran", 30), ("in_vain", "skipped", 15), ("still", "waiting", 30)];
-    assert_eq!(told, expected);
+    assert_eq!(actual, expected);
     assert_eq!((report.waits.count, seconds(report.waits.longest)), (3, 30));
-    assert!(report.held_off.iter().all(|off| off.by.job.as_deref() == Some("backup")), "{:?}", report.held_off);
+    assert!(report.held_off.iter().all(|trigger| trigger.by.job.as_deref() == Some("backup")), "{:?}", report.held_off);
 }
 
-fn only_hold(fact: Fact) -> Hold {
+fn into_hold(fact: Fact) -> Hold {
     let Fact::Held(hold) = fact else { unreachable!() };
     hold
 }
 
 #[test]
-fn what_expired_was_taken_over_and_was_lost_is_counted_once() {
+fn expiry_is_counted_once_for_a_loss_and_a_takeover() {
     let taken = Fact::TakenOver { lock: "shared".to_owned(), token: 2, from: 1 };
     let facts = [
         hold(1, Some(0), Some(60)),
@@ -150,52 +155,52 @@ fn what_expired_was_taken_over_and_was_lost_is_counted_once() {
 }
 
 #[test]
-fn what_was_given_back_unused_was_no_hold_and_what_came_before_is_no_grant() {
-    let given_back = Fact::GivenBack { lock: "shared".to_owned(), token: 2, run: Some("r2".to_owned()) };
-    let facts = [hold(1, Some(-50), Some(50)), hold(2, Some(60), None), given_back];
+fn requeued_runs_and_earlier_holds_are_not_grants() {
+    let requeued = Fact::GivenBack { lock: "shared".to_owned(), token: 2, run: Some("r2".to_owned()) };
+    let facts = [hold(1, Some(-50), Some(50)), hold(2, Some(60), None), requeued];
     let report = report(&facts, window(0, 100, 2));
     assert_eq!((report.grants, report.holder), (0, None));
     assert!((report.share - 0.5).abs() < 1e-9);
 }
 
 #[test]
-fn an_attempt_that_was_given_back_leaves_the_one_before_its_hold() {
+fn requeued_retry_keeps_the_hold_of_the_previous_attempt() {
     let Fact::Held(next) = hold(1, Some(10), None) else { unreachable!() };
-    let given_back = Fact::GivenBack { lock: "shared".to_owned(), token: 1, run: Some("r1b".to_owned()) };
-    let facts = [hold(1, Some(0), Some(10)), Fact::Held(Hold { run: Some("r1b".to_owned()), ..next }), given_back];
+    let requeued = Fact::GivenBack { lock: "shared".to_owned(), token: 1, run: Some("r1b".to_owned()) };
+    let facts = [hold(1, Some(0), Some(10)), Fact::Held(Hold { run: Some("r1b".to_owned()), ..next }), requeued];
     let report = report(&facts, window(0, 100, 1));
     assert_eq!((report.grants, seconds(report.held.total), report.holder), (1, 10, None));
 }
 
 #[test]
-fn the_locks_that_held_most_off_come_first() {
+fn reports_are_sorted_by_blocked_triggers() {
     let mut tally = Tally::default();
     for (lock, grants) in [("busy", 3), ("quiet", 1)] {
         for token in 0..grants {
-            let hold = Hold { lock: lock.to_owned(), ..only_hold(hold(token, Some(token), Some(token + 1))) };
+            let hold = Hold { lock: lock.to_owned(), ..into_hold(hold(token, Some(token), Some(token + 1))) };
             tally.add(Fact::Held(hold));
         }
     }
-    tally.add(held_off("r", 5, None));
+    tally.add(blocked("r", 5, None));
     let locks: Vec<_> = tally.reports(window(0, 100, 1)).into_iter().map(|report| report.lock).collect();
     assert_eq!(locks, ["shared", "busy", "quiet"]);
 }
 
-/// The lane of the one lock, which the order of the facts must not change.
+/// Returns the only lock's lane, and checks that reordering the facts does not change it.
 fn lane(facts: &[Fact], window: Window) -> Lane {
-    let of = |facts: Vec<Fact>| {
+    let build = |facts: Vec<Fact>| {
         let mut tally = Tally::default();
         facts.into_iter().for_each(|fact| tally.add(fact));
         tally.lanes(window).remove("shared").expect("the lock")
     };
-    let lane = of(facts.to_vec());
-    assert_eq!(of(facts.iter().rev().cloned().collect()), lane);
+    let lane = build(facts.to_vec());
+    assert_eq!(build(facts.iter().rev().cloned().collect()), lane);
     lane
 }
 
 #[test]
-fn a_lane_has_each_hold_that_reaches_into_its_time_and_none_that_overlaps_another() {
-    // The second was taken over before anybody had found that it was lost; the fourth began later.
+fn lane_has_the_holds_in_its_window_without_overlap() {
+    // Hold 2 was taken over before its loss was detected. Hold 4 begins after the window.
     let holds = [
         hold(1, Some(-20), Some(-10)),
         hold(2, Some(-5), Some(40)),
@@ -205,15 +210,15 @@ fn a_lane_has_each_hold_that_reaches_into_its_time_and_none_that_overlaps_anothe
         Fact::TakenOver { lock: "shared".to_owned(), token: 3, from: 2 },
     ];
     let lane = lane(&holds, window(0, 100, 1));
-    let told: Vec<_> = lane.holds.iter().map(|hold| (hold.token, hold.holder.since, hold.to)).collect();
-    assert_eq!(told, [(2, at(-5), Some(at(30))), (3, at(30), Some(at(200)))]);
-    assert_eq!((&lane.holds[0].ended, &lane.holds[1].ended), (&Ended::Expired, &Ended::Well));
+    let actual: Vec<_> = lane.holds.iter().map(|hold| (hold.token, hold.holder.since, hold.to)).collect();
+    assert_eq!(actual, [(2, at(-5), Some(at(30))), (3, at(30), Some(at(200)))]);
+    assert_eq!((&lane.holds[0].ended, &lane.holds[1].ended), (&HoldOutcome::Expired, &HoldOutcome::Well));
     let from = lane.holds[1].taken_from.as_ref().map(|from| (from.token, from.host.as_deref()));
     assert_eq!(from, Some((2, Some("web-1"))));
 }
 
 #[test]
-fn a_lane_says_how_holds_ended_that_did_not_end_well() {
+fn lane_shows_how_each_hold_ended() {
     let (lock, why) = ("shared".to_owned(), "it hangs".to_owned());
     let facts = [
         hold(1, Some(0), Some(10)),
@@ -226,23 +231,23 @@ fn a_lane_says_how_holds_ended_that_did_not_end_well() {
         hold(4, Some(30), Some(40)),
     ];
     let ended: Vec<_> = lane(&facts, window(0, 100, 1)).holds.into_iter().map(|hold| hold.ended).collect();
-    let lost = Ended::Lost { reason: "lease_not_renewed".to_owned() };
-    assert_eq!(ended, [Ended::Expired, Ended::TakenAway { why }, lost, Ended::Well]);
+    let lost = HoldOutcome::Lost { reason: "lease_not_renewed".to_owned() };
+    assert_eq!(ended, [HoldOutcome::Expired, HoldOutcome::TakenAway { why }, lost, HoldOutcome::Well]);
     assert_eq!(report(&facts, window(0, 100, 1)).expired, 1);
 }
 
 #[test]
-fn a_lane_knows_which_hold_held_a_trigger_off_and_keeps_waits_that_began_before() {
-    let Fact::HeldOff(by_run) = held_off("by_run", 15, None) else { unreachable!() };
-    let of_command = HeldOff { run: "by_time".to_owned(), by: Blocker::default(), ..by_run.clone() };
+fn lane_links_triggers_to_blockers_and_keeps_earlier_waits() {
+    let Fact::HeldOff(by_run) = blocked("by_run", 15, None) else { unreachable!() };
+    let of_command = LockConflict { run: "by_time".to_owned(), by: Blocker::default(), ..by_run.clone() };
     let facts = [
         hold(1, Some(-50), Some(10)),
         hold(2, Some(10), Some(60)),
-        held_off("patient", -20, Some(10)),
-        held_off("before", -30, None),
+        blocked("patient", -20, Some(10)),
+        blocked("before", -30, None),
         closed("before", -30, "lock_held"),
-        // It came a moment before the lock was had, and met it all the same.
-        Fact::HeldOff(HeldOff {
+        // Its timestamp is just before its blocker's hold, so only the run ID links the two.
+        Fact::HeldOff(LockConflict {
             at: at(9),
             by: Blocker { run: Some("r2".to_owned()), ..Blocker::default() },
             ..by_run
@@ -251,6 +256,6 @@ fn a_lane_knows_which_hold_held_a_trigger_off_and_keeps_waits_that_began_before(
     ];
     let lane = lane(&facts, window(0, 100, 1));
     let runs =
-        |hold: &LaneHold| hold.held_off.iter().map(|place| lane.held_off[*place].run.clone()).collect::<Vec<_>>();
+        |hold: &LaneHold| hold.held_off.iter().map(|index| lane.held_off[*index].run.clone()).collect::<Vec<_>>();
     assert_eq!(lane.holds.iter().map(runs).collect::<Vec<_>>(), [vec!["patient"], vec!["by_run", "by_time"]]);
 }

@@ -1,82 +1,80 @@
-//! Lines of logs to facts: JSON lines of hosts, and what `journalctl -o json` says of them.
+//! Extracts facts from log lines: cronlatch's JSON log format and the output of `journalctl -o json`.
 
 use std::time::Duration;
 
 use chrono::{DateTime, Datelike, TimeDelta, Utc};
 use serde_json::{Map, Value};
 
-use super::fact::{Blocker, End, Fact, HeldOff, Hold, Loss};
+use super::fact::{Blocker, Fact, Hold, HoldEnd, LockConflict, Loss};
 use crate::trigger::RunState;
 
-/// What a line of a log is.
+/// A parsed log line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Line {
-    /// An event of cronlatch, and what it says of locks.
+pub enum LogLine {
+    /// A cronlatch event.
     Event {
-        /// When it was logged, by the clock of its host.
+        /// When it was logged, by its host's clock.
         at: DateTime<Utc>,
-        /// Often none.
+        /// What the event shows about locks. Empty for most events.
         facts: Vec<Fact>,
     },
-    /// Something else that is whole.
+    /// A valid JSON object that is not a cronlatch event.
     Foreign,
-    /// No JSON object, or an event without its time.
+    /// Not a JSON object, or an event without a valid timestamp.
     Broken,
 }
 
-/// Longer than anything lasts. With [`is_possible`] it keeps sums of instants and durations within what can be counted:
-/// anybody may have written a line.
-const LONGEST: Duration = Duration::from_secs(1_000 * 366 * 86_400);
+/// Log lines are untrusted. This limit and [`is_plausible`] keep time arithmetic from overflowing.
+const MAX_DURATION: Duration = Duration::from_secs(1_000 * 366 * 86_400);
 
-fn is_possible(at: &DateTime<Utc>) -> bool {
+fn is_plausible(at: &DateTime<Utc>) -> bool {
     (1970..10_000).contains(&at.year())
 }
 
-/// Reads one line, without its line feed.
-pub fn facts_of_line(line: &str) -> Line {
+/// Parses one line, without its newline.
+pub fn parse_log_line(line: &str) -> LogLine {
     match serde_json::from_str(line) {
-        Ok(Value::Object(object)) => read(object),
-        _ => Line::Broken,
+        Ok(Value::Object(object)) => parse_object(object),
+        _ => LogLine::Broken,
     }
 }
 
-fn read(object: Map<String, Value>) -> Line {
-    let fields = if object.contains_key("CRONLATCH_EVENT") {
-        // The journal's own time is when it heard of it.
-        let at = time(object.get("CRONLATCH_TIMESTAMP")).or_else(|| journal_time(&object));
-        Fields { at, prefix: "CRONLATCH_", object }
+fn parse_object(object: Map<String, Value>) -> LogLine {
+    let (at, prefix) = if object.contains_key("CRONLATCH_EVENT") {
+        // Prefer the event's timestamp: the journal's is the time of delivery, which may be later.
+        (parse_time(object.get("CRONLATCH_TIMESTAMP")).or_else(|| journal_time(&object)), "CRONLATCH_")
     } else if object.contains_key("event") {
-        Fields { at: time(object.get("timestamp")), prefix: "", object }
+        (parse_time(object.get("timestamp")), "")
     } else {
-        // A line of JSON that was sent to the journal as it is.
+        // The journal may hold a JSON log line as a plain message.
         return match object.get("MESSAGE") {
             Some(Value::String(text)) if text.starts_with('{') => match serde_json::from_str(text) {
-                Ok(Value::Object(inner)) if inner.contains_key("event") => read(inner),
-                _ => Line::Foreign,
+                Ok(Value::Object(inner)) if inner.contains_key("event") => parse_object(inner),
+                _ => LogLine::Foreign,
             },
-            _ => Line::Foreign,
+            _ => LogLine::Foreign,
         };
     };
-    match (fields.at, fields.text("event")) {
-        (Some(at), Some(event)) => Line::Event { at, facts: fields.facts(&event, at) },
-        _ => Line::Broken,
+    let fields = Fields { object, prefix };
+    match (at, fields.text("event")) {
+        (Some(at), Some(event)) => LogLine::Event { at, facts: fields.facts(&event, at) },
+        _ => LogLine::Broken,
     }
 }
 
-fn time(value: Option<&Value>) -> Option<DateTime<Utc>> {
-    Some(DateTime::parse_from_rfc3339(value?.as_str()?).ok()?.to_utc()).filter(is_possible)
+fn parse_time(value: Option<&Value>) -> Option<DateTime<Utc>> {
+    Some(DateTime::parse_from_rfc3339(value?.as_str()?).ok()?.to_utc()).filter(is_plausible)
 }
 
-/// When the journal was told; it writes microseconds since 1970 as text.
+/// Returns the journal's timestamp, which is a string of microseconds since the Unix epoch.
 fn journal_time(object: &Map<String, Value>) -> Option<DateTime<Utc>> {
-    let sent = ["_SOURCE_REALTIME_TIMESTAMP", "__REALTIME_TIMESTAMP"];
-    let micros = sent.iter().find_map(|name| object.get(*name)?.as_str()?.parse().ok())?;
-    DateTime::from_timestamp_micros(micros).filter(is_possible)
+    let names = ["_SOURCE_REALTIME_TIMESTAMP", "__REALTIME_TIMESTAMP"];
+    let micros = names.iter().find_map(|name| object.get(*name)?.as_str()?.parse().ok())?;
+    DateTime::from_timestamp_micros(micros).filter(is_plausible)
 }
 
 struct Fields {
     object: Map<String, Value>,
-    at: Option<DateTime<Utc>>,
     prefix: &'static str,
 }
 
@@ -86,7 +84,7 @@ impl Fields {
             return self.object.get(name);
         }
         match self.object.get(&format!("{}{}", self.prefix, name.to_uppercase()))? {
-            // A field that the journal has several times.
+            // The journal exports a repeated field as an array.
             Value::Array(several) => several.first(),
             one => Some(one),
         }
@@ -103,46 +101,38 @@ impl Fields {
 
     fn duration(&self, name: &str) -> Option<Duration> {
         let duration = self.number(name).map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or_default()));
-        duration.filter(|duration| *duration < LONGEST)
-    }
-
-    fn instant(&self, name: &str) -> Option<DateTime<Utc>> {
-        time(self.value(name))
+        duration.filter(|duration| *duration < MAX_DURATION)
     }
 
     fn facts(&self, event: &str, at: DateTime<Utc>) -> Vec<Fact> {
-        match event {
-            "lock.acquired" | "run.started" | "run.retrying" => self.held(Some(at), None),
-            "lock.taken_over" => self.held(Some(at), None).into_iter().chain(self.taken_over()).collect(),
-            "lock.released" => self.held(None, Some(End { at, held: self.duration("held_ms") })),
+        let measured_end = || Some(HoldEnd { at, held: self.duration("held_ms") });
+        let facts = match event {
+            "lock.acquired" | "run.started" | "run.retrying" => [self.held(Some(at), None), None],
+            "lock.taken_over" => [self.held(Some(at), None), self.taken_over()],
+            "lock.released" => [self.held(None, measured_end()), None],
             "run.succeeded" | "run.failed" | "run.timed_out" | "run.cancelled" => {
                 let took = TimeDelta::from_std(self.duration("duration_ms").unwrap_or_default()).unwrap_or_default();
-                self.held(Some(at - took), Some(End { at, held: None }))
-                    .into_iter()
-                    .chain(self.closed(at, event))
-                    .collect()
+                [self.held(Some(at - took), Some(HoldEnd { at, held: None })), self.closed(at, event)]
             }
-            "run.lost" => {
-                let end = End { at, held: self.duration("held_ms") };
-                self.held(None, Some(end)).into_iter().chain(self.lost(at)).collect()
-            }
-            "run.given_back" => {
-                let hold = self.text("lock").zip(self.number("token"));
-                hold.map(|(lock, token)| Fact::GivenBack { lock, token, run: self.text("run") }).into_iter().collect()
-            }
-            "lock.contended" => self.held_off(at).into_iter().collect(),
-            "run.skipped" | "run.missed" => self.closed(at, event).into_iter().collect(),
-            _ => Vec::new(),
-        }
+            "run.lost" => [self.held(None, measured_end()), self.lost(at)],
+            "run.given_back" => [self.requeued(), None],
+            "lock.contended" => [self.blocked(at), None],
+            "run.skipped" | "run.missed" => [self.closed(at, event), None],
+            _ => [None, None],
+        };
+        facts.into_iter().flatten().collect()
     }
 
-    fn held(&self, from: Option<DateTime<Utc>>, end: Option<End>) -> Vec<Fact> {
-        let (Some(lock), Some(token)) = (self.text("lock"), self.number("token")) else { return Vec::new() };
-        // Of a lost run another host may tell.
+    fn requeued(&self) -> Option<Fact> {
+        Some(Fact::GivenBack { lock: self.text("lock")?, token: self.number("token")?, run: self.text("run") })
+    }
+
+    fn held(&self, from: Option<DateTime<Utc>>, end: Option<HoldEnd>) -> Option<Fact> {
+        let (lock, token) = (self.text("lock")?, self.number("token")?);
+        // `run.lost` may be logged by a host other than the holder.
         let host = self.text("holder_host").filter(|_| from.is_none()).or_else(|| self.text("host"));
         let (job, run) = (self.text("job"), self.text("run"));
-        let hold = Hold { lock, token, host, job, command: None, run, from, end };
-        vec![Fact::Held(hold)]
+        Some(Fact::Held(Hold { lock, token, host, job, command: None, run, from, end }))
     }
 
     fn taken_over(&self) -> Option<Fact> {
@@ -162,31 +152,30 @@ impl Fields {
         }))
     }
 
-    fn held_off(&self, at: DateTime<Utc>) -> Option<Fact> {
-        Some(Fact::HeldOff(HeldOff {
+    fn blocked(&self, at: DateTime<Utc>) -> Option<Fact> {
+        Some(Fact::HeldOff(LockConflict {
             lock: self.text("lock")?,
             run: self.text("run")?,
             job: self.text("job")?,
-            scheduled_at: self.instant("scheduled_at"),
+            scheduled_at: parse_time(self.value("scheduled_at")),
             at,
             by: Blocker {
                 run: self.text("holder_run"),
-                job: None,
-                command: None,
                 forced_by: self.text("forced_by"),
                 host: self.text("holder_host").or_else(|| self.text("holder")),
                 held: self.duration("held_ms"),
                 left: self.duration("remaining_ms"),
+                ..Blocker::default()
             },
             granted_at: None,
         }))
     }
 
-    /// A run that had no lock is over; not a range of triggers, which has no run.
+    /// Returns a fact if a run ended without a lock. Events about trigger ranges have no run and are ignored.
     fn closed(&self, at: DateTime<Utc>, event: &str) -> Option<Fact> {
-        let word = event.trim_start_matches("run.");
-        let state = RunState::from_column(word)?;
-        let reason = self.text("reason").unwrap_or_else(|| word.to_owned());
+        let name = event.trim_start_matches("run.");
+        let state = RunState::from_column(name)?;
+        let reason = self.text("reason").unwrap_or_else(|| name.to_owned());
         let run = self.text("run").filter(|_| self.number("token").is_none())?;
         Some(Fact::Closed { run, at, state, reason })
     }
@@ -200,17 +189,17 @@ mod tests {
         "host":"web-1","job":"backup","run":"r1","lock":"job:backup","token":7}"#;
 
     fn facts(line: &str) -> Vec<Fact> {
-        match facts_of_line(line) {
-            Line::Event { facts, .. } => facts,
+        match parse_log_line(line) {
+            LogLine::Event { facts, .. } => facts,
             other => panic!("{other:?}: {line}"),
         }
     }
 
     fn at(text: &str) -> DateTime<Utc> {
-        DateTime::parse_from_rfc3339(text).expect("an instant").to_utc()
+        DateTime::parse_from_rfc3339(text).expect("a timestamp").to_utc()
     }
 
-    fn hold(from: Option<&str>, end: Option<End>) -> Fact {
+    fn hold(from: Option<&str>, end: Option<HoldEnd>) -> Fact {
         Fact::Held(Hold {
             lock: "job:backup".to_owned(),
             token: 7,
@@ -224,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn json_lines_the_journals_fields_and_json_in_its_messages_say_the_same() {
+    fn json_and_journal_formats_yield_the_same_facts() {
         let started = hold(Some("2026-12-02T02:15:00.120Z"), None);
         assert_eq!(facts(STARTED), std::slice::from_ref(&started));
         let journal = r#"{"__REALTIME_TIMESTAMP":"1796177700120000","CRONLATCH_EVENT":"run.started","MESSAGE":"x",
@@ -233,58 +222,58 @@ mod tests {
         assert_eq!(facts(journal), std::slice::from_ref(&started));
         let late = journal.replace("1796177700120000", "1796177799000000");
         let late = late.replace("\"MESSAGE\"", "\"CRONLATCH_TIMESTAMP\":\"2026-12-02T02:15:00.120Z\",\"MESSAGE\"");
-        assert_eq!(facts(&late), std::slice::from_ref(&started), "the journal may have heard of it late");
+        assert_eq!(facts(&late), std::slice::from_ref(&started), "the event's own timestamp takes precedence");
         let inside = serde_json::json!({ "__REALTIME_TIMESTAMP": "1", "MESSAGE": STARTED }).to_string();
         assert_eq!(facts(&inside), [started]);
     }
 
     #[test]
-    fn an_end_says_how_long_it_took_so_that_logs_may_begin_in_the_middle() {
+    fn end_event_implies_the_start_of_the_hold() {
         let ended = r#"{"timestamp":"2026-12-02T02:16:00Z","event":"run.succeeded","host":"web-1","job":"backup",
             "run":"r1","lock":"job:backup","token":7,"duration_ms":59000}"#;
-        let end = End { at: at("2026-12-02T02:16:00Z"), held: None };
+        let end = HoldEnd { at: at("2026-12-02T02:16:00Z"), held: None };
         assert_eq!(facts(ended), [hold(Some("2026-12-02T02:15:01Z"), Some(end))]);
     }
 
     #[test]
-    fn a_lost_run_says_how_long_it_had_its_lock_for_it_may_never_have_started() {
+    fn lost_event_carries_the_time_held() {
         let lost = r#"{"timestamp":"2026-12-02T02:16:00Z","event":"run.lost","host":"web-2","holder_host":"web-1",
             "job":"backup","run":"r1","lock":"job:backup","token":7,"held_ms":8000,"reason":"lease_expired"}"#;
-        let end = End { at: at("2026-12-02T02:16:00Z"), held: Some(Duration::from_secs(8)) };
+        let end = HoldEnd { at: at("2026-12-02T02:16:00Z"), held: Some(Duration::from_secs(8)) };
         assert_eq!(facts(lost)[0], hold(None, Some(end)));
     }
 
     #[test]
-    fn who_held_a_trigger_off_is_told_with_how_long_was_left() {
+    fn contended_event_names_the_blocker_and_its_remaining_lease() {
         let contended = r#"{"timestamp":"2026-12-02T02:20:00Z","event":"lock.contended","host":"web-2","job":"report",
             "run":"r2","lock":"job:backup","scheduled_at":"2026-12-02T02:20:00Z","holder":"web-1/x",
             "holder_host":"web-1","holder_run":"r1","held_ms":300000,"remaining_ms":170000,"became":"it is skipped"}"#;
-        let told = facts(contended);
-        let [Fact::HeldOff(off)] = told.as_slice() else { panic!("{told:?}") };
-        assert_eq!((off.by.run.as_deref(), off.by.host.as_deref()), (Some("r1"), Some("web-1")));
-        assert_eq!(off.by.left, Some(Duration::from_secs(170)));
+        let parsed = facts(contended);
+        let [Fact::HeldOff(conflict)] = parsed.as_slice() else { panic!("{parsed:?}") };
+        assert_eq!((conflict.by.run.as_deref(), conflict.by.host.as_deref()), (Some("r1"), Some("web-1")));
+        assert_eq!(conflict.by.left, Some(Duration::from_secs(170)));
         let skipped = r#"{"timestamp":"2026-12-02T02:20:00Z","event":"run.skipped","run":"r2","reason":"lock_held"}"#;
         assert!(matches!(facts(skipped).as_slice(), [Fact::Closed { reason, .. }] if reason == "lock_held"));
     }
 
     #[test]
-    fn instants_and_durations_beyond_all_time_are_left_out() {
+    fn out_of_range_times_and_durations_are_ignored() {
         let ended = r#"{"timestamp":"2026-12-02T02:16:00Z","event":"run.succeeded","lock":"a","token":7,
             "duration_ms":9223372036854775807}"#;
         assert!(
             matches!(facts(ended).as_slice(), [Fact::Held(Hold { from, .. })] if *from == Some(at("2026-12-02T02:16:00Z")))
         );
         let at_no_time = r#"{"__REALTIME_TIMESTAMP":"-8000000000000000000","CRONLATCH_EVENT":"lock.released"}"#;
-        assert_eq!(facts_of_line(at_no_time), Line::Broken);
+        assert_eq!(parse_log_line(at_no_time), LogLine::Broken);
     }
 
     #[test]
-    fn what_is_no_event_is_foreign_and_what_is_no_object_is_broken() {
+    fn other_objects_are_foreign_and_invalid_lines_are_broken() {
         for foreign in [r#"{"MESSAGE":"Started cron."}"#, "{}", r#"{"MESSAGE":"{half"}"#, r#"{"MESSAGE":null}"#] {
-            assert_eq!(facts_of_line(foreign), Line::Foreign, "{foreign}");
+            assert_eq!(parse_log_line(foreign), LogLine::Foreign, "{foreign}");
         }
         for broken in ["", "{\"event\":\"run.st", "[1]", r#"{"event":"run.started"}"#, "web-1 cronlatch: text"] {
-            assert_eq!(facts_of_line(broken), Line::Broken, "{broken}");
+            assert_eq!(parse_log_line(broken), LogLine::Broken, "{broken}");
         }
         let ranges = r#"{"timestamp":"2026-12-02T02:20:00Z","event":"run.missed","job":"a","count":3}"#;
         assert_eq!(facts(ranges), []);
