@@ -1,54 +1,56 @@
+//! The kinds of faults and how each is injected.
+
 use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::host::Host;
+use super::host::TestHost;
 use super::proxy::Mode;
 use crate::shim::Part;
 use crate::store::Sandbox;
 
-/// Something that befalls a host, or the database.
+/// A fault that is injected on a host or the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
-    /// `kill -9` of the daemon, which is started again later.
+    /// The daemon is killed with SIGKILL and restarted later.
     DaemonKilled,
-    /// SIGSTOP, and CONT later: what a host looks like whose virtual machine is moved.
+    /// The daemon is suspended for a while, as during a virtual machine migration.
     DaemonStopped,
-    /// TERM, and a new start.
+    /// The daemon is stopped with SIGTERM and restarted.
     DaemonRestarted,
-    /// USR2: it executes itself anew.
+    /// The daemon receives SIGUSR2 and re-executes itself.
     DaemonUpgraded,
-    /// `kill -9` of what makes the shims.
+    /// The fork server is killed with SIGKILL.
     ForkServerKilled,
-    /// `kill -9` of what guards a job.
+    /// A job's shim is killed with SIGKILL.
     ShimKilled,
-    /// SIGSTOP, and CONT later.
+    /// A job's shim is suspended for a while.
     ShimStopped,
-    /// `kill -9` of a job's own process.
+    /// A job's process is killed with SIGKILL.
     JobKilled,
-    /// SIGSTOP, and CONT later.
+    /// A job's process is suspended for a while.
     JobStopped,
-    /// Connections to the database are reset, and new ones refused.
+    /// Existing and new database connections are reset.
     ConnectionsReset,
-    /// Nothing comes through any more, and nobody says so.
+    /// All database traffic is silently dropped.
     NetworkCut,
-    /// The database does what it is asked for, and its answers are lost.
+    /// The database executes statements, but its responses are dropped.
     AnswersLost,
-    /// Each packet takes longer.
+    /// Database traffic is delayed.
     NetworkSlow,
     /// The connection breaks in the middle of a statement.
     ConnectionBroken,
-    /// Somebody's open transaction holds all locks' rows, or the whole file of SQLite.
+    /// An open transaction blocks all lock rows, or the whole SQLite file.
     RowsHeld,
-    /// An administrator ends all sessions of the database.
+    /// The database sessions of the test hosts are terminated.
     SessionsEnded,
 }
 
-/// The longest fault, in milliseconds: twice the TTL.
-const LONGEST: u64 = 8_000;
+/// Twice the lease TTL.
+const MAX_DURATION_MS: u64 = 8_000;
 
 impl Fault {
-    /// All of them.
+    /// All faults.
     pub const ALL: [Self; 16] = [
         Self::DaemonKilled,
         Self::DaemonStopped,
@@ -68,8 +70,8 @@ impl Fault {
         Self::SessionsEnded,
     ];
 
-    /// A description for reports and progress messages.
-    pub fn in_words(self) -> &'static str {
+    /// Returns a description for reports and progress messages.
+    pub fn describe(self) -> &'static str {
         match self {
             Self::DaemonKilled => "daemon killed (SIGKILL)",
             Self::DaemonStopped => "daemon suspended (SIGSTOP)",
@@ -112,74 +114,76 @@ impl Fault {
         }
     }
 
-    /// Whether it befalls the database, and with it all hosts.
-    pub(super) fn is_of_database(self) -> bool {
+    /// Returns whether the fault targets the database, and therefore all hosts.
+    pub(super) fn targets_database(self) -> bool {
         matches!(self, Self::RowsHeld | Self::SessionsEnded)
     }
 
-    /// Whether it can be brought about here.
+    /// Returns whether the fault can be injected with this kind of database.
     pub(super) fn is_possible(self, sandbox: &Sandbox) -> bool {
         match self {
             Self::SessionsEnded => sandbox.has_sessions(),
-            _ if self.needs_proxy() => sandbox.server().is_some(),
+            _ if self.proxy_mode(0, Duration::ZERO).is_some() => sandbox.server().is_some(),
             _ => true,
         }
     }
 
-    fn needs_proxy(self) -> bool {
-        self.mode(0, Duration::ZERO).is_some()
-    }
-
-    /// What the network does with it.
-    fn mode(self, chance: usize, lasts: Duration) -> Option<Mode> {
+    /// Returns the proxy mode for a network fault, or `None` for other faults.
+    fn proxy_mode(self, random: usize, duration: Duration) -> Option<Mode> {
         Some(match self {
             Self::ConnectionsReset => Mode::Reset,
             Self::NetworkCut => Mode::Stall,
             Self::AnswersLost => Mode::StallDown,
-            Self::NetworkSlow => Mode::Delay(lasts / 16),
-            Self::ConnectionBroken => Mode::CutAfter(chance % 4_096),
+            Self::NetworkSlow => Mode::Delay(duration / 16),
+            Self::ConnectionBroken => Mode::CutAfter(random % 4_096),
             _ => return None,
         })
     }
 
-    /// Lets it befall a host, and puts that right again; `false` if there was nothing that it could befall.
-    pub(super) async fn befall(self, host: &mut Host, chance: &mut fastrand::Rng) -> bool {
-        let lasts = Duration::from_millis(chance.u64(50..LONGEST));
-        let mut choose = |count: usize| chance.usize(0..count);
-        if let Some(mode) = self.mode(choose(usize::MAX), lasts) {
-            host.network(mode);
-            tokio::time::sleep(lasts).await;
-            host.network(Mode::Ok);
+    /// Injects the fault on a host and waits until it is over. Returns `false` if there was no process to target, or if
+    /// a restart had to kill the daemon.
+    pub(super) async fn inject(self, host: &mut TestHost, rng: &mut fastrand::Rng) -> bool {
+        let duration = Duration::from_millis(rng.u64(50..MAX_DURATION_MS));
+        let mut choose = |count: usize| rng.usize(0..count);
+        if let Some(mode) = self.proxy_mode(choose(usize::MAX), duration) {
+            host.set_network_mode(mode);
+            tokio::time::sleep(duration).await;
+            host.set_network_mode(Mode::Ok);
             return true;
         }
         match self {
             Self::DaemonKilled => {
                 host.kill();
-                tokio::time::sleep(lasts).await;
+                tokio::time::sleep(duration).await;
             }
             Self::DaemonStopped => {
                 host.signal(Signal::STOP);
-                tokio::time::sleep(lasts).await;
+                tokio::time::sleep(duration).await;
                 host.signal(Signal::CONT);
             }
             Self::DaemonRestarted => return host.stop().await,
             Self::DaemonUpgraded => host.signal(Signal::USR2),
-            Self::ForkServerKilled => return host.hit(Part::ForkServer, choose, Signal::KILL, None).await,
-            Self::ShimKilled => return host.hit(Part::Shim, choose, Signal::KILL, None).await,
-            Self::ShimStopped => return host.hit(Part::Shim, choose, Signal::STOP, Some(lasts)).await,
-            Self::JobKilled => return host.hit(Part::Job, choose, Signal::KILL, None).await,
-            Self::JobStopped => return host.hit(Part::Job, choose, Signal::STOP, Some(lasts)).await,
+            Self::ForkServerKilled => return host.signal_process(Part::ForkServer, choose, Signal::KILL, None).await,
+            Self::ShimKilled => return host.signal_process(Part::Shim, choose, Signal::KILL, None).await,
+            Self::ShimStopped => return host.signal_process(Part::Shim, choose, Signal::STOP, Some(duration)).await,
+            Self::JobKilled => return host.signal_process(Part::Job, choose, Signal::KILL, None).await,
+            Self::JobStopped => return host.signal_process(Part::Job, choose, Signal::STOP, Some(duration)).await,
             _ => return false,
         }
         true
     }
 
-    /// Lets it befall the database; `false` if that was not to be done.
-    pub(super) async fn befall_database(self, sandbox: &Sandbox, hosts_end: &str, chance: &mut fastrand::Rng) -> bool {
-        let lasts = Duration::from_millis(chance.u64(50..LONGEST));
+    /// Injects the fault on the database. Returns `false` if that failed.
+    pub(super) async fn inject_on_database(
+        self,
+        sandbox: &Sandbox,
+        host_suffix: &str,
+        rng: &mut fastrand::Rng,
+    ) -> bool {
+        let duration = Duration::from_millis(rng.u64(50..MAX_DURATION_MS));
         match self {
-            Self::RowsHeld => sandbox.obstruct(lasts).await.is_ok(),
-            Self::SessionsEnded => sandbox.end_sessions(hosts_end).await.is_ok(),
+            Self::RowsHeld => sandbox.obstruct(duration).await.is_ok(),
+            Self::SessionsEnded => sandbox.end_sessions(host_suffix).await.is_ok(),
             _ => false,
         }
     }

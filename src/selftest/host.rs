@@ -1,6 +1,7 @@
+//! Starts, stops and signals the daemon of one test host.
+
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,26 +10,25 @@ use rustix::process::{Signal, pidfd_send_signal};
 use super::proxy::{Mode, Proxy};
 use crate::shim::{Executable, Part, Service};
 
-/// How often it is looked whether a daemon has ended.
-const LOOK: Duration = Duration::from_millis(20);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long a stop may take: far more than `drain` and `kill_grace`.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Much longer than `drain` plus `kill_grace`.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A daemon on this machine that takes itself for a host.
+/// A local daemon that acts as one host.
 #[derive(Debug)]
-pub(super) struct Host {
+pub(super) struct TestHost {
     pub(super) name: String,
     config: PathBuf,
     state: PathBuf,
     log: PathBuf,
-    /// What its way to the database goes through, if that can be disturbed.
+    /// The proxy in front of its database connections, if the database is reached through a socket.
     proxy: Option<Proxy>,
     service: Option<Service>,
 }
 
-impl Host {
-    /// Its files are in a folder of its own; `config` is the text of its schedule.
+impl TestHost {
+    /// Creates the host's directory in `folder` and writes `config` to its configuration file.
     pub(super) fn new(folder: &Path, name: &str, config: &str, proxy: Option<Proxy>) -> io::Result<Self> {
         let folder = folder.join(name);
         fs::create_dir(&folder)?;
@@ -37,12 +37,12 @@ impl Host {
         Ok(Self { name: name.to_owned(), config: path, state, log, proxy, service: None })
     }
 
-    /// Its name among the others of one self-test.
+    /// Returns the host's name without the suffix that all test hosts share.
     pub(super) fn letter(&self) -> &str {
         self.name.split('-').next().unwrap_or_default()
     }
 
-    /// Starts its daemon, unless it runs.
+    /// Starts the daemon unless it is already running.
     pub(super) fn start(&mut self) -> io::Result<()> {
         if self.service.as_mut().is_some_and(|service| service.ended().is_none()) {
             return Ok(());
@@ -56,52 +56,49 @@ impl Host {
         drop(self.service.take());
     }
 
-    /// Tells its daemon to stop, and waits until it has ended; `false` if it didn't in time, and was killed.
+    /// Sends SIGTERM and waits for the daemon to exit. Returns `false` if that timed out and the daemon was killed.
     pub(super) async fn stop(&mut self) -> bool {
         let Some(mut service) = self.service.take() else { return true };
         service.signal(Signal::TERM);
         let ended = async {
             while service.ended().is_none() {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(EXIT_POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(PATIENCE, ended).await.is_ok()
+        tokio::time::timeout(STOP_TIMEOUT, ended).await.is_ok()
     }
 
     pub(super) fn signal(&self, signal: Signal) {
         self.service.iter().for_each(|service| service.signal(signal));
     }
 
-    /// Sends a signal to one process of a kind; one that is stopped goes on when `lasts` is over.
-    pub(super) async fn hit(
+    /// Signals one of the host's processes of the given kind, and sends SIGCONT after `resume_after` if that is set.
+    /// Returns `false` if there is no such process.
+    pub(super) async fn signal_process(
         &self,
         part: Part,
         choose: impl FnOnce(usize) -> usize,
         signal: Signal,
-        lasts: Option<Duration>,
+        resume_after: Option<Duration>,
     ) -> bool {
         let service = self.service.as_ref();
         let Some(process) = service.and_then(|service| service.signal_part(part, choose, signal)) else { return false };
-        if let Some(lasts) = lasts {
-            tokio::time::sleep(lasts).await;
-            go_on(&process);
+        if let Some(resume_after) = resume_after {
+            tokio::time::sleep(resume_after).await;
+            // An error means that the process has exited.
+            pidfd_send_signal(&process, Signal::CONT).ok();
         }
         true
     }
 
-    pub(super) fn network(&self, mode: Mode) {
+    pub(super) fn set_network_mode(&self, mode: Mode) {
         self.proxy.iter().for_each(|proxy| proxy.set(mode));
     }
 
-    /// The end of what its daemon has said.
-    pub(super) fn last_words(&self) -> String {
+    /// Returns the last five lines of the daemon's log.
+    pub(super) fn log_tail(&self) -> String {
         let log = fs::read_to_string(&self.log).unwrap_or_default();
         let lines: Vec<_> = log.lines().rev().take(5).collect();
         lines.into_iter().rev().collect::<Vec<_>>().join("\n")
     }
-}
-
-fn go_on(process: &OwnedFd) {
-    // An error means that it has ended.
-    pidfd_send_signal(process, Signal::CONT).ok();
 }

@@ -1,14 +1,13 @@
-//! A file that jobs append to: what really ran, in which order, and under which lock.
+//! An append-only file in which test jobs record what actually ran, in which order and under which lock.
 //!
-//! Each entry is one line, written by one `write` to a file opened with O_APPEND, so the order of
-//! the lines is the order of the events on this machine, finer than any clock. A run marks its
-//! start, beats while it lives, and marks its end; its children beat for it. An overlap is then
-//! plain: after a run's start, a line of another run that was granted the same lock before. A run
-//! that is dead just stops to appear.
+//! Each entry is one line, written with one `write` to a file opened with `O_APPEND`. Line order is therefore event
+//! order, more precisely than any clock could show. A run records its start, heartbeats while it or its children are
+//! alive, and its end; a killed run just stops writing. Two runs overlapped if the earlier holder of a lock writes a
+//! line after the later holder has started.
 //!
-//! Linux writes a file page by page. So a reader may find the newest entry cut where a page ends, and one
-//! whose writer was killed at that moment stays so. An entry therefore begins a line of its own,
-//! and ends with a tab; one that is cut there did not happen, and anything else that is not whole is an error.
+//! Linux writes a file one page at a time, so a reader may find the newest entry truncated at a page boundary, and it
+//! stays truncated if its writer is killed at that moment. Each entry therefore starts with a newline and ends with a
+//! tab. An entry truncated at a page boundary is ignored; any other malformed line is an error.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs;
@@ -18,9 +17,9 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
-/// What jobs read in: `mark WORD` appends an entry without starting a process. `@LEDGER@` and
-/// `@WORDS@` stand for the two files.
-const WORDS: &str = r#"
+/// The shell functions that jobs source. `mark WORD` appends an entry without starting a process. `@LEDGER@` and
+/// `@WORDS@` are replaced by the paths of the ledger and of this script.
+const SCRIPT: &str = r#"
 mark() {
     read -r up idle </proc/uptime
     printf '\n%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t' "$1" "$CRONLATCH_LOCK" "$CRONLATCH_FENCING_TOKEN" \
@@ -32,33 +31,33 @@ endure() { trap 'mark term' TERM; trap '' HUP INT; while :; do mark beat; sleep 
 offspring() { setsid /bin/sh -c ". '@WORDS@'; endure" & }
 "#;
 
-/// The smallest page of any machine that Linux runs on; the others are multiples of it.
-const PAGE: usize = 4096;
+/// The smallest page size on Linux. All others are multiples of it.
+const PAGE_SIZE: usize = 4096;
 
-/// The file, and the words for jobs beside it.
+/// A ledger file and the shell script that jobs use to write to it.
 #[derive(Clone, Debug)]
 pub struct Ledger {
     path: PathBuf,
-    words: PathBuf,
+    script: PathBuf,
 }
 
-/// What an entry says about its run.
+/// The kind of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// The job's first act.
+    /// The job started.
     Start,
     /// The job, or one of its children, is alive.
     Beat,
-    /// A SIGTERM came.
+    /// The job received SIGTERM.
     Term,
-    /// The job's last act.
+    /// The job completed.
     End,
 }
 
-/// One line.
+/// One line of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// What it says.
+    /// The kind of entry.
     pub mark: Mark,
     /// `CRONLATCH_LOCK`.
     pub lock: String,
@@ -74,7 +73,7 @@ pub struct Entry {
     pub run: String,
     /// `CRONLATCH_HOST`.
     pub host: String,
-    /// Time since boot, suspend included, to the hundredth of a second.
+    /// The time since boot, including suspend, with a resolution of 10 ms.
     pub at: Duration,
     /// The process that wrote it.
     pub pid: i32,
@@ -85,93 +84,91 @@ pub struct Entry {
 pub struct Entries(Vec<Entry>);
 
 impl Ledger {
-    /// Makes an empty one in `folder` that every user may append to.
-    ///
-    /// # Errors
-    /// The folder can't be written.
+    /// Creates an empty ledger in `folder` that every user can append to.
     pub fn new(folder: &Path) -> io::Result<Self> {
-        let ledger = Self { path: folder.join("ledger"), words: folder.join("ledger.sh") };
+        let ledger = Self { path: folder.join("ledger"), script: folder.join("ledger.sh") };
         fs::write(&ledger.path, "")?;
         fs::set_permissions(&ledger.path, fs::Permissions::from_mode(0o666))?;
-        let words = WORDS.replace("@LEDGER@", &ledger.path.to_string_lossy());
-        fs::write(&ledger.words, words.replace("@WORDS@", &ledger.words.to_string_lossy()))?;
+        let script = SCRIPT.replace("@LEDGER@", &ledger.path.to_string_lossy());
+        fs::write(&ledger.script, script.replace("@WORDS@", &ledger.script.to_string_lossy()))?;
         Ok(ledger)
     }
 
-    /// The file.
+    /// Returns the path of the ledger file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// A job's `shell` text: start, beats for about `work`, end.
+    /// Returns the `shell` text of a job that records its start, heartbeats for about `work`, and its end.
     ///
-    /// Like the others it is one line without `"` and `\`, so it fits TOML's `"..."`.
+    /// Like all the job texts here, it is one line without `"` or `\`, so it needs no escaping in a TOML string.
     pub fn job(&self, work: Duration) -> String {
         self.job_then(work, "exit 0")
     }
 
-    /// As [`Self::job`], but it ends with the shell text `last`, e.g. `exit 3`.
+    /// Like [`Self::job`], but ends with the shell text `last`, for example `exit 3`.
     pub fn job_then(&self, work: Duration, last: &str) -> String {
         format!("{}; mark start; beats {}; mark end; {last}", self.prelude(), work.as_millis() / 20)
     }
 
-    /// A job that notes SIGTERM, goes on for ever, and has a child in a session of its own that
-    /// does the same: only the death of the whole tree ends it.
+    /// Returns a job that records SIGTERM but never exits, with a child in a separate session that does the same. Only
+    /// killing the whole process tree ends it.
     pub fn stubborn_job(&self) -> String {
         format!("{}; mark start; offspring; endure", self.prelude())
     }
 
-    /// A job that ends at once and leaves a stubborn child behind in a session of its own.
+    /// Returns a job that exits immediately, leaving a child in a separate session that survives SIGTERM.
     pub fn job_that_leaves_a_child(&self) -> String {
         format!("{}; mark start; offspring; mark end", self.prelude())
     }
 
-    /// Shell text that defines `mark start|beat|term|end`, `beats COUNT`, `endure` and `offspring`.
+    /// Returns shell text that defines `mark` (`start`, `beat`, `term` or `end`), `beats COUNT`, `endure` and
+    /// `offspring`.
     pub fn prelude(&self) -> String {
-        format!(". '{}'", self.words.display())
+        format!(". '{}'", self.script.display())
     }
 
-    /// Reads it.
-    ///
-    /// # Errors
-    /// It can't be read, or has a line that no job of ours wrote (`InvalidData`).
+    /// Reads the ledger. A malformed line is an `InvalidData` error.
     pub fn read(&self) -> io::Result<Entries> {
-        let wrong = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
-        fs::read_to_string(&self.path)?.parse().map_err(wrong)
+        let invalid = |problem: String| io::Error::new(io::ErrorKind::InvalidData, problem);
+        fs::read_to_string(&self.path)?.parse().map_err(invalid)
     }
 }
 
 impl Entries {
-    /// All of them, in order.
+    /// Returns all entries, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Entry> {
         self.0.iter()
     }
 
-    /// Those with this mark, in order.
+    /// Returns the entries with this mark, in order.
     pub fn marked(&self, mark: Mark) -> impl Iterator<Item = &Entry> {
         self.iter().filter(move |entry| entry.mark == mark)
     }
 
-    /// The signs of life of one run, in order.
+    /// Returns the entries of one run, in order.
     pub fn of_run(&self, run: &str) -> impl Iterator<Item = &Entry> {
         self.iter().filter(move |entry| entry.run == run)
     }
 
-    /// For each lock, the lines of a run that came after another run had been granted the lock.
-    /// Empty if nothing overlapped.
+    /// Describes, for each lock, the runs that were still alive after a later run had started. Empty if none
+    /// overlapped.
     pub fn overlaps_per_lock(&self) -> BTreeMap<String, Vec<String>> {
         let mut newest: HashMap<&str, &Entry> = HashMap::new();
         let mut superseded: BTreeSet<(&str, &str)> = BTreeSet::new();
-        let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
+        let mut reported: BTreeSet<(&str, &str)> = BTreeSet::new();
         let mut overlaps: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for entry in self.iter() {
             let (lock, run) = (entry.lock.as_str(), entry.run.as_str());
             let current = newest.entry(lock).or_insert(entry);
             if superseded.contains(&(lock, run)) {
-                // Once a run is enough: a survivor beats fifty times a second.
-                if told.insert((lock, run)) {
-                    let text =
-                        format!("Run {} was still alive after run {} had started.", entry.words(), current.words());
+                // Report each run once, since a surviving process writes 50 heartbeats per second.
+                if reported.insert((lock, run)) {
+                    let text = format!(
+                        "Run {} was still alive after run {} had started.",
+                        entry.describe(),
+                        current.describe()
+                    );
                     overlaps.entry(entry.lock.clone()).or_default().push(text);
                 }
             } else if current.run != entry.run {
@@ -182,37 +179,37 @@ impl Entries {
         overlaps
     }
 
-    /// What is wrong with the fencing tokens: within a lock each start has a greater one than the
-    /// start before, or the same if it is another attempt of the same trigger. Empty if all is well.
+    /// Describes each start whose fencing token is not higher than that of the previous start under the same lock.
+    /// Attempts of the same trigger may share a token.
     pub fn tokens_out_of_order(&self) -> Vec<String> {
         let mut last: HashMap<&str, &Entry> = HashMap::new();
-        let mut wrong = Vec::new();
+        let mut invalid = Vec::new();
         for entry in self.marked(Mark::Start) {
             if let Some(before) = last.insert(&entry.lock, entry) {
                 let retried = entry.token == before.token && entry.trigger() == before.trigger();
                 if entry.token <= before.token && !retried {
-                    wrong.push(format!(
+                    invalid.push(format!(
                         "Run {} started after run {} but does not have a higher fencing token.",
-                        entry.words(),
-                        before.words()
+                        entry.describe(),
+                        before.describe()
                     ));
                 }
             }
         }
-        wrong
+        invalid
     }
 
-    /// Whether tokens rise in the order of the starts; see [`Self::tokens_out_of_order`].
+    /// Returns whether [`Self::tokens_out_of_order`] finds nothing.
     pub fn tokens_rise_in_order_of_start(&self) -> bool {
         self.tokens_out_of_order().is_empty()
     }
 
-    /// How many runs each trigger (job, instant) had.
+    /// Counts the started runs by job and scheduled time.
     pub fn runs_per_trigger(&self) -> BTreeMap<(String, String), usize> {
         count(self.marked(Mark::Start).map(|entry| (entry.job.clone(), entry.scheduled_at.clone())))
     }
 
-    /// How many runs each host had.
+    /// Counts the started runs by host.
     pub fn runs_by_host(&self) -> BTreeMap<String, usize> {
         count(self.marked(Mark::Start).map(|entry| entry.host.clone()))
     }
@@ -223,7 +220,7 @@ impl Entry {
         (&self.job, &self.scheduled_at)
     }
 
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         format!("{} ({} at {}, token {}, host {})", self.run, self.job, self.scheduled_at, self.token, self.host)
     }
 }
@@ -239,7 +236,7 @@ impl FromStr for Entries {
             let (line, end) = line.strip_suffix('\n').map_or((line, end), |line| (line, end - 1));
             match line.parse() {
                 _ if line.is_empty() => {}
-                Err(_) if end.is_multiple_of(PAGE) => {}
+                Err(_) if end.is_multiple_of(PAGE_SIZE) => {}
                 entry => entries.push(entry?),
             }
         }
@@ -251,23 +248,23 @@ impl FromStr for Entry {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let no = |what: &str| format!("cannot parse ledger line {line:?}: {what}");
+        let error = |problem: &str| format!("cannot parse ledger line {line:?}: {problem}");
         let fields: Vec<&str> = line.split('\t').collect();
         let [mark, lock, token, job, scheduled_at, attempt, run, host, up, pid, ""] = fields[..] else {
-            return Err(no("expected ten tab-terminated fields"));
+            return Err(error("expected ten tab-terminated fields"));
         };
-        let up: f64 = up.parse().map_err(|_| no("invalid uptime"))?;
+        let up: f64 = up.parse().map_err(|_| error("invalid uptime"))?;
         Ok(Self {
-            mark: mark.parse().map_err(|()| no("unknown mark"))?,
+            mark: mark.parse().map_err(|()| error("unknown mark"))?,
             lock: lock.to_owned(),
-            token: token.parse().map_err(|_| no("invalid fencing token"))?,
+            token: token.parse().map_err(|_| error("invalid fencing token"))?,
             job: job.to_owned(),
             scheduled_at: scheduled_at.to_owned(),
             attempt: attempt.to_owned(),
             run: run.to_owned(),
             host: host.to_owned(),
-            at: Duration::try_from_secs_f64(up).map_err(|_| no("invalid uptime"))?,
-            pid: pid.parse().map_err(|_| no("invalid process ID"))?,
+            at: Duration::try_from_secs_f64(up).map_err(|_| error("invalid uptime"))?,
+            pid: pid.parse().map_err(|_| error("invalid process ID"))?,
         })
     }
 }

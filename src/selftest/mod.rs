@@ -1,18 +1,20 @@
-//! Floor 4½: several hosts on this machine and in tables of their own, on which faults rain, and a referee who judges from
-//! outside what becomes of it.
+//! The chaos test behind `cronlatch selftest`.
 //!
-//! The hosts are daemons as they always run, with the real database between them. Their jobs write down what they do in a
-//! [`ledger`] that no daemon knows. In the end that is held against the rows of the tables: [`Rule`] has the promises.
-//! What is drawn is the same for the same seed; when exactly it comes about is the machine's affair.
+//! It starts several real daemons on this machine against a sandbox database and injects [`Fault`]s. Their jobs record
+//! what they do in a [`ledger`] that the daemons know nothing about. At the end, the ledger and the database are
+//! checked against each [`Rule`].
+//!
+//! The seed determines the sequence of faults but not their exact timing, so a failure may not reproduce.
 
-mod cast;
+mod checker;
+mod compat;
 mod fault;
 mod host;
+mod injector;
 pub mod ledger;
 mod monitor;
 pub mod proxy;
-mod referee;
-mod storm;
+mod workload;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,137 +26,131 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::lock::LeaseTiming;
-use crate::store::{RunFilter, RunRow, Sandbox, SharedStore, StoreError};
+use crate::store::{RunFilter, Sandbox, SharedStore, StoreError};
+pub use checker::{Rule, Verdict, Violation};
+#[doc(hidden)]
+pub use compat::*;
 pub use fault::Fault;
-pub use referee::{Rule, Verdict, Violation};
+pub use workload::lease_timing;
 
-use cast::{Part, cast, timing};
-use host::Host;
+use checker::Evidence;
+use host::TestHost;
+use injector::FaultInjector;
 use ledger::Ledger;
 use monitor::Monitor;
 use proxy::Proxy;
-use referee::Evidence;
-use storm::Storm;
+use workload::{TestJob, test_jobs};
 
-/// How long a host may take to come up, and the last one to put everything in order.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long the hosts may take to start, and the last host to recover unfinished runs.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The pause between two looks.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// More than a job has in a week: what is pruned can't be judged.
-const ALL_RUNS: u32 = 1_000_000;
+/// More runs than a job has in a week, because pruned runs cannot be checked.
+const KEEP_RUNS: u32 = 1_000_000;
 
-/// What is to be done.
+/// The settings of a self-test.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// An empty folder that all hosts may write.
+    /// An empty directory that all hosts can write to.
     pub folder: PathBuf,
-    /// How many hosts.
+    /// The number of hosts.
     pub hosts: usize,
-    /// Whether anything is broken.
+    /// Whether to inject faults.
     pub chaos: bool,
-    /// For how long.
+    /// The length of the test period.
     pub lasts: Duration,
-    /// Which faults come in which order.
+    /// The seed that selects the faults and their order.
     pub seed: u64,
-    /// A file with the password of the database, if it is in one.
+    /// The file that contains the database password, if any.
     pub password_file: Option<PathBuf>,
 }
 
-/// What came of it.
+/// The result of a self-test.
 #[derive(Debug)]
 pub struct Outcome {
-    /// What the referee says.
+    /// The result of checking the rules.
     pub verdict: Verdict,
-    /// How often each fault befell somebody.
+    /// How often each fault was injected.
     pub faults: BTreeMap<Fault, usize>,
 }
 
-/// Why there is nothing to judge.
+/// An error that prevented a self-test from reaching a verdict.
 #[derive(Debug, thiserror::Error)]
-pub enum Unfinished {
-    /// The database is away, or refuses something.
+pub enum SelftestError {
+    /// The database is unreachable or rejected a statement.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Something of this machine.
+    /// A local I/O error.
     #[error("{0}")]
     Io(#[from] io::Error),
-    /// No daemon comes up.
+    /// The daemons did not start. Contains the end of the first host's log.
     #[error("the test hosts did not start within a minute; the log of the first host ends with:\n{0}")]
     NotUp(String),
 }
 
-/// Everything that is there while it lasts.
-struct Stage<'a> {
+/// The test hosts and what they share.
+struct TestCluster<'a> {
     sandbox: &'a Sandbox,
     store: &'a SharedStore,
     ledger: Ledger,
-    cast: Vec<Part>,
-    hosts: Vec<Host>,
-    /// With what the names of all hosts end.
-    ending: String,
-    /// What the database's clock is ahead of this host's.
-    ahead: TimeDelta,
+    jobs: Vec<TestJob>,
+    hosts: Vec<TestHost>,
+    /// The suffix of all host names.
+    host_suffix: String,
+    /// How far the database's clock is ahead of this machine's.
+    clock_offset: TimeDelta,
 }
 
-/// The timing of all locks in it.
-pub fn lease_timing() -> LeaseTiming {
-    timing()
-}
-
-/// Plays it to the end, which comes early if it is `enough`. `store` is that of the sandbox; `tell` hears what befalls whom.
-///
-/// # Errors
-/// [`Unfinished`]: it came to no judgement.
+/// Runs a self-test. `store` must be the sandbox's store, and `progress` receives a message for each fault. Cancelling
+/// `stop` ends the test period early; the rules are still checked.
 ///
 /// # Cancel safety
-/// Dropped, the daemons are killed; their jobs end within a lease.
-pub async fn play(
+/// Dropping the future kills the daemons. Their jobs end within one lease TTL.
+pub async fn run(
     plan: &Plan,
     sandbox: &Sandbox,
     store: &SharedStore,
-    enough: &CancellationToken,
-    tell: impl Fn(&str),
-) -> Result<Outcome, Unfinished> {
+    stop: &CancellationToken,
+    progress: impl Fn(&str),
+) -> Result<Outcome, SelftestError> {
     store.migrate().await?;
-    let mut network = JoinSet::new();
-    let mut stage = Stage::set(plan, sandbox, store, &mut network).await?;
-    stage.wait_until_up().await?;
-    let from = stage.now();
+    let mut tasks = JoinSet::new();
+    let mut cluster = TestCluster::start(plan, sandbox, store, &mut tasks).await?;
+    cluster.wait_until_up().await?;
+    let from = cluster.now();
     let monitor = Monitor::default();
-    network.spawn(monitor.clone().watch(store.clone(), stage.ahead));
-    let mut storm = Storm::new(plan.seed, sandbox);
+    tasks.spawn(monitor.clone().watch(store.clone(), cluster.clock_offset));
+    let mut injector = FaultInjector::new(plan.seed, sandbox);
     let until = tokio::time::Instant::now() + plan.lasts;
-    while tokio::time::Instant::now() < until && !enough.is_cancelled() {
+    while tokio::time::Instant::now() < until && !stop.is_cancelled() {
         if plan.chaos {
-            storm.rage(&mut stage, &tell).await;
+            injector.inject_round(&mut cluster, &progress).await;
         } else {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        stage.start_all()?;
+        cluster.start_all()?;
     }
-    let to = stage.now();
-    tell("test period finished; stopping the hosts and recovering unfinished runs");
-    stage.wait_until_up().await?;
+    let to = cluster.now();
+    progress("test period finished; stopping the hosts and recovering unfinished runs");
+    cluster.wait_until_up().await?;
     let observed = monitor.observations();
-    let disturbances = [storm.disturbances, observed.outages].concat();
+    let disturbances = [injector.disturbances, observed.outages].concat();
     let evidence = Evidence { disturbances, renewals: observed.renewals, to, ..Evidence::default() };
-    let verdict = stage.end(from, evidence).await?;
-    Ok(Outcome { verdict, faults: storm.faults })
+    let verdict = cluster.finish(from, evidence).await?;
+    Ok(Outcome { verdict, faults: injector.faults })
 }
 
-impl<'a> Stage<'a> {
-    async fn set(
+impl<'a> TestCluster<'a> {
+    async fn start(
         plan: &'a Plan,
         sandbox: &'a Sandbox,
         store: &'a SharedStore,
-        network: &mut JoinSet<io::Result<()>>,
-    ) -> Result<Self, Unfinished> {
+        tasks: &mut JoinSet<io::Result<()>>,
+    ) -> Result<Self, SelftestError> {
         let ledger = Ledger::new(&plan.folder)?;
-        let cast = cast(&ledger);
-        let ending = format!("-{}", std::process::id());
+        let jobs = test_jobs(&ledger);
+        let host_suffix = format!("-{}", std::process::id());
         let mut hosts = Vec::new();
         for letter in ('a'..='z').take(plan.hosts) {
             let (proxy, port) = match sandbox.server() {
@@ -162,42 +158,42 @@ impl<'a> Stage<'a> {
                     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
                     let (proxy, port) = (Proxy::to(server), listener.local_addr()?.port());
                     let serving = proxy.clone();
-                    network.spawn(async move { serving.serve(&listener).await });
+                    tasks.spawn(async move { serving.serve(&listener).await });
                     (Some(proxy), Some(port))
                 }
                 None => (None, None),
             };
-            let name = format!("{letter}{ending}");
-            let config = schedule(plan, &cast, &name, &sandbox.url(port));
-            hosts.push(Host::new(&plan.folder, &name, &config, proxy)?);
+            let name = format!("{letter}{host_suffix}");
+            let config = host_config(plan, &jobs, &name, &sandbox.url(port));
+            hosts.push(TestHost::new(&plan.folder, &name, &config, proxy)?);
         }
-        let ahead = sandbox.now().await? - Utc::now();
-        let mut stage = Self { sandbox, store, ledger, cast, hosts, ending, ahead };
-        stage.start_all()?;
-        Ok(stage)
+        let clock_offset = sandbox.now().await? - Utc::now();
+        let mut cluster = Self { sandbox, store, ledger, jobs, hosts, host_suffix, clock_offset };
+        cluster.start_all()?;
+        Ok(cluster)
     }
 
-    /// By the database's clock.
+    /// Returns the current time by the database's clock.
     fn now(&self) -> DateTime<Utc> {
-        Utc::now() + self.ahead
+        Utc::now() + self.clock_offset
     }
 
     fn start_all(&mut self) -> io::Result<()> {
-        self.hosts.iter_mut().try_for_each(Host::start)
+        self.hosts.iter_mut().try_for_each(TestHost::start)
     }
 
-    async fn wait_until_up(&mut self) -> Result<(), Unfinished> {
+    async fn wait_until_up(&mut self) -> Result<(), SelftestError> {
         let up = async {
             while self.store.hosts().await.map_or(0, |live| live.len()) < self.hosts.len() {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        let is_up = tokio::time::timeout(PATIENCE, up).await.is_ok();
-        is_up.then_some(()).ok_or_else(|| Unfinished::NotUp(self.hosts[0].last_words()))
+        let is_up = tokio::time::timeout(SETTLE_TIMEOUT, up).await.is_ok();
+        is_up.then_some(()).ok_or_else(|| SelftestError::NotUp(self.hosts[0].log_tail()))
     }
 
-    /// Stops everybody; the first host alone then closes what the others have left.
-    async fn end(&mut self, from: DateTime<Utc>, mut evidence: Evidence) -> Result<Verdict, Unfinished> {
+    /// Stops all hosts, restarts the first to recover the runs that they left unfinished, and checks the rules.
+    async fn finish(&mut self, from: DateTime<Utc>, mut evidence: Evidence) -> Result<Verdict, SelftestError> {
         let mut stuck = Vec::new();
         for host in &mut self.hosts {
             if !host.stop().await {
@@ -205,42 +201,42 @@ impl<'a> Stage<'a> {
             }
         }
         self.hosts[0].start()?;
-        let due = self.cast.iter().map(|part| (part.name, (part.period, part.instants(from, evidence.to))));
+        let due = self.jobs.iter().map(|job| (job.name, (job.period, job.scheduled_times(from, evidence.to))));
         evidence.due = due.collect();
         let settled = async {
             loop {
-                match self.look(&mut evidence, from).await {
-                    Ok(()) if evidence.judge().is_settled() => return Ok::<_, Unfinished>(()),
-                    Err(Unfinished::Store(error)) if error.is_transient() => {}
-                    looked => looked?,
+                match self.collect_evidence(&mut evidence, from).await {
+                    Ok(()) if evidence.check().is_settled() => return Ok::<_, SelftestError>(()),
+                    Err(SelftestError::Store(error)) if error.is_transient() => {}
+                    result => result?,
                 }
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        // What is not in order by then is for the referee to tell.
-        if let Ok(failed) = tokio::time::timeout(PATIENCE, settled).await {
-            failed?;
+        // A timeout is not an error: whatever is still unfinished is reported as a violation.
+        if let Ok(result) = tokio::time::timeout(SETTLE_TIMEOUT, settled).await {
+            result?;
         }
         if !self.hosts[0].stop().await {
             stuck.push(self.hosts[0].name.clone());
         }
-        self.look(&mut evidence, from).await?;
+        self.collect_evidence(&mut evidence, from).await?;
         let locks = self.store.locks().await?;
         let held = locks.into_iter().filter(|lock| !lock.holder.remaining.is_zero());
         evidence.held = held.map(|lock| lock.holder.resource.to_string()).collect();
-        let mut verdict = evidence.judge();
-        verdict.did_not_stop(&stuck);
+        let mut verdict = evidence.check();
+        verdict.add_stuck_hosts(&stuck);
         Ok(verdict)
     }
 
-    /// Reads what is there by now.
-    async fn look(&self, evidence: &mut Evidence, from: DateTime<Utc>) -> Result<(), Unfinished> {
+    /// Reads the current history and ledger into `evidence`.
+    async fn collect_evidence(&self, evidence: &mut Evidence, from: DateTime<Utc>) -> Result<(), SelftestError> {
         const PAGE: u32 = 1_000;
         let mut filter = RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit: PAGE };
         evidence.runs.clear();
         loop {
-            let page: Vec<RunRow> = self.store.history(&filter).await?;
-            filter.before = page.last().map(|run| run.run);
+            let page = self.store.history(&filter).await?;
+            filter.before = page.last().map(|row| row.run);
             evidence.runs.extend(page);
             if filter.before.is_none() {
                 break;
@@ -253,17 +249,17 @@ impl<'a> Stage<'a> {
     }
 }
 
-/// The schedule file of a host.
-fn schedule(plan: &Plan, cast: &[Part], host: &str, url: &str) -> String {
-    let timing = timing();
+/// Returns the configuration file of a host.
+fn host_config(plan: &Plan, jobs: &[TestJob], host: &str, url: &str) -> String {
+    let timing = lease_timing();
     let [ttl, heartbeat, kill_grace] =
         [timing.ttl().get(), timing.heartbeat(), timing.kill_grace()].map(|time| format!("{}ms", time.as_millis()));
     let password = plan.password_file.as_ref().map(|file| format!("password_file = {file:?}\n")).unwrap_or_default();
-    let tables: String = cast.iter().map(Part::table).collect();
+    let job_tables: String = jobs.iter().map(TestJob::to_toml).collect();
     format!(
         "[database]\nurl = {url:?}\n{password}\n[daemon]\nhost = {host:?}\ndrain = \"1s\"\n\n\
          [lock]\nttl = {ttl:?}\nheartbeat = {heartbeat:?}\nkill_grace = {kill_grace:?}\n\n\
-         [history]\nkeep_runs = {ALL_RUNS}\n\n[defaults]\nuser = \"@daemon\"\ndirectory = {:?}\n{tables}",
+         [history]\nkeep_runs = {KEEP_RUNS}\n\n[defaults]\nuser = \"@daemon\"\ndirectory = {:?}\n{job_tables}",
         plan.folder
     )
 }

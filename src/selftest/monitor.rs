@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
+use parking_lot::Mutex;
 
-use super::LOOK;
-use super::referee::Disturbance;
+use super::POLL_INTERVAL;
+use super::checker::Disturbance;
 use crate::lock::FencingToken;
 use crate::store::SharedStore;
 
@@ -28,30 +29,26 @@ pub(super) struct Observations {
 pub(super) struct Monitor(Arc<Mutex<Observations>>);
 
 impl Monitor {
-    /// Polls until dropped. `ahead` is the offset of the database's clock from this machine's.
-    pub(super) async fn watch(self, store: SharedStore, ahead: TimeDelta) -> io::Result<()> {
-        let mut from = Utc::now() + ahead;
+    /// Polls until dropped. `clock_offset` is the offset of the database's clock from this machine's.
+    pub(super) async fn watch(self, store: SharedStore, clock_offset: TimeDelta) -> io::Result<()> {
+        let mut from = Utc::now() + clock_offset;
         loop {
-            let answer = tokio::time::timeout(RESPONSE_TIMEOUT, store.locks()).await;
-            let to = Utc::now() + ahead;
+            let result = tokio::time::timeout(RESPONSE_TIMEOUT, store.locks()).await;
+            let to = Utc::now() + clock_offset;
             // Include the sleep, so that a pause between two polls is also detected.
-            let is_in_time = (to - from).to_std().is_ok_and(|took| took <= LOOK + RESPONSE_TIMEOUT);
-            match answer {
+            let is_in_time = (to - from).to_std().is_ok_and(|took| took <= POLL_INTERVAL + RESPONSE_TIMEOUT);
+            match result {
                 Ok(Ok(locks)) if is_in_time => {
-                    self.lock().renewals.extend(locks.iter().map(|lock| (lock.holder.token, lock.renewed_at)));
+                    self.0.lock().renewals.extend(locks.iter().map(|lock| (lock.holder.token, lock.renewed_at)));
                 }
-                _ => self.lock().outages.push(Disturbance { host: None, is_death: false, from, to }),
+                _ => self.0.lock().outages.push(Disturbance { host: None, is_death: false, from, to }),
             }
             from = to;
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     pub(super) fn observations(&self) -> Observations {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Observations> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().clone()
     }
 }

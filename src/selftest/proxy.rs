@@ -1,4 +1,4 @@
-//! A TCP proxy with faults, between a client and a real server.
+//! A TCP proxy that injects network faults between clients and a real server.
 
 use std::io;
 use std::sync::Arc;
@@ -12,84 +12,75 @@ use tokio::task::JoinSet;
 
 use crate::store::Server;
 
-/// What the proxy does with what it is given, on old connections and new ones.
+/// How the proxy treats traffic, on existing and new connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// Forwards everything.
     Ok,
-    /// Forwards each piece this much later, both ways.
+    /// Delays each chunk by this long, in both directions.
     Delay(Duration),
-    /// Accepts, forwards nothing, closes nothing: a firewall that drops.
+    /// Accepts connections but neither forwards nor closes, like a firewall that drops packets.
     Stall,
-    /// Forwards requests and keeps the answers back: done, but nobody learns of it.
+    /// Forwards requests but withholds responses, so a statement executes without the client learning of it.
     StallDown,
-    /// Resets every connection at once, new ones too.
+    /// Resets all connections immediately, including new ones.
     Reset,
-    /// Forwards this many more bytes towards the server, all connections together, then resets:
-    /// a commit in doubt.
+    /// Forwards this many more bytes to the server, summed over all connections, then resets them. This can leave the
+    /// outcome of a commit unknown.
     CutAfter(usize),
 }
 
-/// What stands between a server and its clients. Clones are the same.
+/// A fault-injecting proxy. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Proxy {
     /// Read for each new connection.
     server: Arc<watch::Sender<Server>>,
-    /// Written by whoever has it, and by the direction that counts the bytes of `CutAfter`.
+    /// Written by [`Self::set`], and by connections as they count the bytes of [`Mode::CutAfter`].
     mode: Arc<watch::Sender<Mode>>,
-    /// Written by each connection at its start and end.
-    open: Arc<AtomicUsize>,
+    open_connections: Arc<AtomicUsize>,
 }
 
-/// One direction of one connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
-    Up,
-    Down,
+enum Direction {
+    ToServer,
+    ToClient,
 }
 
-/// One side of a connection.
-trait Side: AsyncRead + AsyncWrite + Send + Unpin {}
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Side for S {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 impl Proxy {
-    /// One that forwards everything, once it [serves](Self::serve).
+    /// Creates a proxy for `server` in [`Mode::Ok`]. Call [`Self::serve`] to run it.
     pub fn to(server: Server) -> Self {
         Self {
             server: Arc::new(watch::Sender::new(server)),
             mode: Arc::new(watch::Sender::new(Mode::Ok)),
-            open: Arc::default(),
+            open_connections: Arc::default(),
         }
     }
 
-    /// Changes what it does, from now on.
+    /// Changes the mode.
     pub fn set(&self, mode: Mode) {
         self.mode.send_replace(mode);
     }
 
-    /// Leads new connections to another server.
-    pub fn lead_to(&self, server: Server) {
+    /// Sends new connections to another server.
+    pub fn redirect(&self, server: Server) {
         self.server.send_replace(server);
     }
 
-    /// What it does now; the rest of [`Mode::CutAfter`] can be seen here.
+    /// Returns the current mode. For [`Mode::CutAfter`], this shows the remaining bytes.
     pub fn mode(&self) -> Mode {
         *self.mode.borrow()
     }
 
-    /// How many connections it holds open.
+    /// Returns the number of open connections.
     pub fn connections(&self) -> usize {
-        self.open.load(Ordering::SeqCst)
+        self.open_connections.load(Ordering::SeqCst)
     }
 
-    /// Forwards whoever connects.
-    ///
-    /// # Errors
-    /// It can't accept any more.
-    ///
-    /// # Cancel safety
-    /// Dropped, all connections are reset.
+    /// Forwards connections until accepting one fails. Dropping the future resets all connections.
     pub async fn serve(&self, listener: &TcpListener) -> io::Result<()> {
         let mut connections = JoinSet::new();
         loop {
@@ -100,29 +91,32 @@ impl Proxy {
         }
     }
 
-    /// One connection until it ends; however it ends, by a reset unless both sides closed it.
+    /// Forwards one connection. It ends with a reset unless both sides closed it.
     async fn forward(self, client: TcpStream) {
-        // With this, dropping the socket sends RST and throws away what is on its way.
+        // With zero linger, dropping the socket sends RST and discards unsent data.
         client.set_zero_linger().ok();
         client.set_nodelay(true).ok();
         if self.mode() == Mode::Reset {
             return;
         }
-        let Ok(server) = self.reach().await else { return };
-        self.open.fetch_add(1, Ordering::SeqCst);
-        let _counted = Counted(&self.open);
+        let Ok(server) = self.connect().await else { return };
+        self.open_connections.fetch_add(1, Ordering::SeqCst);
+        let _guard = ConnectionGuard(&self.open_connections);
         let (from_client, to_client) = split(client);
         let (from_server, to_server) = split(server);
         let both = async {
-            tokio::join!(self.pump(Way::Up, from_client, to_server), self.pump(Way::Down, from_server, to_client))
+            tokio::join!(
+                self.pump(Direction::ToServer, from_client, to_server),
+                self.pump(Direction::ToClient, from_server, to_client)
+            )
         };
         tokio::select! {
             _ = both => {}
-            () = self.cut() => {}
+            _ = self.wait_for_mode(|mode| *mode == Mode::Reset) => {}
         }
     }
 
-    async fn reach(&self) -> io::Result<Box<dyn Side>> {
+    async fn connect(&self) -> io::Result<Box<dyn Stream>> {
         let server = self.server.borrow().clone();
         Ok(match &server {
             Server::Tcp(host, port) => {
@@ -135,13 +129,13 @@ impl Proxy {
         })
     }
 
-    /// Forwards one direction until its end, which it passes on.
-    async fn pump(&self, way: Way, mut from: ReadHalf<impl AsyncRead>, mut to: WriteHalf<impl AsyncWrite>) {
+    /// Copies one direction and passes on its end of file.
+    async fn pump(&self, direction: Direction, mut from: ReadHalf<impl AsyncRead>, mut to: WriteHalf<impl AsyncWrite>) {
         let mut buffer = vec![0; 64 * 1024];
         loop {
             let read = from.read(&mut buffer).await.unwrap_or(0);
-            self.may_pass(way).await;
-            let passed = if way == Way::Up { self.count(read) } else { read };
+            self.wait_until_open(direction).await;
+            let passed = if direction == Direction::ToServer { self.take_budget(read) } else { read };
             if to.write_all(&buffer[..passed]).await.is_err() {
                 return;
             }
@@ -155,30 +149,25 @@ impl Proxy {
         }
     }
 
-    async fn cut(&self) {
-        self.until(|mode| *mode == Mode::Reset).await;
-    }
-
-    /// Waits for as long as the mode holds this direction back.
-    async fn may_pass(&self, way: Way) {
-        let is_open = |mode: &Mode| *mode != Mode::Stall && !(*mode == Mode::StallDown && way == Way::Down);
-        if let Mode::Delay(by) = self.until(is_open).await {
+    /// Waits while the mode stalls or delays this direction.
+    async fn wait_until_open(&self, direction: Direction) {
+        let is_open =
+            |mode: &Mode| *mode != Mode::Stall && !(*mode == Mode::StallDown && direction == Direction::ToClient);
+        if let Mode::Delay(by) = self.wait_for_mode(is_open).await {
             tokio::time::sleep(by).await;
         }
     }
 
-    async fn until(&self, is_it: impl FnMut(&Mode) -> bool) -> Mode {
-        // The sender is our own, so the wait can't fail.
-        self.mode.subscribe().wait_for(is_it).await.map_or(Mode::Ok, |mode| *mode)
+    async fn wait_for_mode(&self, condition: impl FnMut(&Mode) -> bool) -> Mode {
+        // `self` owns the sender, so the wait cannot fail.
+        self.mode.subscribe().wait_for(condition).await.map_or(Mode::Ok, |mode| *mode)
     }
 
-    /// How many of `offered` bytes may go up; what goes is taken off the count.
-    fn count(&self, offered: usize) -> usize {
+    /// Returns how many of `offered` bytes may be sent to the server, and deducts them from the `CutAfter` budget.
+    fn take_budget(&self, offered: usize) -> usize {
         let mut passed = offered;
         self.mode.send_if_modified(|mode| {
-            let Mode::CutAfter(left) = mode else {
-                return false;
-            };
+            let Mode::CutAfter(left) = mode else { return false };
             passed = offered.min(*left);
             *left -= passed;
             true
@@ -187,10 +176,10 @@ impl Proxy {
     }
 }
 
-/// Takes a connection off the count when it ends, cancelled or not.
-struct Counted<'a>(&'a AtomicUsize);
+/// Decrements the connection count on drop, so that cancellation is covered too.
+struct ConnectionGuard<'a>(&'a AtomicUsize);
 
-impl Drop for Counted<'_> {
+impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }

@@ -1,4 +1,4 @@
-//! Each promise is seen to be broken when it is.
+//! Tests that a violation of each rule is detected.
 
 use chrono::TimeDelta;
 
@@ -11,7 +11,7 @@ fn at(seconds: i64) -> DateTime<Utc> {
     DateTime::UNIX_EPOCH + TimeDelta::seconds(seconds)
 }
 
-/// A job that came every second, and three runs of it, each of them well.
+/// A job that is scheduled every second. It starts with three successful runs.
 struct Case {
     evidence: Evidence,
     ledger: Vec<String>,
@@ -65,7 +65,7 @@ impl Case {
         self.ledger.push(format!("{mark}\tjob:{JOB}\t{token}\t{JOB}\t{}\t1\t{run}\ta\t1.00\t7\t\n", at(second)));
     }
 
-    /// A host that dies while it has the lock, which another run has so many milliseconds later.
+    /// Adds a host that dies while holding the lock, and a takeover `after` milliseconds later.
     fn takeover(&mut self, after: i64) {
         let died = at(10);
         let holder = |token: i64, claimed_at, state| LockUse {
@@ -90,24 +90,24 @@ impl Case {
         self.evidence.disturbances.push(death);
     }
 
-    fn broken(mut self) -> Vec<Rule> {
+    fn violated_rules(mut self) -> Vec<Rule> {
         self.evidence.entries = self.ledger.concat().parse().expect("a ledger");
-        let mut rules: Vec<_> = self.evidence.judge().violations.into_iter().map(|violation| violation.rule).collect();
+        let mut rules: Vec<_> = self.evidence.check().violations.into_iter().map(|violation| violation.rule).collect();
         rules.dedup();
         rules
     }
 }
 
 #[test]
-fn what_is_well_is_not_complained_of() {
-    assert_eq!(Case::new().broken(), []);
+fn valid_history_has_no_violations() {
+    assert_eq!(Case::new().violated_rules(), []);
     let mut case = Case::new();
     case.takeover(4_000);
-    assert_eq!(case.broken(), []);
+    assert_eq!(case.violated_rules(), []);
 }
 
 #[test]
-fn an_at_least_once_run_that_a_shutdown_stopped_needs_another_attempt() {
+fn at_least_once_run_stopped_by_a_shutdown_must_be_rerun() {
     let drained = |attempts: u32| {
         let mut case = Case::new();
         case.evidence.due.insert(AT_LEAST_ONCE, (1, vec![at(0)]));
@@ -117,44 +117,44 @@ fn an_at_least_once_run_that_a_shutdown_stopped_needs_another_attempt() {
             (run.job, run.attempt) = (AT_LEAST_ONCE.to_owned(), attempt);
             run.reason = (attempt == 1).then(|| "drained".to_owned());
         }
-        case.broken()
+        case.violated_rules()
     };
     assert_eq!((drained(1), drained(2)), (vec![Rule::NothingLost], vec![]));
 }
 
 #[test]
-fn what_runs_on_beside_the_next_is_found() {
+fn detects_overlapping_runs() {
     let mut case = Case::new();
     let first = case.evidence.runs[0].run;
     case.mark("beat", 0, first);
-    assert_eq!(case.broken(), [Rule::NoOverlap]);
+    assert_eq!(case.violated_rules(), [Rule::NoOverlap]);
 }
 
 #[test]
-fn a_token_that_does_not_rise_is_found() {
+fn detects_a_decreasing_token() {
     let mut case = Case::new();
     case.ledger.swap(0, 2);
     case.ledger.swap(1, 3);
-    assert_eq!(case.broken(), [Rule::TokensRise]);
+    assert_eq!(case.violated_rules(), [Rule::TokensRise]);
 }
 
 #[test]
-fn a_second_start_of_the_same_attempt_is_found() {
+fn detects_a_duplicate_start() {
     let mut case = Case::new();
     let last = case.evidence.runs[2].run;
     case.mark("start", 2, last);
-    assert_eq!(case.broken(), [Rule::StartedOnce]);
+    assert_eq!(case.violated_rules(), [Rule::StartedOnce]);
 }
 
 #[test]
-fn a_trigger_without_a_row_is_found_unless_it_is_said_to_be_missed() {
+fn detects_a_trigger_without_a_run_or_missed_range() {
     let without_second = || {
         let mut case = Case::new();
         case.evidence.runs.remove(1);
         case.ledger.drain(2..4);
         case
     };
-    assert_eq!(without_second().broken(), [Rule::NothingLost]);
+    assert_eq!(without_second().violated_rules(), [Rule::NothingLost]);
     let mut case = without_second();
     case.evidence.missed.push(MissedRow {
         job: JOB.to_owned(),
@@ -166,45 +166,45 @@ fn a_trigger_without_a_row_is_found_unless_it_is_said_to_be_missed() {
         reason: "too_old".to_owned(),
         recorded_at: at(2),
     });
-    assert_eq!(case.broken(), []);
+    assert_eq!(case.violated_rules(), []);
 }
 
 #[test]
-fn a_row_that_is_not_true_is_found() {
+fn detects_history_that_contradicts_the_ledger() {
     let mut case = Case::new();
     case.ledger.remove(5);
-    assert_eq!(case.broken(), [Rule::RowsAreTrue], "it did not come to its end");
+    assert_eq!(case.violated_rules(), [Rule::RowsAreTrue], "the job did not complete");
     for state in [RunState::Failed, RunState::Skipped] {
         let mut case = Case::new();
         case.evidence.runs[1].state = state;
-        assert_eq!(case.broken(), [Rule::RowsAreTrue], "{state}");
+        assert_eq!(case.violated_rules(), [Rule::RowsAreTrue], "{state}");
     }
     let mut case = Case::new();
     case.mark("start", 3, RunId::generate());
-    assert_eq!(case.broken(), [Rule::RowsAreTrue], "nobody knows of it");
+    assert_eq!(case.violated_rules(), [Rule::RowsAreTrue], "the run is missing from the history");
 }
 
 #[test]
-fn a_lock_that_is_taken_too_early_or_too_late_is_found_unless_something_else_was_broken_then() {
+fn detects_early_and_late_takeovers_unless_another_fault_overlaps() {
     for (after, rule) in [(2_000, Rule::NotTooEarly), (7_000, Rule::NotTooLate)] {
         let mut case = Case::new();
         case.takeover(after);
-        assert_eq!(case.broken(), [rule]);
+        assert_eq!(case.violated_rules(), [rule]);
         let mut case = Case::new();
         case.takeover(after);
         case.evidence.disturbances.push(Disturbance { host: None, is_death: false, from: at(11), to: at(13) });
-        assert_eq!(case.broken(), []);
+        assert_eq!(case.violated_rules(), []);
     }
 }
 
 #[test]
-fn what_is_open_or_locked_in_the_end_is_found() {
+fn detects_open_runs_and_held_locks_at_the_end() {
     let mut case = Case::new();
     case.evidence.runs[2].state = RunState::Running;
-    assert_eq!(case.broken(), [Rule::AllIsClosed]);
+    assert_eq!(case.violated_rules(), [Rule::AllIsClosed]);
     let mut case = Case::new();
     case.evidence.held.push("job:short".to_owned());
-    assert_eq!(case.broken(), [Rule::AllIsClosed]);
+    assert_eq!(case.violated_rules(), [Rule::AllIsClosed]);
 }
 
 #[test]
@@ -216,6 +216,6 @@ fn the_ttl_counts_from_the_last_renewal_before_a_death() {
         let mut case = Case::new();
         case.takeover(after);
         case.evidence.renewals.insert(FencingToken::new(7), at(renewed));
-        assert_eq!(case.broken(), expected, "renewed at {renewed} s, taken {after} ms after the death");
+        assert_eq!(case.violated_rules(), expected, "renewed at {renewed} s, taken {after} ms after the death");
     }
 }
