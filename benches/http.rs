@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::lock::{Owner, Resource, Ttl};
-use cronlatch::store::{self, Acquire, Acquired, Holding, Location, OpenOptions, Released, SharedStore};
+use cronlatch::store::{self, Acquire, Acquired, CommandHolder, Location, OpenOptions, Released, SharedStore};
 use serde_json::Value;
 
 use compare::{Bound, PAIRS, Side, figure, pairs, percentile, report};
@@ -214,7 +214,7 @@ async fn alone(store: &SharedStore) -> f64 {
                 ttl: Ttl::new(Duration::from_secs(60)).unwrap(),
                 expected_now: None,
             };
-            let holding = Holding { host, user: "bench".to_owned(), command: "bench".to_owned(), pid: None };
+            let holding = CommandHolder { host, user: "bench".to_owned(), command: "bench".to_owned(), pid: None };
             while began.elapsed() < WHILE {
                 assert!(matches!(store.hold(&acquire, &holding).await.unwrap(), Acquired::Granted(_)));
                 let released = store.let_go(&acquire.resource, &acquire.owner, None).await.unwrap();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 use criterion::{Criterion, criterion_group, criterion_main};
-use cronlatch::job::schedule::{Blackout, Reading, Schedule};
+use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
 
 /// What most jobs have, then what costs more.
 const EXPRESSIONS: [(&str, &str); 11] = [
@@ -35,7 +35,7 @@ fn berlin(expression: &str) -> Schedule {
 
 fn weekend() -> Blackout {
     let lasts = Duration::from_secs(58 * 60 * 60);
-    Blackout::recurring("0 22 * * FRI", lasts, &Reading::in_zone(Tz::Europe__Berlin)).expect("a good blackout")
+    Blackout::recurring("0 22 * * FRI", lasts, &ParseOptions::in_zone(Tz::Europe__Berlin)).expect("a good blackout")
 }
 
 fn read(bench: &mut Criterion) {
@@ -62,23 +62,23 @@ fn next(bench: &mut Criterion) {
     }
     let every = Schedule::every(Duration::from_secs(90), Duration::ZERO, Tz::UTC).expect("a good period");
     case("every 90 seconds", &every);
-    case("blackout", &berlin("*/5 * * * *").without(vec![weekend()]).expect("workdays are left"));
+    case("blackout", &berlin("*/5 * * * *").with_blackouts(vec![weekend()]).expect("workdays are left"));
 }
 
 fn passed(bench: &mut Criterion) {
     let mut group = bench.benchmark_group("a year passed");
     let (after, through) = (now() - TimeDelta::days(365), now());
     let mut case = |name: &str, schedule: &Schedule| {
-        group.bench_function(name, |bench| bench.iter(|| black_box(schedule).passed(after, through)));
+        group.bench_function(name, |bench| bench.iter(|| black_box(schedule).count_between(after, through)));
     };
     case("every second", &berlin("* * * * * *"));
     case("every minute", &berlin("* * * * *"));
     case("daily", &berlin("15 2 * * *"));
     let several = Schedule::parse_all(["*/5 * * * *", "0 3 L * *", "30 9 * * MON-FRI"], Tz::Europe__Berlin);
     case("three expressions", &several.expect("good expressions"));
-    case("every minute but weekends", &berlin("* * * * *").without(vec![weekend()]).expect("workdays are left"));
-    let often = Blackout::recurring("* * * * *", Duration::from_secs(10), &Reading::in_zone(Tz::UTC));
-    let often = berlin("* * * * * *").without(vec![often.expect("a good blackout")]);
+    case("every minute but weekends", &berlin("* * * * *").with_blackouts(vec![weekend()]).expect("workdays are left"));
+    let often = Blackout::recurring("* * * * *", Duration::from_secs(10), &ParseOptions::in_zone(Tz::UTC));
+    let often = berlin("* * * * * *").with_blackouts(vec![often.expect("a good blackout")]);
     case("windows beyond number", &often.expect("fifty seconds of each minute are left"));
 }
 

@@ -11,8 +11,8 @@ use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
 use cronlatch::lock::{FencingToken, Owner, Resource, Ttl};
 use cronlatch::store::{
-    Claim, Claimant, Claimed, Ending, HostBeat, JobSeen, Location, OpenOptions, Recorded, Renewal, Renewed, RunKey,
-    SharedStore, StoreError, WhenHeld, open,
+    Claim, Claimant, Claimed, HostHeartbeat, JobRegistration, Location, OpenOptions, Recorded, Renewal, Renewed,
+    RunKey, RunResult, SharedStore, StoreError, WhenHeld, open,
 };
 use cronlatch::trigger::{RunId, RunState, Target, Trigger, TriggerKind};
 use tokio::task::JoinSet;
@@ -73,7 +73,7 @@ async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> us
     let host = HostName::new(format!("host-{number}")).unwrap();
     let instance = InstanceId::generate();
     store
-        .beat(&HostBeat {
+        .beat(&HostHeartbeat {
             instance,
             name: host.clone(),
             version: "test".to_owned(),
@@ -116,7 +116,7 @@ async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> us
         };
         let renewed = store.renew(&[renewal], TIMEOUT).await.unwrap();
         assert!(matches!(renewed[..], [Renewed::Renewed { .. }]), "{renewed:?}");
-        let ending = Ending {
+        let ending = RunResult {
             state: RunState::Succeeded,
             exit_code: Some(0),
             signal: None,
@@ -152,7 +152,7 @@ async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
     }
     let won: usize = hosts.join_all().await.into_iter().sum();
     assert_eq!(won, epoch.len());
-    let seen = [JobSeen {
+    let seen = [JobRegistration {
         job: JobName::new("job-1").unwrap(),
         digest: "digest".to_owned(),
         target: Target::fleet(),

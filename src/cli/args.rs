@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use super::Failure;
-use crate::job::instant::{Side, Typed};
+use crate::job::instant::{TimeDirection, TimeInput};
 
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "expected a duration such as `60s` or `2m 30s`".to_owned())
@@ -21,10 +21,10 @@ pub(super) fn parse_parameter(text: &str) -> Result<(String, String), String> {
 /// Converts the value of a time option, such as `--since 2h`, to an absolute time. `zone` applies if it has no offset.
 pub(super) fn resolve_time(
     flag: &str,
-    value: Option<&Typed>,
+    value: Option<&TimeInput>,
     zone: Tz,
     now: DateTime<Utc>,
-    side: Side,
+    side: TimeDirection,
 ) -> Result<Option<DateTime<Utc>>, Failure> {
     let time = value.map(|value| value.at(zone, now, side)).transpose();
     time.map_err(|error| Failure::usage(format!("invalid `{flag}` value {error}")))

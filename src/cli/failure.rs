@@ -8,7 +8,7 @@ use super::{print, print_notice};
 use crate::config::Loaded;
 use crate::daemon::DaemonError;
 use crate::http::BindError;
-use crate::operator::{Because, Refusal};
+use crate::operator::{Refusal, RefusalKind};
 use crate::store::{SchemaError, StoreError};
 use crate::telemetry;
 
@@ -126,9 +126,9 @@ impl From<BindError> for Failure {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         match refusal.because {
-            Because::Senseless => Self::usage(refusal.text),
-            Because::Unavailable => Self::unavailable(refusal.text),
-            Because::Needless => Self::nothing_to_do(refusal.text),
+            RefusalKind::Senseless => Self::usage(refusal.text),
+            RefusalKind::Unavailable => Self::unavailable(refusal.text),
+            RefusalKind::Needless => Self::nothing_to_do(refusal.text),
         }
     }
 }
@@ -141,7 +141,7 @@ pub(super) fn report_clap_error(error: &clap::Error) -> ExitCode {
         return ExitCode::from(USAGE);
     }
     let text = error.render();
-    let colours = telemetry::colours(std::io::stdout().is_terminal());
+    let colours = telemetry::colours_enabled(std::io::stdout().is_terminal());
     let text = if colours { text.ansi().to_string() } else { text.to_string() };
     match print(&text) {
         Ok(()) => ExitCode::SUCCESS,

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use super::database::require_settings;
 use super::failure::invalid_config;
-use super::{Database, Failure, when};
+use super::{Database, Failure, timestamp};
 use crate::config::{Loaded, Settings};
 use crate::job::{Job, JobName};
 use crate::lock::Resource;
-use crate::operator::history::{Found, MOST_NAMED, wanted};
+use crate::operator::history::{Found, MAX_MATCHES, find_by_job_or_id};
 use crate::operator::{did_you_mean, restored};
 use crate::store::RunRow;
 
@@ -46,7 +46,7 @@ pub(super) fn require_lock(db: &Database, resource: &Resource, path: &Path) -> R
 
 /// Finds a run by its ID, by part of its ID, or by its job's name.
 pub(super) fn find_run(db: &Database, input: &str) -> Result<RunRow, Failure> {
-    let found = db.query_checked(async |store| wanted(store, input).await)?;
+    let found = db.query_checked(async |store| find_by_job_or_id(store, input).await)?;
     single_run(found, input, || no_run_or_job(db, input))
 }
 
@@ -60,10 +60,10 @@ pub(super) fn single_run(found: Found, input: &str, not_found: impl FnOnce() -> 
 }
 
 fn ambiguous_run_message(input: &str, runs: &[RunRow]) -> String {
-    let limit = usize::try_from(MOST_NAMED).unwrap_or(usize::MAX);
+    let limit = usize::try_from(MAX_MATCHES).unwrap_or(usize::MAX);
     let line = |row: &RunRow| {
         let host = row.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-        format!("\n  {}  {} at {}, {}{host}", row.run, row.job, when::people(row.scheduled_at), row.state)
+        format!("\n  {}  {} at {}, {}{host}", row.run, row.job, timestamp::utc(row.scheduled_at), row.state)
     };
     let lines: String = runs.iter().take(limit).map(line).collect();
     format!("{input:?} matches several runs; specify one by its ID or its last digits:{lines}")

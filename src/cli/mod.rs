@@ -30,11 +30,11 @@ use self::commands::Arguments;
 use self::database::Database;
 use self::failure::internal_error;
 use self::output::{print, print_json, print_notice};
-use crate::operator::when;
+use crate::operator::timestamp;
 
 /// Parses the process's arguments, runs the selected command and returns its exit code.
 pub fn main() -> ExitCode {
-    if let Some(code) = crate::shim::enter() {
+    if let Some(code) = crate::shim::run_fork_server_if_requested() {
         return code;
     }
     match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{Failure, when};
-use crate::operator::told::printable;
+use super::{Failure, timestamp};
+use crate::operator::run_details::printable;
 use crate::store::RunRow;
 
 /// Writes to standard output. A closed pipe, as after `| head`, is not an error.
@@ -44,7 +44,7 @@ pub(super) fn millis(duration: Duration) -> u64 {
 
 /// Formats a time like `2026-12-02 08:00:00Z (5m ago)`.
 pub(super) fn time_with_age(at: DateTime<Utc>, now: DateTime<Utc>) -> String {
-    format!("{} ({})", when::people(at), when::relative(at, now))
+    format!("{} ({})", timestamp::utc(at), timestamp::relative(at, now))
 }
 
 /// Returns the stored end of a run's output, made safe for a terminal and ending in a newline. `None` if it is empty.

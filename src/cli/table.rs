@@ -8,17 +8,17 @@ use rustix::termios::tcgetwinsize;
 
 /// How a column behaves when the table is wider than the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fit {
+pub(super) enum Overflow {
     /// Never wrapped. For times and numbers.
-    Whole,
+    Keep,
     /// Wrapped over several lines.
-    Wraps,
+    Wrap,
     /// Omitted.
-    IfRoom,
+    Omit,
 }
 
 /// A column's heading and its behavior on a narrow terminal.
-pub(super) type Column<'a> = (&'a str, Fit);
+pub(super) type Column<'a> = (&'a str, Overflow);
 
 /// Returns the terminal's width in columns, or `None` if standard output is not a terminal.
 pub(super) fn width() -> Option<usize> {
@@ -43,7 +43,7 @@ pub(super) fn table(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<
     let Some(width) = width.filter(|width| lines.iter().any(|line| line.chars().count() > *width)) else {
         return join_lines(&lines);
     };
-    let kept: Vec<bool> = columns.iter().map(|(_, fit)| *fit != Fit::IfRoom).collect();
+    let kept: Vec<bool> = columns.iter().map(|(_, overflow)| *overflow != Overflow::Omit).collect();
     let keep =
         |row: &[String]| row.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(cell, _)| cell.clone()).collect();
     let rows: Vec<Vec<String>> = rows.iter().map(|row| keep(row)).collect();
@@ -66,10 +66,10 @@ fn lay_out(columns: &[Column<'_>], rows: &[Vec<String>], width: Option<usize>) -
     for row in rows {
         table.add_row(row.iter().map(|cell| format_cell(cell)));
     }
-    for (index, (_, fit)) in columns.iter().enumerate() {
+    for (index, (_, overflow)) in columns.iter().enumerate() {
         if let Some(column) = table.column_mut(index) {
             column.set_padding((0, 2));
-            if *fit == Fit::Whole && width.is_some() {
+            if *overflow == Overflow::Keep && width.is_some() {
                 column.set_constraint(ColumnConstraint::ContentWidth);
             }
         }
@@ -89,11 +89,11 @@ mod tests {
     use super::*;
 
     const COLUMNS: [Column<'static>; 5] = [
-        ("JOB", Fit::Wraps),
-        ("SCHEDULED", Fit::Whole),
-        ("STATE", Fit::Whole),
-        ("WHY", Fit::Wraps),
-        ("ID", Fit::IfRoom),
+        ("JOB", Overflow::Wrap),
+        ("SCHEDULED", Overflow::Keep),
+        ("STATE", Overflow::Keep),
+        ("WHY", Overflow::Wrap),
+        ("ID", Overflow::Omit),
     ];
     const AT: &str = "2026-12-02 10:18:00Z";
     const ID: &str = "019341f2-0000-7000-8000-000000000000";

@@ -11,8 +11,8 @@ use std::time::Duration;
 use siphasher::sip::SipHasher13;
 
 use crate::job::{
-    Accepts, CatchUp, Command, Job, Limits, Notices, OnCrash, OnLeaseLost, OutputKeep, OutputTo, Overlap, Parameter,
-    PingUrl, ProcessSetup, Retries, RunOn, Stdin, SuccessCodes, Umask,
+    Accepts, CatchUp, Command, Job, JobNotifications, Limits, OnCrash, OnLeaseLost, OutputRetention, OutputTo, Overlap,
+    Parameter, PingUrl, ProcessSetup, Retries, RunOn, Stdin, SuccessCodes, Umask,
 };
 
 /// A hash of one or more job definitions, equal on all hosts with the same definitions.
@@ -32,7 +32,7 @@ impl Digest {
         let mut builder = DigestBuilder::for_job();
         builder.add("name", &job.name);
         builder.add("enabled", job.enabled);
-        job.schedule.canon().iter().for_each(|(name, value)| builder.add(name, value));
+        job.schedule.canonical_form().iter().for_each(|(name, value)| builder.add(name, value));
         job.command.argv().iter().for_each(|argument| builder.add("argument", argument));
         builder.add("lock", &job.resource);
         builder.add("ttl_ms", job.timing.ttl().as_millis());
@@ -112,7 +112,7 @@ impl DigestBuilder {
         if job.placement.run_on == RunOn::Every {
             self.add("run_on", "every");
         }
-        if job.runs_alone() {
+        if job.may_run_offline() {
             self.add("when_unreachable", "run");
         }
         let hosts: BTreeSet<_> = job.placement.hosts.iter().collect();
@@ -171,7 +171,7 @@ impl DigestBuilder {
             OutputTo::Log => {}
             OutputTo::Discard => self.add("output", "discard"),
             OutputTo::File(file) => {
-                let OutputKeep { size, files, age } = file.keep;
+                let OutputRetention { size, files, age } = file.keep;
                 self.add("output_file", &file.pattern);
                 self.add("output_keep_size", size);
                 self.add("output_keep_files", files);
@@ -180,7 +180,7 @@ impl DigestBuilder {
         }
     }
 
-    fn add_notices(&mut self, notices: &Notices) {
+    fn add_notices(&mut self, notices: &JobNotifications) {
         for (name, command) in [("on_failure", &notices.on_failure), ("on_recovery", &notices.on_recovery)] {
             let argv = command.as_ref().map(Command::argv).unwrap_or_default();
             argv.iter().for_each(|argument| self.add(name, argument));

@@ -60,7 +60,7 @@ impl Validator<'_> {
         let (catch_up, resource) = (self.catch_up(), self.resource());
         self.validate_key_groups();
         let upstream = self.keys.schedule.upstream();
-        let runs_automatically = |schedule: &Schedule| !schedule.is_by_hand() || !upstream.is_empty();
+        let runs_automatically = |schedule: &Schedule| !schedule.is_manual() || !upstream.is_empty();
         if schedule.as_ref().is_some_and(runs_automatically) {
             self.problems.extend(missing_default(&self.keys.parameters));
         }
@@ -190,6 +190,6 @@ impl Validator<'_> {
 
 /// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.
 fn splay_delay(job: &JobTable, keys: &RawJob, schedule: &Schedule) -> Duration {
-    let splay = keys.schedule.splay.value().filter(|_| !schedule.is_by_hand());
+    let splay = keys.schedule.splay.value().filter(|_| !schedule.is_manual());
     splay.map_or(Duration::ZERO, |splay| start_delay(&job.name, splay))
 }

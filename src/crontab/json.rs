@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::compare::{Difference, Starts};
 use super::note::Note;
 use super::{Conversion, ImportedEntry};
-use crate::operator::when;
+use crate::operator::timestamp;
 
 impl Conversion {
     /// Returns one object for each entry and one for each note that belongs to no entry, in line order.
@@ -49,11 +49,11 @@ fn note_json(note: &Note) -> Value {
 }
 
 fn starts_json(starts: &Starts) -> Value {
-    json!({ "count": starts.count, "first": starts.first.iter().map(|at| when::json(*at)).collect::<Vec<_>>() })
+    json!({ "count": starts.count, "first": starts.first.iter().map(|at| timestamp::json(*at)).collect::<Vec<_>>() })
 }
 
 fn difference_json(difference: &Difference) -> Value {
     let Difference { cause, more_in, count, first } = difference;
-    let first: Vec<_> = first.iter().map(|(at, times)| json!({ "at": when::json(*at), "times": times })).collect();
+    let first: Vec<_> = first.iter().map(|(at, times)| json!({ "at": timestamp::json(*at), "times": times })).collect();
     json!({ "cause": cause, "more_in": more_in.as_str(), "count": count, "first": first })
 }

@@ -250,11 +250,11 @@ pub fn database_recovered(outage: Duration) {
 pub fn database_behind(last: FencingToken, highest: FencingToken) {
     event!(error, "database.behind", {
         token = last.get(), highest_token = highest.get(),
-    }, "No jobs can start because {}. Run `cronlatch migrate --after-restore` to resume.", why_behind(last, highest));
+    }, "No jobs can start because {}. Run `cronlatch migrate --after-restore` to resume.", explain_missing_grants(last, highest));
 }
 
 /// Explains, as a clause, why a database whose latest token is `last` lacks grants up to `highest`.
-pub(crate) fn why_behind(last: FencingToken, highest: FencingToken) -> String {
+pub(crate) fn explain_missing_grants(last: FencingToken, highest: FencingToken) -> String {
     if last.get() == 0 {
         format!(
             "the database was deleted or replaced with an empty one: it has never granted a lock, but a daemon has \

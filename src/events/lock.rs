@@ -80,7 +80,7 @@ pub fn lock_contended(label: RunLabel<'_>, by: Contention<'_>) {
     let state = match by.holder.forced_by() {
         Some(user) => format!("was force-released by {user} and will be free in at most {remaining}"),
         None => {
-            let (host, run) = (by.holder.in_words(), by.holder_run.map(|run| format!("run {} on ", run.short())));
+            let (host, run) = (by.holder.describe(), by.holder_run.map(|run| format!("run {} on ", run.short())));
             let run = run.unwrap_or_default();
             format!("has been held by {run}{host} for {held} and expires in {remaining} unless renewed")
         }
@@ -198,5 +198,5 @@ pub fn hold_contended(lock: &Resource, owner: &PublicOwner, holder: &PublicOwner
     event!(debug, "hold.contended", {
         lock = lock.as_str(), owner = owner.as_str(), holder = holder.as_str(), holder_host = holder.host(),
         held_ms = ms(held), remaining_ms = ms(remaining),
-    }, "HTTP client {owner} is blocked: lock {lock} has been held by {} for {}.", holder.in_words(), human(held));
+    }, "HTTP client {owner} is blocked: lock {lock} has been held by {} for {}.", holder.describe(), human(held));
 }

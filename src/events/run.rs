@@ -10,7 +10,7 @@ use super::{at, event, human, ms};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::metrics::{self, Outcome};
-use crate::trigger::{EndingSignal, MissedReason, RunId, SkipReason, Trigger};
+use crate::trigger::{MissedReason, RunId, SkipReason, TerminationSignal, Trigger};
 
 /// Identifies the run that an event is about.
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +56,7 @@ impl RunEnded<'_> {
         match (self.exit_code, self.signal, self.reason) {
             (_, _, Some(reason)) => because(reason),
             (Some(code), ..) => format!("exit code {code}."),
-            (None, Some(signal), None) => format!("terminated by {}.", EndingSignal(signal)),
+            (None, Some(signal), None) => format!("terminated by {}.", TerminationSignal(signal)),
             (None, None, None) => "it never started.".to_owned(),
         }
     }

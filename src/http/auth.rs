@@ -17,7 +17,7 @@ use rustix::process::{Uid, geteuid};
 use subtle::ConstantTimeEq;
 
 use super::problem::Problem;
-use crate::config::{HttpScope, HttpSettings, HttpTokens, Listen, UnfitTokenFile};
+use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen};
 use crate::events;
 
 const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -178,7 +178,7 @@ fn modified_time(path: &Path) -> Option<SystemTime> {
     std::fs::metadata(path).and_then(|file| file.modified()).ok()
 }
 
-fn token_file_error(path: &Path, error: &UnfitTokenFile) -> String {
+fn token_file_error(path: &Path, error: &InvalidTokenFile) -> String {
     format!("http.token_file = {:?}: {error} {}", path.display().to_string(), error.remedy(path))
 }
 

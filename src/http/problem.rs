@@ -79,7 +79,7 @@ impl Problem {
 
 impl From<StoreError> for Problem {
     fn from(error: StoreError) -> Self {
-        if error.is_unknown() {
+        if error.may_have_committed() {
             return Self::unavailable(format!("The request was interrupted. {OUTCOME_UNKNOWN} Cause: {error}"));
         }
         Self::unavailable(format!("The request failed: {error}"))

@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 
 use super::timeout::{LastCall, renewal_timeout};
 use super::{Deadline, LeaseState};
-use crate::clock::{Backoff, BootInstant, Pulse};
+use crate::clock::{Backoff, BootInstant, LoopWatchdog};
 use crate::events::{self, LeaseLabel, Margin};
 use crate::job::OnLeaseLost;
 use crate::lock::{FencingToken, LeaseTiming, Owner, PublicOwner, Resource};
@@ -38,7 +38,7 @@ pub struct LeaseRenewer {
 #[derive(Clone, Debug)]
 pub struct RenewerHandle {
     commands: mpsc::Sender<Command>,
-    watchdog: Pulse,
+    watchdog: LoopWatchdog,
 }
 
 /// The lock that a lease covers, and how to renew it.
@@ -108,7 +108,7 @@ impl LeaseRenewer {
     #[expect(clippy::disallowed_methods, reason = "its handle is kept and aborts it on drop")]
     pub fn start(store: SharedStore) -> Self {
         let (commands, inbox) = mpsc::channel(COMMAND_CAPACITY);
-        let watchdog = Pulse::new();
+        let watchdog = LoopWatchdog::new();
         let last_call = LastCall::Took(Duration::ZERO);
         let task = tokio::spawn(
             RenewalTask { store, inbox, leases: BTreeMap::new(), last_call, watchdog: watchdog.clone() }.run(),
@@ -138,7 +138,7 @@ impl Drop for LeaseRenewer {
 
 impl RenewerHandle {
     /// Returns the watchdog that shows whether the task's loop is still running.
-    pub fn watchdog(&self) -> &Pulse {
+    pub fn watchdog(&self) -> &LoopWatchdog {
         &self.watchdog
     }
 
@@ -211,7 +211,7 @@ struct RenewalTask {
     inbox: mpsc::Receiver<Command>,
     leases: BTreeMap<FencingToken, TrackedLease>,
     last_call: LastCall,
-    watchdog: Pulse,
+    watchdog: LoopWatchdog,
 }
 
 impl RenewalTask {
@@ -219,7 +219,7 @@ impl RenewalTask {
         loop {
             let next = self.leases.values().map(|lease| lease.renew_at).min();
             let due = next.unwrap_or_else(|| BootInstant::now() + IDLE);
-            self.watchdog.promise(WATCHDOG_INTERVAL);
+            self.watchdog.expect_within(WATCHDOG_INTERVAL);
             tokio::select! {
                 biased;
                 command = self.inbox.recv() => match command {
@@ -292,7 +292,7 @@ impl RenewalTask {
         let mut call = pin!(store.renew(batch, timeout));
         let mut abandon_at = BootInstant::NEVER;
         loop {
-            self.watchdog.promise(WATCHDOG_INTERVAL);
+            self.watchdog.expect_within(WATCHDOG_INTERVAL);
             tokio::select! {
                 biased;
                 results = &mut call => return results,
@@ -371,7 +371,7 @@ impl TrackedLease {
     /// committed.
     fn on_failure(&mut self, reason: &str) {
         self.renew_at = BootInstant::now() + self.backoff.next_jittered();
-        let log = if self.is_failing { events::lock_still_late } else { events::lock_renew_late };
+        let log = if self.is_failing { events::lock_renew_failed_again } else { events::lock_renew_late };
         log(self.label(), self.margin(), reason);
         self.is_failing = true;
     }

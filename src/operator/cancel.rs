@@ -2,27 +2,27 @@
 
 use super::{Refusal, timestamp};
 use crate::job::{Job, JobName};
-use crate::store::{Cancel, CancelAsked, CancelledStart, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{Cancel, CancelOutcome, CancelledStart, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, Target};
 
 /// Describes the outcome of a request to cancel a run.
 ///
 /// # Errors
 /// Returns a [`Refusal`] if there was nothing to cancel.
-pub fn describe_outcome(run: &RunRow, outcome: CancelAsked) -> Result<String, Refusal> {
+pub fn describe_outcome(run: &RunRow, outcome: CancelOutcome) -> Result<String, Refusal> {
     let name = format!("{} ({} at {})", run.run, run.job, timestamp::utc(run.scheduled_at));
     match outcome {
-        CancelAsked::Cancelled => Ok(format!("Cancelled waiting run {name}.")),
-        CancelAsked::Asked => {
+        CancelOutcome::Cancelled => Ok(format!("Cancelled waiting run {name}.")),
+        CancelOutcome::Asked => {
             let host = run.host.as_deref().unwrap_or("its host");
             Ok(format!(
                 "Requested cancellation of run {name}. The daemon on {host} will see the request within two seconds."
             ))
         }
-        CancelAsked::Over(state) => {
+        CancelOutcome::Over(state) => {
             Err(Refusal::not_applicable(format!("cannot cancel run {name}: it has already ended ({state})")))
         }
-        CancelAsked::Unknown => {
+        CancelOutcome::Unknown => {
             Err(Refusal::not_applicable(format!("cannot cancel run {name}: it is no longer in the history")))
         }
     }

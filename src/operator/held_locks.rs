@@ -8,7 +8,9 @@ use uuid::Uuid;
 use super::run_details::describe_command;
 use super::timestamp;
 use crate::lock::{Owner, Resource};
-use crate::store::{Evicted, Forced, ForcedRelease, Freed, Holding, LockRow, SharedStore, StoreError};
+use crate::store::{
+    CommandHolder, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockRow, SharedStore, StoreError,
+};
 use crate::trigger::RunId;
 
 /// A lock and the job or command that holds it.
@@ -19,7 +21,7 @@ pub struct HeldLock {
     /// The job, if a run holds the lock.
     pub job: Option<String>,
     /// The command, if an ad hoc command holds the lock.
-    pub holding: Option<Holding>,
+    pub holding: Option<CommandHolder>,
 }
 
 impl HeldLock {
@@ -52,7 +54,7 @@ impl HeldLock {
 }
 
 /// Builds a forced release request with a new request ID.
-pub fn release_request(resource: Resource, by: String, reason: String, mode: Freed) -> ForcedRelease {
+pub fn release_request(resource: Resource, by: String, reason: String, mode: ForcedReleaseMode) -> ForcedRelease {
     ForcedRelease { request: Uuid::now_v7(), resource, tombstone: Owner::forced(&by), by, reason, when: mode }
 }
 
@@ -74,7 +76,7 @@ pub async fn force_release(store: &SharedStore, release: &ForcedRelease) -> Resu
 /// Describes a forced release in three lines: the evicted holder, how it is stopped, and when the lock will be free.
 pub fn describe_eviction(release: &ForcedRelease, evicted: &Evicted) -> String {
     let Evicted { owner, run, acquired_at, free_at, now } = evicted;
-    let (name, holder) = (&release.resource, owner.in_words());
+    let (name, holder) = (&release.resource, owner.describe());
     let since = format!("{} ({})", timestamp::utc(*acquired_at), timestamp::relative(*acquired_at, *now));
     let effect = match run {
         Some((run, job)) => format!(
@@ -84,11 +86,13 @@ pub fn describe_eviction(release: &ForcedRelease, evicted: &Evicted) -> String {
     };
     let (at, until) = (timestamp::utc(*free_at), timestamp::relative(*free_at, *now));
     let free = match (release.when, run) {
-        (Freed::Now, _) => "The lock is free now, even though its previous holder may still be running.\n".to_owned(),
-        (Freed::AfterItsHolder, Some(_)) => {
+        (ForcedReleaseMode::Now, _) => {
+            "The lock is free now, even though its previous holder may still be running.\n".to_owned()
+        }
+        (ForcedReleaseMode::AfterItsHolder, Some(_)) => {
             format!("The lock will be free when the run has ended, at {at} ({until}) at the latest.\n")
         }
-        (Freed::AfterItsHolder, None) => format!("The lock will be free at {at} ({until}).\n"),
+        (ForcedReleaseMode::AfterItsHolder, None) => format!("The lock will be free at {at} ({until}).\n"),
     };
     format!("Force-released lock {name}, held by {holder} since {since}.\n{effect}{free}")
 }

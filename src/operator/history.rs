@@ -5,7 +5,7 @@ use uuid::Uuid;
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::{RangeKind, RunId, RunIdEnd, RunState};
+use crate::trigger::{RangeKind, RunId, RunIdSuffix, RunState};
 
 /// The maximum number of open runs listed for each state.
 const MAX_OPEN_RUNS: u32 = 1_000;
@@ -92,7 +92,7 @@ pub async fn find(store: &SharedStore, text: &str) -> Result<Found, StoreError> 
     let mut rows = store.history(&RunFilter { before, ..newest(MAX_MATCHES) }).await?;
     rows.retain(|row| row.run.as_uuid().as_u128() >= first);
     if part.0.len() < ID_DIGITS {
-        let by_suffix = store.history(&RunFilter { id_end: RunIdEnd::new(&part.0), ..newest(MAX_MATCHES) }).await?;
+        let by_suffix = store.history(&RunFilter { id_end: RunIdSuffix::new(&part.0), ..newest(MAX_MATCHES) }).await?;
         let known: Vec<_> = rows.iter().map(|row| row.run).collect();
         rows.extend(by_suffix.into_iter().filter(|row| !known.contains(&row.run)));
     }

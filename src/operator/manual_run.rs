@@ -5,9 +5,9 @@ use uuid::Uuid;
 
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
-use crate::job::{Job, JobName, judge_parameters};
-use crate::store::{HostDrain, JobHost, JobRow, PausedJob, SharedStore, StartWish, StoreError};
-use crate::trigger::Particulars;
+use crate::job::{Job, JobName, validate_parameters};
+use crate::store::{HostDrain, JobHost, JobRow, ManualRequest, PausedJob, SharedStore, StoreError};
+use crate::trigger::ManualDetails;
 
 /// An operator's request to run a job.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub struct RunRequest {
     /// The scheduled time. `None` means now.
     pub at: Option<DateTime<Utc>>,
     /// Parameters and other details of the trigger.
-    pub particulars: Particulars,
+    pub particulars: ManualDetails,
 }
 
 /// A job as defined in the local configuration. Other hosts may have a different definition, but checking this one
@@ -82,7 +82,7 @@ impl RunRequest {
 
     async fn submit_one(&self, store: &SharedStore, host: Option<HostName>) -> Result<SubmittedTrigger, StoreError> {
         let request = Uuid::now_v7();
-        let record = StartWish {
+        let record = ManualRequest {
             request,
             job: self.job.clone(),
             host,
@@ -94,7 +94,7 @@ impl RunRequest {
         };
         let at = match store.request_start(&record).await {
             // Resending is safe, because the request ID makes the call idempotent.
-            Err(error) if error.is_unknown() => store.request_start(&record).await?,
+            Err(error) if error.may_have_committed() => store.request_start(&record).await?,
             result => result?,
         };
         Ok(SubmittedTrigger { request, at })
@@ -175,7 +175,7 @@ impl RunRequest {
         if !job.enabled {
             return Err(Refusal::invalid(format!("it is disabled in {file} (`enabled = false`)")));
         }
-        judge_parameters(&job.parameters, &self.particulars.parameters)
+        validate_parameters(&job.parameters, &self.particulars.parameters)
             .map_err(|error| Refusal::invalid(error.to_string()))?;
         let may_run = |host: &HostRow| job.placement.admits(&host.name, &host.labels);
         if live.iter().any(|host| self.allows_host(&host.name) && may_run(host)) {
@@ -227,7 +227,7 @@ fn remove_drained(
         return Ok(targets);
     }
     let blocking = cluster.drains.iter().filter(|drain| eligible.iter().any(|known| known.host == drain.host));
-    let lines: String = blocking.map(|drain| format!("\n  {} is {}", drain.host, drain.in_words())).collect();
+    let lines: String = blocking.map(|drain| format!("\n  {} is {}", drain.host, drain.describe())).collect();
     Err(Refusal::unavailable(format!(
         "every host that could run it is drained; undrain one with `cronlatch hosts undrain HOST`{lines}"
     )))

@@ -7,8 +7,8 @@ use super::timestamp::elapsed;
 use super::why::{describe_missed_reason, describe_reason};
 use crate::clock::human;
 use crate::job::JobName;
-use crate::store::{HeldBy, Holding, RunRow, SharedStore, StartedBy, StoreError};
-use crate::trigger::{EndingSignal, MissedReason, RunId, RunState, SkipReason};
+use crate::store::{CommandHolder, HeldBy, RunRow, SharedStore, StartedBy, StoreError};
+use crate::trigger::{MissedReason, RunId, RunState, SkipReason, TerminationSignal};
 
 /// Information about a run that is not in its own row.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ pub fn describe_holder(held: &HeldBy) -> String {
 }
 
 /// Describes a command that holds a lock, for example `anna: deploy, pid 4242`.
-pub fn describe_command(holding: &Holding) -> String {
+pub fn describe_command(holding: &CommandHolder) -> String {
     let pid = holding.pid.map(|pid| format!(", pid {pid}")).unwrap_or_default();
     format!("{}: {}{pid}", holding.user, holding.command)
 }
@@ -103,7 +103,7 @@ pub fn state_reason(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
 pub(super) fn abnormal_exit(row: &RunRow) -> Option<String> {
     match (row.exit_code, row.signal) {
         (Some(code), _) if code != 0 => Some(format!("exit code {code}")),
-        (None, Some(signal)) => Some(EndingSignal(signal).to_string()),
+        (None, Some(signal)) => Some(TerminationSignal(signal).to_string()),
         _ => None,
     }
 }

@@ -6,7 +6,9 @@ use super::history::open_runs;
 use crate::clock::human;
 use crate::fleet::HostRow;
 use crate::job::JobName;
-use crate::store::{Counter, Disagreement, HostDrain, OpenStart, PausedJob, RunRow, SharedStore, Silence, StoreError};
+use crate::store::{
+    Disagreement, HostDrain, OpenStart, PausedJob, RunRow, SharedStore, Silence, StoreError, TokenCounter,
+};
 
 /// The current state of the cluster. Reading it takes a few queries, however many jobs and past runs there are.
 #[derive(Clone, Debug)]
@@ -24,7 +26,7 @@ pub struct ClusterStatus {
     /// Jobs whose definitions differ between hosts.
     pub disagreements: Vec<Disagreement>,
     /// The state of the fencing token counter.
-    pub counter: Counter,
+    pub counter: TokenCounter,
     /// Jobs with `alert_if_no_success`, overdue or not.
     pub silences: Vec<Silence>,
 }

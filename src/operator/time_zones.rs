@@ -40,7 +40,7 @@ pub(crate) struct TzdataReport {
 /// Loads the cluster's rules into this process, for commands that compute past or future triggers.
 pub(crate) async fn load_shared_rules(store: &SharedStore) -> Result<(), StoreError> {
     if let Some(store) = store.time_zones() {
-        tzdata::share(zone_histories(store).await?);
+        tzdata::set_cluster_histories(zone_histories(store).await?);
     }
     Ok(())
 }
@@ -55,7 +55,7 @@ impl TzdataReport {
     pub(crate) async fn read(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
         load_shared_rules(store).await?;
         let hosts = host_versions(store).await?.hosts;
-        let mut zones = tzdata::all_shared();
+        let mut zones = tzdata::cluster_histories();
         zones.retain(|history| jobs.iter().any(|job| job.schedule.rules_zone() == Some(history.zone())));
         Ok(Self { mismatches: mismatches(jobs.iter().map(|job| &**job), &hosts, Utc::now()), hosts, zones })
     }
@@ -96,7 +96,8 @@ pub(crate) fn mismatches<'a>(
         let outdated = Zone { name: zone, offsets: released::rules(zone).offsets };
         let differs = || job.schedule.differs_between([&outdated, &Zone::current(zone)], now, now + LOOKAHEAD);
         if *differs_by_schedule.entry(job.schedule.to_stored()).or_insert_with(differs) {
-            let may_run_twice = tzdata::shared(zone).is_some_and(|it| it.latest().rules.version != released::version());
+            let may_run_twice =
+                tzdata::cluster_history(zone).is_some_and(|it| it.latest().rules.version != released::version());
             let new = || Mismatch { zone, hosts: hosts.clone(), jobs: Vec::new(), may_run_twice };
             found.entry(zone.name()).or_insert_with(new).jobs.push(job.name.to_string());
         }

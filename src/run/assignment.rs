@@ -10,11 +10,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::RunIdentity;
 use crate::events::RunLabel;
 use crate::fleet::HostName;
-use crate::job::{Job, OutputNames, OutputTo};
-use crate::lease::Terms;
+use crate::job::{Job, OutputPlaceholders, OutputTo};
+use crate::lease::LeaseTerms;
 use crate::lock::{FencingToken, Owner, Resource};
-use crate::store::{Follower, RunKey};
-use crate::trigger::{Particulars, RunId, Trigger, TriggerKind};
+use crate::store::{DownstreamJob, RunKey};
+use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
 
 /// A run that this host has been granted. Serialized as part of the handover state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -37,9 +37,9 @@ pub struct Assignment {
     /// How many of the attempts up to and including this one were retries.
     pub retries: u32,
     /// The details of a manual trigger, such as its parameters.
-    pub particulars: Particulars,
+    pub particulars: ManualDetails,
     /// The downstream jobs to queue if the run succeeds.
-    pub followers: Vec<Follower>,
+    pub followers: Vec<DownstreamJob>,
 }
 
 impl Assignment {
@@ -53,8 +53,8 @@ impl Assignment {
         RunKey { run: self.run, owner: self.owner.clone(), resource: self.resource.clone(), token }
     }
 
-    pub(super) fn lease_terms(&self) -> Terms {
-        Terms {
+    pub(super) fn lease_terms(&self) -> LeaseTerms {
+        LeaseTerms {
             resource: self.resource.clone(),
             owner: self.owner.clone(),
             timing: self.job.timing,
@@ -78,7 +78,7 @@ impl Assignment {
     /// Returns the path of the run's output file, if the job writes to one.
     pub fn output_path(&self, host: &HostName) -> Option<PathBuf> {
         let OutputTo::File(file) = &self.job.output else { return None };
-        let names = OutputNames {
+        let names = OutputPlaceholders {
             job: &self.job.name,
             host,
             run: &self.run.to_string(),

@@ -9,7 +9,7 @@ use crate::fleet::HostName;
 use crate::job::Job;
 use crate::lock::{FencingToken, Resource};
 use crate::shim::{Program, SpawnRequest};
-use crate::trigger::{Particulars, RunId};
+use crate::trigger::{ManualDetails, RunId};
 
 /// The time limit for setting up a process. A name service or file system that takes longer is considered unreachable.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ pub struct RunIdentity<'a> {
     /// The lock and its fencing token, or `None` if the job runs without a lock.
     pub lock: Option<(&'a Resource, FencingToken)>,
     /// The details of a manual trigger, such as its parameters.
-    pub particulars: &'a Particulars,
+    pub particulars: &'a ManualDetails,
 }
 
 /// Builds the request that starts a run's job. It has no deadline; a caller that holds a lease must set one.

@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use super::host::TestHost;
 use super::proxy::Mode;
-use crate::shim::Part;
+use crate::shim::ProcessRole;
 use crate::store::Sandbox;
 
 /// A fault that is injected on a host or the database.
@@ -163,11 +163,17 @@ impl Fault {
             }
             Self::DaemonRestarted => return host.stop().await,
             Self::DaemonUpgraded => host.signal(Signal::USR2),
-            Self::ForkServerKilled => return host.signal_process(Part::ForkServer, choose, Signal::KILL, None).await,
-            Self::ShimKilled => return host.signal_process(Part::Shim, choose, Signal::KILL, None).await,
-            Self::ShimStopped => return host.signal_process(Part::Shim, choose, Signal::STOP, Some(duration)).await,
-            Self::JobKilled => return host.signal_process(Part::Job, choose, Signal::KILL, None).await,
-            Self::JobStopped => return host.signal_process(Part::Job, choose, Signal::STOP, Some(duration)).await,
+            Self::ForkServerKilled => {
+                return host.signal_process(ProcessRole::ForkServer, choose, Signal::KILL, None).await;
+            }
+            Self::ShimKilled => return host.signal_process(ProcessRole::Shim, choose, Signal::KILL, None).await,
+            Self::ShimStopped => {
+                return host.signal_process(ProcessRole::Shim, choose, Signal::STOP, Some(duration)).await;
+            }
+            Self::JobKilled => return host.signal_process(ProcessRole::Job, choose, Signal::KILL, None).await,
+            Self::JobStopped => {
+                return host.signal_process(ProcessRole::Job, choose, Signal::STOP, Some(duration)).await;
+            }
             _ => return false,
         }
         true
@@ -182,7 +188,7 @@ impl Fault {
     ) -> bool {
         let duration = Duration::from_millis(rng.u64(50..MAX_DURATION_MS));
         match self {
-            Self::RowsHeld => sandbox.obstruct(duration).await.is_ok(),
+            Self::RowsHeld => sandbox.block_locks(duration).await.is_ok(),
             Self::SessionsEnded => sandbox.end_sessions(host_suffix).await.is_ok(),
             _ => false,
         }

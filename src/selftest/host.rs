@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::process::{Signal, pidfd_send_signal};
 
 use super::proxy::{Mode, Proxy};
-use crate::shim::{Executable, Part, Service};
+use crate::shim::{DaemonProcess, Executable, ProcessRole};
 
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -24,7 +24,7 @@ pub(super) struct TestHost {
     log: PathBuf,
     /// The proxy in front of its database connections, if the database is reached through a socket.
     proxy: Option<Proxy>,
-    service: Option<Service>,
+    service: Option<DaemonProcess>,
 }
 
 impl TestHost {
@@ -44,11 +44,11 @@ impl TestHost {
 
     /// Starts the daemon unless it is already running.
     pub(super) fn start(&mut self) -> io::Result<()> {
-        if self.service.as_mut().is_some_and(|service| service.ended().is_none()) {
+        if self.service.as_mut().is_some_and(|service| service.exit_status().is_none()) {
             return Ok(());
         }
         let log = File::options().create(true).append(true).open(&self.log)?;
-        self.service = Some(Service::start(&Executable::own()?, &self.config, &self.state, &log)?);
+        self.service = Some(DaemonProcess::start(&Executable::own()?, &self.config, &self.state, &log)?);
         Ok(())
     }
 
@@ -61,7 +61,7 @@ impl TestHost {
         let Some(mut service) = self.service.take() else { return true };
         service.signal(Signal::TERM);
         let ended = async {
-            while service.ended().is_none() {
+            while service.exit_status().is_none() {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
             }
         };
@@ -76,13 +76,15 @@ impl TestHost {
     /// Returns `false` if there is no such process.
     pub(super) async fn signal_process(
         &self,
-        part: Part,
+        part: ProcessRole,
         choose: impl FnOnce(usize) -> usize,
         signal: Signal,
         resume_after: Option<Duration>,
     ) -> bool {
         let service = self.service.as_ref();
-        let Some(process) = service.and_then(|service| service.signal_part(part, choose, signal)) else { return false };
+        let Some(process) = service.and_then(|service| service.signal_descendant(part, choose, signal)) else {
+            return false;
+        };
         if let Some(resume_after) = resume_after {
             tokio::time::sleep(resume_after).await;
             // An error means that the process has exited.

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::passwd::User;
 use super::socket::MAX_MESSAGE_LEN;
 use crate::clock::BootInstant;
-use crate::job::{Job, OutputKeep, ProcessSetup};
+use crate::job::{Job, OutputRetention, ProcessSetup};
 
 /// The version of the shim messages. A daemon with another version cannot adopt running shims.
 pub const VERSION: u8 = 1;
@@ -100,7 +100,7 @@ pub enum Program {
     /// Executes a command exactly as the caller would have.
     AsCalled(Box<VerbatimCommand>),
     /// Copies its standard input to this file, with rotation.
-    WriteFiles(PathBuf, OutputKeep),
+    WriteFiles(PathBuf, OutputRetention),
 }
 
 /// A command whose arguments and environment are passed on byte for byte.

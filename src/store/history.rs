@@ -28,7 +28,7 @@ pub struct RunFilter {
 
 /// The index that a history query uses, chosen so that it reads few more rows than it returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum By {
+pub(super) enum HistoryIndex {
     /// The primary key.
     Newest,
     /// The index on creation time.
@@ -51,16 +51,16 @@ impl RunFilter {
         Self { job: None, state: None, since: None, before, id_end: None, limit: 1 }
     }
 
-    pub(super) fn by(&self) -> By {
+    pub(super) fn index(&self) -> HistoryIndex {
         if self.id_end.is_some() {
-            return By::IdEnd;
+            return HistoryIndex::IdEnd;
         }
         match (self.state, &self.job, self.since) {
-            (Some(state), ..) if !state.is_final() => By::Open,
-            (Some(RunState::Succeeded) | None, Some(_), _) => By::OfJob,
-            (Some(RunState::Succeeded) | None, None, Some(_)) => By::Since,
-            (Some(RunState::Succeeded) | None, None, None) => By::Newest,
-            (Some(_), ..) => By::EndedOtherwise,
+            (Some(state), ..) if !state.is_final() => HistoryIndex::Open,
+            (Some(RunState::Succeeded) | None, Some(_), _) => HistoryIndex::OfJob,
+            (Some(RunState::Succeeded) | None, None, Some(_)) => HistoryIndex::Since,
+            (Some(RunState::Succeeded) | None, None, None) => HistoryIndex::Newest,
+            (Some(_), ..) => HistoryIndex::EndedOtherwise,
         }
     }
 }

@@ -190,7 +190,9 @@ pub trait Jobs: Send + Sync {
 }
 
 /// Groups rows of job, digest and host, which must be sorted in that order. No digest means the host lacks the job.
-pub(super) fn gather(rows: impl IntoIterator<Item = (String, Option<String>, HostName)>) -> Vec<Disagreement> {
+pub(super) fn group_disagreements(
+    rows: impl IntoIterator<Item = (String, Option<String>, HostName)>,
+) -> Vec<Disagreement> {
     let mut gathered: Vec<Disagreement> = Vec::new();
     for (job, digest, host) in rows {
         if gathered.last().is_none_or(|last| last.job != job) {

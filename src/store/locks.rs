@@ -66,7 +66,7 @@ pub struct WriteBarrier<'a> {
 
 impl<'a> WriteBarrier<'a> {
     /// Returns a guard that blocks nothing, for a database that a suspended client cannot block.
-    pub(super) fn at_any_time() -> Self {
+    pub(super) fn noop() -> Self {
         Self { _guard: None }
     }
 

@@ -40,31 +40,31 @@ mod checkup;
 mod claims;
 mod compat;
 mod connect;
-mod connections;
+mod contention;
 mod drains;
-mod endings;
 mod error;
-mod facts;
 mod fleet;
-mod forcing;
+mod forced_release;
 mod history;
 mod holds;
 mod jobs;
 mod locks;
+mod manual;
 mod notices;
 mod open;
+mod pool;
 mod postgres;
 mod receipts;
 mod reports;
 mod requests;
 mod restores;
+mod results;
 mod rows;
 mod runs;
 mod sandbox;
 mod schema;
 mod silences;
 mod sqlite;
-mod starts;
 mod time_zones;
 mod timeline;
 
@@ -75,20 +75,18 @@ pub use checkup::{Checkup, DatabaseFacts, PostgresFacts, SqliteFacts};
 pub use claims::{BlockedOutcome, Claim, Claimant, Claimed, Taken, WaitingRun, WhenHeld};
 #[doc(hidden)]
 pub use compat::*;
+pub use contention::tally;
 pub use drains::{DrainRequest, Drained, Drains, HostDrain};
-pub use endings::{
-    DownstreamJob, Finished, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey, RunResult,
-};
 pub use error::{SchemaError, StoreError};
-pub use facts::tally;
 pub use fleet::{Fleet, HostHeartbeat, Hosts};
-pub use forcing::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
+pub use forced_release::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
 pub use history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
 pub use holds::{CommandHolder, Holds};
 pub use jobs::{Disagreement, JobHost, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob, Resumed};
 pub use locks::{
     Acquire, Acquired, Grant, Holder, LockRow, Locks, Loss, PreviousOwner, Released, Renewal, Renewed, WriteBarrier,
 };
+pub use manual::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedBy, Starts};
 pub use notices::{Notices, NotificationLease, NotifiedState, OutcomeSubject, TriggerOutcome};
 pub use open::{Location, OpenOptions, open, open_pair};
 pub(crate) use receipts::{Audit, Receipt};
@@ -97,12 +95,14 @@ pub use reports::{
 };
 pub use requests::{Cancel, CancelCause, CancelOutcome, Listener, Notified, OpenCancel, PendingRequests, Requests};
 pub use restores::{GapResolver, Restore, RestoreGap, Restored, Restores, TokenCounter};
+pub use results::{
+    DownstreamJob, Finished, LockAtEnd, LostRun, OverdueRun, Recorded, Recovered, Retried, RunKey, RunResult,
+};
 pub use runs::Runs;
 pub use sandbox::{Sandbox, Server};
 pub use schema::{Migrated, SCHEMA_VERSION, Schema};
 pub use silences::{Silence, SilenceAlert, Silences, WatchedJob};
 pub(crate) use sqlite::access::check_files as check_sqlite_files;
-pub use starts::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedBy, Starts};
 pub(crate) use time_zones::{HostTzdata, RulesRow, RulesStamp, StoredRules, TimeZones, zone_histories};
 pub use timeline::{BriefHolds, LockCount, Timeline, TimelineQuery, Timelines};
 

@@ -84,7 +84,7 @@ pub fn open_pair(first: &OpenOptions, second: &OpenOptions) -> Result<(SharedSto
         }
         Location::Sqlite { path } => {
             let store = SqliteStore::new(path, first)?;
-            let second = store.beside(path, second);
+            let second = store.sharing_write_queue(path, second);
             (Arc::new(store), Arc::new(second))
         }
     })

@@ -211,7 +211,7 @@ pub trait Reports: Send + Sync {
 
 /// Returns the earliest creation time to scan for runs that ended after `since`. Older runs are found only while they
 /// are unfinished.
-pub(super) fn earlier(since: DateTime<Utc>) -> DateTime<Utc> {
+pub(super) fn scan_start(since: DateTime<Utc>) -> DateTime<Utc> {
     since.checked_sub_signed(LONG_RUN).unwrap_or(DateTime::UNIX_EPOCH)
 }
 

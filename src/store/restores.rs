@@ -113,7 +113,7 @@ impl Restore<'_> {
     }
 
     /// Returns the new position of the token sequence.
-    pub(super) fn jump(&self, counter: &TokenCounter) -> i64 {
+    pub(super) fn next_token(&self, counter: &TokenCounter) -> i64 {
         let highest = counter.behind(counter.last).unwrap_or(counter.last).max(counter.last);
         self.above.map_or(highest, |above| above.max(highest)).get().saturating_add(TOKEN_JUMP)
     }
@@ -193,8 +193,8 @@ mod tests {
             dry_run: false,
             judge: &|_| None,
         };
-        assert_eq!(restore(None).jump(&counter(5, None)), 5 + TOKEN_JUMP);
-        assert_eq!(restore(None).jump(&counter(5, Some(9))), 9 + TOKEN_JUMP);
-        assert_eq!(restore(Some(12)).jump(&counter(5, Some(9))), 12 + TOKEN_JUMP);
+        assert_eq!(restore(None).next_token(&counter(5, None)), 5 + TOKEN_JUMP);
+        assert_eq!(restore(None).next_token(&counter(5, Some(9))), 9 + TOKEN_JUMP);
+        assert_eq!(restore(Some(12)).next_token(&counter(5, Some(9))), 12 + TOKEN_JUMP);
     }
 }

@@ -7,8 +7,8 @@ use chrono::{DateTime, Utc};
 
 use super::StoreError;
 use super::claims::{Claim, Claimant, Claimed, Taken, WaitingRun};
-use super::endings::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use super::history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
+use super::results::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;

@@ -16,7 +16,7 @@ pub const SCHEMA_VERSION: i64 = 8;
 
 /// The timeout of a migration once it holds its locks. It is long because indexing takes about 6 s per million runs
 /// (measured), and an interrupted migration has to start again.
-pub(super) const WORK: Duration = Duration::from_secs(1_800);
+pub(super) const MIGRATION_WORK_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 /// One migration, with the lowest schema version that a binary must support to use the result.
 pub(super) struct Migration {
@@ -105,7 +105,7 @@ impl SchemaRow {
 
 /// Checks that this binary can use the schema. The cluster is checked before the version, so that a user is never
 /// advised to migrate another cluster's database.
-pub(super) fn judge(found: Option<&SchemaRow>, wanted: Option<&ClusterName>) -> Result<(), SchemaError> {
+pub(super) fn check_compatible(found: Option<&SchemaRow>, wanted: Option<&ClusterName>) -> Result<(), SchemaError> {
     let row = found.filter(|row| row.version > 0).ok_or(SchemaError::Missing)?;
     row.require_cluster(wanted)?;
     row.require_known()?;
@@ -121,7 +121,8 @@ mod tests {
 
     #[test]
     fn a_newer_schema_is_refused_only_below_its_oldest_reader() {
-        let check = |version, min_reader| judge(Some(&SchemaRow { version, min_reader, cluster: None }), None);
+        let check =
+            |version, min_reader| check_compatible(Some(&SchemaRow { version, min_reader, cluster: None }), None);
         assert_eq!(check(9, SCHEMA_VERSION), Ok(()));
         assert_eq!(
             check(9, SCHEMA_VERSION + 1),
@@ -129,7 +130,7 @@ mod tests {
         );
         assert_eq!(check(1, 1), Err(SchemaError::Older { found: 1, needed: SCHEMA_VERSION }));
         assert_eq!(check(0, 0), Err(SchemaError::Missing));
-        assert_eq!(judge(None, None), Err(SchemaError::Missing));
+        assert_eq!(check_compatible(None, None), Err(SchemaError::Missing));
     }
 
     #[test]
@@ -137,7 +138,7 @@ mod tests {
         let wanted = ClusterName::new("staging").expect("a name");
         let check = |version, cluster: Option<&str>| {
             let row = SchemaRow { version, min_reader: 1, cluster: cluster.map(str::to_owned) };
-            judge(Some(&row), Some(&wanted))
+            check_compatible(Some(&row), Some(&wanted))
         };
         let refusal = Err(SchemaError::OtherCluster { found: "production".to_owned(), wanted: wanted.clone() });
         assert_eq!(check(SCHEMA_VERSION, Some("production")), refusal);

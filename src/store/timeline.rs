@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::StoreError;
-use super::reports::{HoldRow, LockUse, earlier};
+use super::reports::{HoldRow, LockUse, scan_start};
 use crate::lock::Resource;
 
 /// The period and resolution of a timeline.
@@ -84,7 +84,7 @@ pub trait Timelines: Send + Sync {
 
 /// The parameters of the timeline's SQL statements.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reach {
+pub(super) struct TimelineParams {
     /// The creation time of the oldest row to read.
     pub earliest: DateTime<Utc>,
     /// Holds that ended before this time are omitted.
@@ -97,21 +97,21 @@ pub(super) struct Reach {
 
 impl TimelineQuery {
     /// The maximum number of runs, and of other holds, to scan. Scanning more would take seconds.
-    pub(super) const MOST_READ: i64 = 100_000;
+    pub(super) const MAX_SCANNED: i64 = 100_000;
 
     /// The maximum number of runs, and of other holds, to return individually.
-    pub(super) const MOST_TOLD: i64 = 10_000;
+    pub(super) const MAX_RETURNED: i64 = 10_000;
 
     /// Returns the earliest creation time of a row that can be relevant to the period.
     pub(super) fn earliest(&self) -> DateTime<Utc> {
-        earlier(self.within.start)
+        scan_start(self.within.start)
     }
 
-    /// Returns the SQL parameters. `too_many_before` is where the scan must stop to stay within [`Self::MOST_READ`].
-    pub(super) fn reach(&self, too_many_before: Option<DateTime<Utc>>) -> Reach {
+    /// Returns the SQL parameters. `too_many_before` is where the scan must stop to stay within [`Self::MAX_SCANNED`].
+    pub(super) fn params(&self, too_many_before: Option<DateTime<Utc>>) -> TimelineParams {
         let earliest = too_many_before.unwrap_or(self.earliest());
         let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX).max(1);
-        Reach {
+        TimelineParams {
             earliest,
             from: earliest.max(self.within.start),
             until: self.within.end,
@@ -123,9 +123,9 @@ impl TimelineQuery {
 
 impl Timeline {
     /// Sets `cut_off` to the latest time at which a row limit truncated the data.
-    pub(super) fn cut_off(self, query: &TimelineQuery, reach: Reach) -> Self {
-        let read = Some(reach.from).filter(|from| *from > query.within.start);
-        let limit = TimelineQuery::MOST_TOLD as usize;
+    pub(super) fn cut_off(self, query: &TimelineQuery, params: TimelineParams) -> Self {
+        let read = Some(params.from).filter(|from| *from > query.within.start);
+        let limit = TimelineQuery::MAX_RETURNED as usize;
         let uses = (self.uses.len() >= limit).then(|| self.uses.iter().map(|row| row.created_at).min());
         let holds = (self.holds.len() >= limit).then(|| self.holds.iter().map(|row| row.acquired_at).min());
         let cut_off = [read, uses.flatten(), holds.flatten()].into_iter().flatten().max();

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use cronlatch::daemon::State;
-use cronlatch::run::{HostLocked, HostLocks};
+use cronlatch::daemon::HandoverState;
+use cronlatch::run::{HostLockOutcome, HostLocks};
 use cronlatch::store::Claim;
 use serde_json::{Value, json};
 
@@ -127,7 +127,7 @@ async fn a_host_lock_still_remembers_its_last_trigger() {
     let (fleet, claim) = (Fleet::new(), offline_claim());
     let locks = HostLocks::new(Some(&restore_state_directory(&fleet)));
     let answer = locks.take(&claim.claimant.resource, &claim.trigger, false).await.unwrap();
-    assert!(matches!(answer, HostLocked::RanBefore), "{answer:?}");
+    assert!(matches!(answer, HostLockOutcome::RanBefore), "{answer:?}");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
     for list in ["runs", "put_by", "held_off"] {
         assert!(released[list][0] != Value::Null, "the fixture has no {list}");
     }
-    let state: State = serde_json::from_str(&released.to_string()).unwrap();
+    let state: HandoverState = serde_json::from_str(&released.to_string()).unwrap();
     assert_none(&differences("state", &released, &serde_json::to_value(state).unwrap(), &[]));
 
     // The release runs this command of its successor before it hands over.
@@ -179,7 +179,7 @@ fn shim_messages_survive_a_round_trip() {
         ended(json!({"Signal": 15}), Some("DaemonGone")),
     ] {
         let released = json!({"version": 1, "message": message});
-        let encoded = cronlatch::shim::read_again(released.to_string().as_bytes()).into_iter().flatten().next();
+        let encoded = cronlatch::shim::reencode_message(released.to_string().as_bytes()).into_iter().flatten().next();
         let encoded = encoded.unwrap_or_else(|| panic!("no longer understood: {released}"));
         assert_none(&differences("", &released, &serde_json::from_slice(&encoded).unwrap(), &[]));
     }

@@ -67,7 +67,7 @@ fn a_job_runs_after_jobs_of_any_file() {
     let after = |n: usize| loaded.jobs[n].after.iter().map(JobName::as_str).collect::<Vec<_>>();
     assert_eq!((names(&loaded), after(0)), (vec!["a", "extract", "load"], vec![]));
     assert_eq!((after(1), after(2)), (vec!["a"], vec!["a", "extract"]));
-    assert!(loaded.jobs[2].schedule.is_by_hand());
+    assert!(loaded.jobs[2].schedule.is_manual());
 }
 
 #[test]

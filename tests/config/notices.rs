@@ -1,11 +1,11 @@
 //! Who is told how a job fares: `on_failure`, `on_recovery`, `failures_before_notice`, `ping_url`.
 
-use cronlatch::job::{Command, Notices};
+use cronlatch::job::{Command, JobNotifications};
 
 use crate::config::fixtures::{good, job, lines_of, secs, warnings};
 
 #[track_caller]
-fn notices(keys: &str) -> Option<Notices> {
+fn notices(keys: &str) -> Option<JobNotifications> {
     good(&job(keys)).jobs[0].notices.as_deref().cloned()
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
-use cronlatch::job::{OutputFile, OutputKeep, OutputTo};
+use cronlatch::job::{OutputFile, OutputRetention, OutputTo};
 
 use rustix::fs::{CWD, mkfifoat};
 
@@ -22,13 +22,13 @@ fn output_goes_to_the_log_to_nowhere_or_to_files() {
     let pattern = "/var/log/{job}/{host}-{date}T{time}-{run}.log";
     let to = |keep| OutputTo::File(Box::new(OutputFile { pattern: pattern.to_owned(), keep }));
     let keys = format!("output = \"{pattern}\"\n");
-    assert_eq!(output(&keys), to(OutputKeep::default()));
-    let keep = OutputKeep { size: 1 << 20, files: 5, age: Some(secs(30 * 86_400)) };
+    assert_eq!(output(&keys), to(OutputRetention::default()));
+    let keep = OutputRetention { size: 1 << 20, files: 5, age: Some(secs(30 * 86_400)) };
     assert_eq!(output(&format!("{keys}output_keep = {{ size = \"1M\", age = \"30d\" }}")), to(keep));
     let defaults = "[defaults]\noutput_keep = { size = \"2M\", files = 0 }\n";
     assert_eq!(
         output(&format!("{keys}output_keep = {{ files = 3 }}\n{defaults}")),
-        to(OutputKeep { size: 2 << 20, files: 3, age: None })
+        to(OutputRetention { size: 2 << 20, files: 3, age: None })
     );
     assert_eq!(output(defaults), OutputTo::Log, "in the defaults it waits for jobs that have files");
 }

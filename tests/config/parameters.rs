@@ -1,6 +1,6 @@
 //! What a job may be given when it is started by hand: `parameters`.
 
-use cronlatch::job::judge_parameters;
+use cronlatch::job::validate_parameters;
 
 use crate::config::fixtures::{good, job, lines_of};
 
@@ -15,7 +15,8 @@ fn parameters_of_the_defaults_are_those_of_each_job_that_has_none() {
     let own = "parameters = { day = { default = \"1\", pattern = '\\d+' } }\n";
     assert_eq!(names(&format!("{own}{defaults}")), ["CRONLATCH_PARAM_DAY"]);
     let loaded = good(&job(own));
-    let judge = |day: &str| judge_parameters(&loaded.jobs[0].parameters, &[("day".to_owned(), day.to_owned())].into());
+    let judge =
+        |day: &str| validate_parameters(&loaded.jobs[0].parameters, &[("day".to_owned(), day.to_owned())].into());
     assert_eq!(judge("12"), Ok(()));
     assert!(judge("12; reboot").is_err());
 }

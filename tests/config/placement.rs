@@ -105,7 +105,7 @@ fn only_jobs_of_every_host_run_without_the_database_and_all_that_share_their_loc
          [jobs.b]\nrun_on = \"every\"\nwhen_unreachable = \"wait\"\nshell = \"true\"\n\
          [jobs.c]\nlock = \"disk\"\nshell = \"true\"\n[defaults]\n{alone}"
     )));
-    assert_eq!([0, 1, 2].map(|job: usize| loaded.jobs[job].runs_alone()), [true, false, false]);
+    assert_eq!([0, 1, 2].map(|job: usize| loaded.jobs[job].may_run_offline()), [true, false, false]);
     assert_eq!(loaded.jobs[0].on_lease_lost, OnLeaseLost::Continue, "it is its host's own lock that guards it");
 
     let both = format!(

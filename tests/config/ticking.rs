@@ -291,7 +291,7 @@ fn what_means_nothing_in_one_job_waits_in_the_defaults_for_another() {
     let jobs = "[jobs.b]\nevery = \"1h\"\nshell = \"true\"\n[jobs.c]\nafter = \"b\"\nshell = \"true\"\n";
     let loaded = good(&bare(&format!("{jobs}{defaults}")));
     let [a, b, c] = &loaded.jobs[..] else { panic!("three jobs") };
-    assert!(a.schedule.is_by_hand() && c.schedule.is_by_hand());
+    assert!(a.schedule.is_manual() && c.schedule.is_manual());
     assert_eq!(
         (a.start_delay, c.start_delay),
         (Duration::ZERO, Duration::ZERO),

@@ -73,7 +73,7 @@ impl Pair {
         self.primary.stop(Shutdown::Immediate);
         self.standby.start_again();
         self.runtime.block_on(self.standby.promote());
-        self.address.lead_to(Server::Tcp("127.0.0.1".to_owned(), self.standby.port()));
+        self.address.redirect(Server::Tcp("127.0.0.1".to_owned(), self.standby.port()));
     }
 }
 

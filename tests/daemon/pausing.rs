@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 use cronlatch::job::JobName;
-use cronlatch::store::{Location, OpenOptions, Pausing, SharedStore, open};
+use cronlatch::store::{Location, OpenOptions, PauseRequest, SharedStore, open};
 
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
@@ -42,7 +42,7 @@ fn pausing_and_resuming_fire_nothing_at_once(fleet: &mut Fleet, database: &Datab
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let store = runtime.block_on(async { store_of(database) });
     let job = JobName::new("tick").unwrap();
-    let pausing = Pausing { by: "tester".to_owned(), reason: Some("a test".to_owned()), until: None };
+    let pausing = PauseRequest { by: "tester".to_owned(), reason: Some("a test".to_owned()), until: None };
     runtime.block_on(store.pause(&job, &pausing)).unwrap();
     let paused_at = Utc::now();
     // A claim that was on its way is over by then.

@@ -1,4 +1,4 @@
-use cronlatch::http::refusals;
+use cronlatch::http::validate_lock_body;
 
 use crate::trial::Subject;
 
@@ -38,5 +38,5 @@ fn any_body_is_refused_or_asks_for_something() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let seeds = SEEDS.map(|seed| seed.into()).to_vec();
     Subject { name: "bodies", inputs: 3_000_000, seeds, words: WORDS.to_vec() }
-        .run(|input| format!("{:?}", runtime.block_on(refusals(input.to_vec()))));
+        .run(|input| format!("{:?}", runtime.block_on(validate_lock_body(input.to_vec()))));
 }

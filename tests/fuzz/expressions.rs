@@ -1,7 +1,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
-use cronlatch::job::schedule::{Reading, Schedule, parse_zone};
+use cronlatch::job::schedule::{ParseOptions, Schedule, parse_zone};
 
 use crate::trial::Subject;
 
@@ -65,16 +65,18 @@ fn any_expression_is_refused_or_ticks_and_is_put_in_words() {
         // Who is told what he may have meant waits a thousand times longer than who is right.
         let is_looked_up = input.len() % 64 == 0;
         let zone = if is_looked_up { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
-        let schedule = match Schedule::read([expression], &Reading { job: Some(&name), ..Reading::in_zone(zone) }) {
-            Ok(schedule) => schedule,
-            Err(error) => return error.to_string(),
-        };
+        let schedule =
+            match Schedule::parse_with([expression], &ParseOptions { job: Some(&name), ..ParseOptions::in_zone(zone) })
+            {
+                Ok(schedule) => schedule,
+                Err(error) => return error.to_string(),
+            };
         let next = schedule.next_after(now);
         assert!(next.is_none_or(|next| next > now), "{next:?}");
-        assert_eq!(schedule.spent(now).is_empty(), next.is_some());
-        let passed = schedule.passed(now - TimeDelta::days(366), now);
+        assert_eq!(schedule.expired_expressions(now).is_empty(), next.is_some());
+        let passed = schedule.count_between(now - TimeDelta::days(366), now);
         // They take longer than all else.
-        let cautions = if input.len() % 16 == 0 { schedule.cautions(now) } else { Vec::new() };
-        format!("{} {:?} {cautions:?}", schedule.words(), passed.live.is_some())
+        let cautions = if input.len() % 16 == 0 { schedule.warnings(now) } else { Vec::new() };
+        format!("{} {:?} {cautions:?}", schedule.describe(), passed.live.is_some())
     });
 }

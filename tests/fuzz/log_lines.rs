@@ -1,4 +1,4 @@
-use cronlatch::contention::{Line, Tally, Window, facts_of_line};
+use cronlatch::contention::{LogLine, Tally, Window, parse_log_line};
 
 use crate::trial::Subject;
 
@@ -50,12 +50,12 @@ fn seeds() -> Vec<Vec<u8>> {
 
 #[test]
 fn any_log_can_be_told_of() {
-    assert!(LINES.lines().all(|line| facts_of_line(line) != Line::Broken));
+    assert!(LINES.lines().all(|line| parse_log_line(line) != LogLine::Broken));
     Subject { name: "log_lines", inputs: 2_500_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let mut tally = Tally::default();
         let mut instants = Vec::new();
         for line in String::from_utf8_lossy(input).lines() {
-            if let Line::Event { at, facts } = facts_of_line(line) {
+            if let LogLine::Event { at, facts } = parse_log_line(line) {
                 instants.push(at);
                 facts.into_iter().for_each(|fact| tally.add(fact));
             }

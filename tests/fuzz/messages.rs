@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
 use cronlatch::job::ProcessSetup;
-use cronlatch::shim::{Called, Program, SpawnRequest, WIRE_VERSION, current_user, read_again};
+use cronlatch::shim::{Program, SpawnRequest, VerbatimCommand, WIRE_VERSION, current_user, reencode_message};
 use serde_json::{Value, json};
 
 use crate::trial::Subject;
@@ -66,8 +66,12 @@ fn request(program: Program) -> Value {
 }
 
 fn seeds() -> Vec<Vec<u8>> {
-    let called =
-        Called { argv: vec![b"a\xff".to_vec()], env: vec![b"A=b".to_vec()], ignored: vec![13], group: Some(7) };
+    let called = VerbatimCommand {
+        argv: vec![b"a\xff".to_vec()],
+        env: vec![b"A=b".to_vec()],
+        ignored: vec![13],
+        group: Some(7),
+    };
     let request_of_a_job = request(Program::Execute(vec!["/bin/true".to_owned(), "a".to_owned()]));
     let survivors = json!({ "count": 2, "names": ["sleep", "sh"] });
     let messages = [
@@ -85,17 +89,17 @@ fn seeds() -> Vec<Vec<u8>> {
     ];
     let bytes = |message| json!({ "version": WIRE_VERSION, "message": message }).to_string().into_bytes();
     let seeds: Vec<_> = messages.into_iter().map(bytes).collect();
-    assert!(seeds.iter().all(|seed| read_again(seed).iter().flatten().count() == 1), "each is one end's");
+    assert!(seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1), "each is one end's");
     seeds
 }
 
 #[test]
 fn any_message_is_refused_or_means_the_same_when_it_is_written_again() {
     Subject { name: "messages", inputs: 3_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
-        let read = read_again(input);
+        let read = reencode_message(input);
         for (end, message) in read.iter().enumerate() {
             if let Some(message) = message {
-                assert_eq!(read_again(message)[end].as_ref(), Some(message));
+                assert_eq!(reencode_message(message)[end].as_ref(), Some(message));
             }
         }
         let shape = |message: &Option<Vec<u8>>| {

@@ -76,7 +76,7 @@ fn any_schedule_file_is_refused_or_means_something() {
         let loaded = config::load(&main);
         assert!(loaded.settings.is_some() || !loaded.problems.is_empty(), "it is refused, and nobody says why");
         let said = of_jobs.problems.iter().chain(&loaded.problems).map(ToString::to_string);
-        let told: Vec<_> = loaded.jobs.iter().map(|job| job.schedule.words()).collect();
+        let told: Vec<_> = loaded.jobs.iter().map(|job| job.schedule.describe()).collect();
         format!("{} {told:?} {}", said.collect::<Vec<_>>().join("\n"), loaded.schedule_digest().to_string().len())
     });
 }

@@ -7,7 +7,7 @@ use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
 use cronlatch::lock::{Owner, Resource, Ttl};
 use cronlatch::store::{
-    self, Claim, Claimant, Claimed, Ending, Location, OpenOptions, Retention, RunKey, SharedStore, WhenHeld,
+    self, Claim, Claimant, Claimed, Location, OpenOptions, Retention, RunKey, RunResult, SharedStore, WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Trigger, TriggerKind};
 use tokio::runtime::Runtime;
@@ -127,7 +127,7 @@ impl Host {
     }
 
     fn finish(&self, key: &RunKey) {
-        let ending = Ending {
+        let ending = RunResult {
             state: RunState::Succeeded,
             exit_code: Some(0),
             signal: None,

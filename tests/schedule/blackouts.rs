@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
-use cronlatch::job::schedule::{Blackout, InvalidBlackout, InvalidSchedule, Reading, Schedule};
+use cronlatch::job::schedule::{Blackout, InvalidBlackout, InvalidSchedule, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn recurring(expression: &str, lasts: Duration, zone: Tz) -> Blackout {
-    Blackout::recurring(expression, lasts, &Reading::in_zone(zone)).expect(expression)
+    Blackout::recurring(expression, lasts, &ParseOptions::in_zone(zone)).expect(expression)
 }
 
 fn between(from: &str, until: &str) -> Blackout {
@@ -20,7 +20,7 @@ fn between(from: &str, until: &str) -> Blackout {
 
 /// Day and time of the first instants of 2027, a Friday's year.
 fn first(schedule: Schedule, blackouts: Vec<Blackout>, count: usize) -> Vec<String> {
-    let schedule = schedule.without(blackouts).expect("some instants are left");
+    let schedule = schedule.with_blackouts(blackouts).expect("some instants are left");
     let before = instant("2026-12-31T23:59:59Z");
     firings(&schedule, before).take(count).map(|at| at.format("%d %H:%M:%S").to_string()).collect()
 }
@@ -44,7 +44,7 @@ fn a_window_that_began_long_before_still_holds() {
     // From Friday 22:00 to Monday 08:00.
     let weekend = || recurring("0 22 * * FRI", 58 * HOUR, Tz::UTC);
     assert_eq!(first(utc("0 12 * * *"), vec![weekend()], 3), ["01 12:00:00", "04 12:00:00", "05 12:00:00"]);
-    let schedule = utc("* * * * *").without(vec![weekend()]).expect("most weekdays are left");
+    let schedule = utc("* * * * *").with_blackouts(vec![weekend()]).expect("most weekdays are left");
     let inside = instant("2027-01-03T12:00:00Z");
     assert_eq!(schedule.next_after(inside), Some(instant("2027-01-04T08:00:00Z")));
 }
@@ -62,7 +62,7 @@ fn windows_that_overlap_or_touch_are_left_together() {
 fn a_window_lasts_as_long_as_time_passes_whatever_the_clocks_do() {
     // The clocks of Berlin go from 02:00 to 03:00 that night.
     let night = recurring("0 22 * * *", 6 * HOUR, Tz::Europe__Berlin);
-    let hourly = Schedule::parse("0 * * * *", Tz::Europe__Berlin).and_then(|hourly| hourly.without(vec![night]));
+    let hourly = Schedule::parse("0 * * * *", Tz::Europe__Berlin).and_then(|hourly| hourly.with_blackouts(vec![night]));
     let next = hourly.expect("valid").next_after(instant("2027-03-27T20:00:00Z"));
     assert_eq!(next, Some(instant("2027-03-28T03:00:00Z")), "05:00 in summer time");
 }
@@ -71,9 +71,12 @@ fn a_window_lasts_as_long_as_time_passes_whatever_the_clocks_do() {
 fn windows_and_blackouts_hold_together() {
     let window = (Some(instant("2027-01-01T02:00:00Z")), Some(instant("2027-01-01T05:00:00Z")));
     let taken = || vec![between("2027-01-01T00:00:00Z", "2027-01-01T04:00:00Z")];
-    assert_eq!(first(utc("0 * * * *").within(window.0, window.1), taken(), 2), ["01 04:00:00"]);
+    assert_eq!(first(utc("0 * * * *").with_active_period(window.0, window.1), taken(), 2), ["01 04:00:00"]);
     let all = vec![between("2027-01-01T00:00:00Z", "2027-01-02T00:00:00Z")];
-    assert_eq!(utc("0 * * * *").within(window.0, window.1).without(all), Err(InvalidSchedule::BlackedOut));
+    assert_eq!(
+        utc("0 * * * *").with_active_period(window.0, window.1).with_blackouts(all),
+        Err(InvalidSchedule::BlackedOut)
+    );
 }
 
 #[test]
@@ -87,20 +90,24 @@ fn blackouts_that_leave_nothing_are_refused_in_bounded_time() {
             between("2027-01-01T00:00:00Z", "2027-01-01T00:00:01Z"),
         ),
     ] {
-        let refused = schedule.without(vec![blackout]).expect_err("nothing is left");
+        let refused = schedule.with_blackouts(vec![blackout]).expect_err("nothing is left");
         assert_eq!(refused.to_string(), "The blackouts cover every scheduled time. Shorten or remove a blackout.");
     }
     assert!(begun.elapsed() < Duration::from_secs(30), "it took {:?}", begun.elapsed());
-    let over =
-        Schedule::at(instant("2027-01-01T00:00:00Z"), Tz::UTC).within(None, Some(instant("2026-01-01T00:00:00Z")));
-    assert!(over.without(vec![between("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")]).is_ok(), "it has none to lose");
-    assert!(Schedule::by_hand(Tz::UTC).without(vec![recurring("* * * * *", HOUR, Tz::UTC)]).is_ok());
+    let over = Schedule::at(instant("2027-01-01T00:00:00Z"), Tz::UTC)
+        .with_active_period(None, Some(instant("2026-01-01T00:00:00Z")));
+    assert!(
+        over.with_blackouts(vec![between("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")]).is_ok(),
+        "it has none to lose"
+    );
+    assert!(Schedule::manual(Tz::UTC).with_blackouts(vec![recurring("* * * * *", HOUR, Tz::UTC)]).is_ok());
 }
 
 #[test]
 fn a_blackout_that_begins_again_and_again_without_a_pause_is_refused() {
     let minute = Duration::from_secs(60);
-    let judge = |expression, lasts| utc("* * * * * *").without(vec![recurring(expression, lasts, Tz::UTC)]).map(drop);
+    let judge =
+        |expression, lasts| utc("* * * * * *").with_blackouts(vec![recurring(expression, lasts, Tz::UTC)]).map(drop);
     for (expression, lasts) in [
         ("* * 1-20 * *", minute),
         ("* * * * *", HOUR),
@@ -124,7 +131,7 @@ fn a_blackout_that_begins_again_and_again_without_a_pause_is_refused() {
 
 #[test]
 fn a_blackout_that_is_none_is_refused() {
-    let judge = |expression, lasts| Blackout::recurring(expression, lasts, &Reading::in_zone(Tz::UTC)).map(drop);
+    let judge = |expression, lasts| Blackout::recurring(expression, lasts, &ParseOptions::in_zone(Tz::UTC)).map(drop);
     assert_eq!(judge("0 22 * * FRI", Duration::ZERO), Err(InvalidBlackout::Lasts));
     assert_eq!(judge("0 22 * * FRI", Duration::from_millis(1_500)), Err(InvalidBlackout::Lasts));
     assert_eq!(judge("0 22 * * FRI", 367 * 24 * HOUR), Err(InvalidBlackout::Lasts));
@@ -140,7 +147,7 @@ fn blackouts_are_part_of_what_decides_when_it_ticks() {
         recurring("0  22 * * FRI", 58 * HOUR, Tz::Europe__Berlin),
         between("2027-01-01T00:00:00Z", "2027-01-02T00:00:00Z"),
     ];
-    let canon = utc("0 * * * *").without(blackouts).expect("valid").canon();
+    let canon = utc("0 * * * *").with_blackouts(blackouts).expect("valid").canonical_form();
     let expected = [
         ("timezone", "UTC"),
         ("schedule", "0 * * * *"),
@@ -155,7 +162,7 @@ fn blackouts_are_part_of_what_decides_when_it_ticks() {
 
 #[test]
 fn the_ends_of_time_are_no_trap_for_blackouts() {
-    let weekly = utc("* * * * *").without(vec![recurring("0 0 * * MON", HOUR, Tz::UTC)]).expect("valid");
+    let weekly = utc("* * * * *").with_blackouts(vec![recurring("0 0 * * MON", HOUR, Tz::UTC)]).expect("valid");
     assert!(weekly.next_after(DateTime::<Utc>::MIN_UTC).is_some());
     assert_eq!(weekly.next_after(DateTime::<Utc>::MAX_UTC), None);
     let last = weekly.next_after(instant("2100-12-31T23:58:59Z")).expect("the last minute");

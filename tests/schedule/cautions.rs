@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
-use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, Reading, Schedule};
+use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule};
 
 use super::{instant, utc};
 
 const FROM: &str = "2027-01-01T00:00:00Z";
 
 fn texts(schedule: &Schedule) -> Vec<String> {
-    schedule.cautions(instant(FROM)).iter().map(ToString::to_string).collect()
+    schedule.warnings(instant(FROM)).iter().map(ToString::to_string).collect()
 }
 
 fn check(expected: &[(&str, &[&str])]) {
@@ -120,8 +120,8 @@ fn steps_that_come_around_evenly_or_have_nothing_after_them_are_no_surprise() {
 #[test]
 fn steps_of_h_are_told_for_the_phase_that_was_drawn() {
     let job = JobName::new("nightly-backup").expect("a name");
-    let how = Reading { job: Some(&job), ..Reading::in_zone(Tz::UTC) };
-    let read = |expression: &str| texts(&Schedule::read([expression], &how).expect(expression));
+    let how = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
+    let read = |expression: &str| texts(&Schedule::parse_with([expression], &how).expect(expression));
     let uneven = "The minute step `H/7` is uneven: :59 is 4 minutes before the next :03. For a constant interval, use `every \
          = \"7m\"`.";
     assert_eq!(read("H/7 * * * *"), [uneven]);
@@ -206,8 +206,8 @@ fn a_week_of_days_beside_a_weekday_is_told_as_the_trap_that_it_is() {
 }
 
 fn in_berlin(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Vec<String> {
-    let how = Reading { gap, fold, ..Reading::in_zone(Tz::Europe__Berlin) };
-    texts(&Schedule::read([expression], &how).expect(expression))
+    let how = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    texts(&Schedule::parse_with([expression], &how).expect(expression))
 }
 
 #[test]
@@ -278,26 +278,27 @@ fn clock_changes_of_other_kinds_are_told_too() {
 fn clock_changes_at_which_nothing_can_tick_are_no_surprise() {
     let daily = || Schedule::parse("30 2 * * *", Tz::Europe__Berlin).expect("valid");
     assert_eq!(texts(&daily()).len(), 2);
-    let spring = daily().within(None, Some(instant("2027-03-28T01:00:00Z")));
+    let spring = daily().with_active_period(None, Some(instant("2027-03-28T01:00:00Z")));
     assert_eq!(texts(&spring), [""; 0]);
-    let summer = daily().within(Some(instant("2027-04-01T00:00:00Z")), Some(instant("2027-10-01T00:00:00Z")));
+    let summer =
+        daily().with_active_period(Some(instant("2027-04-01T00:00:00Z")), Some(instant("2027-10-01T00:00:00Z")));
     assert_eq!(texts(&summer), [""; 0]);
-    let weekend = Blackout::recurring("0 0 * * SAT", Duration::from_secs(48 * 3_600), &Reading::in_zone(Tz::UTC));
-    assert_eq!(texts(&daily().without(vec![weekend.expect("valid")]).expect("workdays are left")), [""; 0]);
-    let late = daily().cautions(instant("2027-10-31T12:00:00Z"));
+    let weekend = Blackout::recurring("0 0 * * SAT", Duration::from_secs(48 * 3_600), &ParseOptions::in_zone(Tz::UTC));
+    assert_eq!(texts(&daily().with_blackouts(vec![weekend.expect("valid")]).expect("workdays are left")), [""; 0]);
+    let late = daily().warnings(instant("2027-10-31T12:00:00Z"));
     assert!(late.iter().all(|caution| caution.to_string().starts_with("On 2028-")), "{late:?}");
     // The 28th of March is a Sunday of a clock change in 2027, not in 2026.
     let yearly = Schedule::parse("30 2 28 3 *", Tz::Europe__Berlin).expect("valid");
-    assert_eq!(yearly.cautions(instant("2026-03-27T01:00:00Z")).len(), 1, "366 days later to the second");
-    assert_eq!(yearly.cautions(instant("2026-03-27T00:59:59Z")).len(), 0);
-    assert!(daily().cautions(chrono::DateTime::<chrono::Utc>::MAX_UTC).is_empty());
+    assert_eq!(yearly.warnings(instant("2026-03-27T01:00:00Z")).len(), 1, "366 days later to the second");
+    assert_eq!(yearly.warnings(instant("2026-03-27T00:59:59Z")).len(), 0);
+    assert!(daily().warnings(chrono::DateTime::<chrono::Utc>::MAX_UTC).is_empty());
 }
 
 #[test]
 fn each_expression_has_its_own_cautions() {
     let all = ["30 2 * * *", "0 12 * * *", "*/7 * 31 * *"];
     let schedule = Schedule::parse_all(all, Tz::Europe__Berlin).expect("valid");
-    let places: Vec<_> = schedule.cautions(instant(FROM)).iter().map(|caution| caution.expression).collect();
+    let places: Vec<_> = schedule.warnings(instant(FROM)).iter().map(|caution| caution.expression).collect();
     assert_eq!(places, [0, 0, 2, 2]);
-    assert!(Schedule::at(instant(FROM), Tz::UTC).cautions(instant(FROM)).is_empty());
+    assert!(Schedule::at(instant(FROM), Tz::UTC).warnings(instant(FROM)).is_empty());
 }

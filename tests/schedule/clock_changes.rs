@@ -1,14 +1,14 @@
 //! `dst_gap` and `dst_fold`, against the form of an expression.
 
 use chrono_tz::Tz;
-use cronlatch::job::schedule::{FoldRule, GapRule, Reading, Schedule};
+use cronlatch::job::schedule::{FoldRule, GapRule, ParseOptions, Schedule};
 
 use super::{firings, instant};
 
 /// What fires in Berlin from `from` on, up to but not including `to`, in UTC.
 fn fired(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>, from: &str, to: &str) -> Vec<String> {
-    let how = Reading { gap, fold, ..Reading::in_zone(Tz::Europe__Berlin) };
-    let schedule = Schedule::read([expression], &how).expect(expression);
+    let how = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    let schedule = Schedule::parse_with([expression], &how).expect(expression);
     let before = instant(from) - chrono::TimeDelta::seconds(1);
     let inside = firings(&schedule, before).take_while(|at| *at < instant(to));
     inside.map(|at| at.format("%H:%M").to_string()).collect()
@@ -45,8 +45,8 @@ fn in_a_fold_the_jobs_rule_wins_over_the_expressions_form() {
 
 #[test]
 fn the_second_pass_is_found_from_every_start() {
-    let how = Reading { fold: Some(FoldRule::Second), ..Reading::in_zone(Tz::Europe__Berlin) };
-    let schedule = Schedule::read(["30 2 * * *"], &how).expect("valid");
+    let how = ParseOptions { fold: Some(FoldRule::Second), ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    let schedule = Schedule::parse_with(["30 2 * * *"], &how).expect("valid");
     for start in ["2027-10-30T12:00:00Z", "2027-10-31T00:00:00Z", "2027-10-31T00:30:00Z", "2027-10-31T00:59:59Z"] {
         assert_eq!(schedule.next_after(instant(start)), Some(instant("2027-10-31T01:30:00Z")), "{start}");
     }

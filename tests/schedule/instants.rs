@@ -39,8 +39,8 @@ fn a_schedule_is_shared_between_threads() {
 #[test]
 fn expressions_of_a_year_gone_by_are_read_and_known() {
     let schedule = Schedule::parse_all(["0 0 0 1 1 * 2026", "@daily"], Tz::UTC).expect("time makes nothing wrong");
-    assert_eq!(schedule.spent(instant("2025-12-31T23:59:59Z")), Vec::<usize>::new());
-    assert_eq!(schedule.spent(instant("2026-01-01T00:00:00Z")), [0]);
+    assert_eq!(schedule.expired_expressions(instant("2025-12-31T23:59:59Z")), Vec::<usize>::new());
+    assert_eq!(schedule.expired_expressions(instant("2026-01-01T00:00:00Z")), [0]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
-use cronlatch::job::schedule::{FoldRule, GapRule, InvalidEvery, Reading, Schedule};
+use cronlatch::job::schedule::{FoldRule, GapRule, InvalidEvery, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
 
@@ -31,7 +31,7 @@ fn a_period_ends_with_the_last_year_that_an_expression_can_name() {
     let schedule = Schedule::every(century, Duration::from_secs(86_400), Tz::UTC).expect("a good period");
     let expected = ["1970-01-02T00:00:00Z", "2070-01-02T00:00:00Z"].map(instant);
     assert_eq!(firings(&schedule, DateTime::<Utc>::MIN_UTC).collect::<Vec<_>>(), expected);
-    let passed = schedule.passed(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC);
+    let passed = schedule.count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC);
     assert_eq!(passed.live.map(|live| (live.count, live.last)), Some((2, expected[1])));
 }
 
@@ -55,8 +55,8 @@ fn an_instant_comes_once_and_by_hand_never() {
     assert_eq!(first(&once, 2, "2020-01-01T00:00:00Z"), [instant("2027-01-01T02:00:00Z")]);
     assert_eq!(once.next_after(instant("2027-01-01T02:00:00Z")), None);
     assert_eq!(once.next_after(DateTime::<Utc>::MIN_UTC), Some(instant("2027-01-01T02:00:00Z")));
-    let by_hand = Schedule::by_hand(Tz::UTC);
-    assert!(by_hand.is_by_hand() && !once.is_by_hand());
+    let by_hand = Schedule::manual(Tz::UTC);
+    assert!(by_hand.is_manual() && !once.is_manual());
     assert_eq!(by_hand.next_after(DateTime::<Utc>::MIN_UTC), None);
     assert_eq!(by_hand.expressions().len(), 0);
 }
@@ -66,38 +66,39 @@ fn a_window_begins_with_its_start_and_ends_before_its_end() {
     let [from, until] = ["2027-01-01T01:00:00Z", "2027-01-01T03:00:00Z"].map(|text| Some(instant(text)));
     let inside = ["2027-01-01T01:00:00Z", "2027-01-01T02:00:00Z"].map(instant);
     for schedule in [utc("0 * * * *"), every(3_600, 0)] {
-        assert_eq!(first(&schedule.clone().within(from, until), 9, "2020-01-01T00:00:00Z"), inside);
-        assert_eq!(first(&schedule.clone().within(from, None), 2, "2020-01-01T00:00:00Z"), inside);
-        assert_eq!(first(&schedule.clone().within(None, until), 9, "2027-01-01T00:59:59Z"), inside);
-        assert_eq!(first(&schedule.within(from, until), 9, "2027-01-01T01:00:00Z"), inside[1..]);
+        assert_eq!(first(&schedule.clone().with_active_period(from, until), 9, "2020-01-01T00:00:00Z"), inside);
+        assert_eq!(first(&schedule.clone().with_active_period(from, None), 2, "2020-01-01T00:00:00Z"), inside);
+        assert_eq!(first(&schedule.clone().with_active_period(None, until), 9, "2027-01-01T00:59:59Z"), inside);
+        assert_eq!(first(&schedule.with_active_period(from, until), 9, "2027-01-01T01:00:00Z"), inside[1..]);
     }
     let from = Some(instant("2027-01-01T01:00:00.5Z"));
-    assert_eq!(first(&utc("0 * * * *").within(from, None), 1, "2020-01-01T00:00:00Z"), inside[1..]);
-    assert_eq!(utc("0 * * * *").within(until, until).next_after(instant("2020-01-01T00:00:00Z")), None);
+    assert_eq!(first(&utc("0 * * * *").with_active_period(from, None), 1, "2020-01-01T00:00:00Z"), inside[1..]);
+    assert_eq!(utc("0 * * * *").with_active_period(until, until).next_after(instant("2020-01-01T00:00:00Z")), None);
     let ends = (Some(DateTime::<Utc>::MIN_UTC), Some(DateTime::<Utc>::MAX_UTC));
-    assert!(utc("0 * * * *").within(ends.0, ends.1).next_after(DateTime::<Utc>::MIN_UTC).is_some());
+    assert!(utc("0 * * * *").with_active_period(ends.0, ends.1).next_after(DateTime::<Utc>::MIN_UTC).is_some());
 }
 
 #[test]
 fn what_decides_when_it_ticks_is_named_and_nothing_else() {
     let canon = |schedule: Schedule| {
-        let pairs: Vec<_> = schedule.canon().into_iter().map(|(name, value)| format!("{name} = {value}")).collect();
+        let pairs: Vec<_> =
+            schedule.canonical_form().into_iter().map(|(name, value)| format!("{name} = {value}")).collect();
         pairs.join(", ")
     };
-    let how = Reading::in_zone(Tz::Europe__Berlin);
+    let how = ParseOptions::in_zone(Tz::Europe__Berlin);
     let texts = [" 0 9\t * * mon-fri ", "@daily"];
-    let plain = Schedule::read(texts, &how).expect("both are valid");
+    let plain = Schedule::parse_with(texts, &how).expect("both are valid");
     assert_eq!(canon(plain), "timezone = Europe/Berlin, schedule = 0 9 * * mon-fri, schedule = @daily");
-    let ruled = Reading { gap: Some(GapRule::Skip), fold: Some(FoldRule::Second), ..how };
-    let ruled = Schedule::read(["0 9 * * *"], &ruled).expect("valid");
+    let ruled = ParseOptions { gap: Some(GapRule::Skip), fold: Some(FoldRule::Second), ..how };
+    let ruled = Schedule::parse_with(["0 9 * * *"], &ruled).expect("valid");
     let window = (Some(instant("2027-01-01T00:00:00Z")), Some(instant("2028-01-01T00:00:00.5Z")));
     assert_eq!(
-        canon(ruled.within(window.0, window.1)),
+        canon(ruled.with_active_period(window.0, window.1)),
         "timezone = Europe/Berlin, schedule = 0 9 * * *, dst_gap = skip, dst_fold = second, \
          active_from = 2027-01-01T00:00:00Z, active_until = 2028-01-01T00:00:00.500Z"
     );
     assert_eq!(canon(every(90, 30)), "every_s = 90, offset_s = 30");
     let once = Schedule::at(instant("2027-01-01T02:00:00Z"), Tz::Europe__Berlin);
     assert_eq!(canon(once), "at = 2027-01-01T02:00:00Z");
-    assert_eq!(canon(Schedule::by_hand(Tz::UTC)), "by_hand = true");
+    assert_eq!(canon(Schedule::manual(Tz::UTC)), "by_hand = true");
 }

@@ -4,18 +4,18 @@ use std::time::{Duration, Instant};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
-use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, Passed, Reading, Schedule, Span};
+use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule, TriggerCounts, TriggerSpan};
 use proptest::prelude::*;
 
 use super::grammar::{expression, field, rules, start_anywhere, start_near_a_change};
 use super::{firings, instant, utc};
 
-fn span(first: &str, last: &str, count: u64) -> Option<Span> {
-    Some(Span { first: instant(first), last: instant(last), count, exact: true })
+fn span(first: &str, last: &str, count: u64) -> Option<TriggerSpan> {
+    Some(TriggerSpan { first: instant(first), last: instant(last), count, exact: true })
 }
 
-fn live(schedule: &Schedule, after: &str, through: &str) -> Option<Span> {
-    let Passed { live, blacked_out } = schedule.passed(instant(after), instant(through));
+fn live(schedule: &Schedule, after: &str, through: &str) -> Option<TriggerSpan> {
+    let TriggerCounts { live, blacked_out } = schedule.count_between(instant(after), instant(through));
     assert_eq!(blacked_out, None);
     live
 }
@@ -46,7 +46,8 @@ fn a_year_of_seconds_is_counted_exactly_and_at_once() {
         let minutes = Schedule::parse("* * * * *", zone).expect("valid");
         assert_eq!(live(&minutes, year.0, year.1), span("2026-06-15T12:35:00Z", "2027-06-15T12:34:00Z", 525_600));
     }
-    let all = utc("* * * * * *").passed(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC).live.expect("all of them");
+    let all =
+        utc("* * * * * *").count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC).live.expect("all of them");
     assert_eq!((all.first, all.last), (instant("1970-01-01T00:00:00Z"), instant("2100-12-31T23:59:59Z")));
     assert_eq!((all.count, all.exact), (47_847 * 86_400, true));
     assert!(begun.elapsed() < Duration::from_secs(30), "it took {:?}", begun.elapsed());
@@ -63,10 +64,10 @@ fn passes_of_a_fold_are_counted_as_the_rule_says_whole_and_in_part() {
     ] {
         let change = instant(change);
         let count = |fold, from: i64, to: i64| {
-            let how = Reading { fold: Some(fold), ..Reading::in_zone(zone) };
-            let schedule = Schedule::read(["*/5 * * * *"], &how).expect("valid");
+            let how = ParseOptions { fold: Some(fold), ..ParseOptions::in_zone(zone) };
+            let schedule = Schedule::parse_with(["*/5 * * * *"], &how).expect("valid");
             let [after, through] = [from, to].map(|minutes| change + TimeDelta::seconds(60 * minutes - 1));
-            let counted = schedule.passed(after, through).live;
+            let counted = schedule.count_between(after, through).live;
             assert_eq!(counted, whole(&walk(&schedule, after, through)), "{zone} {fold:?} {from} {to}");
             counted.map_or(0, |live| live.count)
         };
@@ -91,8 +92,8 @@ fn a_window_that_begins_within_a_second_leaves_that_second_out() {
     let at = instant("2027-01-01T00:00:00Z");
     let half = TimeDelta::milliseconds(500);
     let passed = |from, until| {
-        let schedule = utc("* * * * * *").within(Some(from), Some(until));
-        schedule.passed(at - TimeDelta::days(1), at + TimeDelta::days(1)).live.map(|live| live.count)
+        let schedule = utc("* * * * * *").with_active_period(Some(from), Some(until));
+        schedule.count_between(at - TimeDelta::days(1), at + TimeDelta::days(1)).live.map(|live| live.count)
     };
     assert_eq!(passed(at, at + TimeDelta::seconds(3)), Some(3));
     assert_eq!(passed(at + half, at + TimeDelta::seconds(3)), Some(2));
@@ -111,41 +112,45 @@ fn several_expressions_at_one_instant_count_once() {
 fn an_instant_passes_once_and_by_hand_nothing_does() {
     let at = instant("2027-01-01T00:00:00Z");
     let once = Schedule::at(at, Tz::UTC);
-    assert_eq!(once.passed(at - TimeDelta::days(9), at).live, span("2027-01-01T00:00:00Z", "2027-01-01T00:00:00Z", 1));
-    assert_eq!(once.passed(at, at + TimeDelta::days(9)), Passed::default());
-    let window = once.clone().within(Some(at + TimeDelta::seconds(1)), None);
-    assert_eq!(window.passed(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC), Passed::default());
+    assert_eq!(
+        once.count_between(at - TimeDelta::days(9), at).live,
+        span("2027-01-01T00:00:00Z", "2027-01-01T00:00:00Z", 1)
+    );
+    assert_eq!(once.count_between(at, at + TimeDelta::days(9)), TriggerCounts::default());
+    let window = once.clone().with_active_period(Some(at + TimeDelta::seconds(1)), None);
+    assert_eq!(window.count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC), TriggerCounts::default());
     let late = Schedule::at(instant("2200-01-01T00:00:00Z"), Tz::UTC);
-    assert_eq!(late.passed(at, DateTime::<Utc>::MAX_UTC).live.map(|span| span.count), Some(1));
-    let by_hand = Schedule::by_hand(Tz::UTC);
-    assert_eq!(by_hand.passed(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC), Passed::default());
+    assert_eq!(late.count_between(at, DateTime::<Utc>::MAX_UTC).live.map(|span| span.count), Some(1));
+    let by_hand = Schedule::manual(Tz::UTC);
+    assert_eq!(by_hand.count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC), TriggerCounts::default());
 }
 
 #[test]
 fn what_a_blackout_took_is_counted_for_itself() {
-    let weekend = Blackout::recurring("0 22 * * FRI", Duration::from_secs(58 * 3_600), &Reading::in_zone(Tz::UTC));
+    let weekend = Blackout::recurring("0 22 * * FRI", Duration::from_secs(58 * 3_600), &ParseOptions::in_zone(Tz::UTC));
     let blackouts = vec![weekend.expect("valid")];
     // 52 weekends from 2027-01-01, a Friday, to the last Friday's eve.
     let (after, through) = (instant("2027-01-01T00:00:00Z"), instant("2027-12-31T00:00:00Z"));
     for bare in [utc("0 * * * *"), every(3_600)] {
-        let passed = bare.without(blackouts.clone()).expect("valid").passed(after, through);
+        let passed = bare.with_blackouts(blackouts.clone()).expect("valid").count_between(after, through);
         let (hours, taken) = (364 * 24, 52 * 58);
         assert_eq!(passed.live, span("2027-01-01T01:00:00Z", "2027-12-31T00:00:00Z", hours - taken));
         assert_eq!(passed.blacked_out, span("2027-01-01T22:00:00Z", "2027-12-27T07:00:00Z", taken));
     }
     let once = Schedule::at(instant("2027-01-02T00:00:00Z"), Tz::UTC);
-    let taken = once.without(blackouts).expect_err("it is the only instant");
+    let taken = once.with_blackouts(blackouts).expect_err("it is the only instant");
     assert!(taken.to_string().contains("cover every scheduled time"));
 }
 
 #[test]
 fn windows_beyond_number_do_no_harm_where_instants_are_few() {
-    let how = Reading::in_zone(Tz::UTC);
+    let how = ParseOptions::in_zone(Tz::UTC);
     let blackout = Blackout::recurring("*/2 * * * * *", Duration::from_secs(1), &how).expect("valid");
     let schedule =
-        Schedule::parse_all(["0 12 * * *", "1 0 0 * * *"], Tz::UTC).and_then(|all| all.without(vec![blackout]));
-    let passed =
-        schedule.expect("one second is left").passed(instant("2026-01-01T00:00:00Z"), instant("2027-01-01T00:00:00Z"));
+        Schedule::parse_all(["0 12 * * *", "1 0 0 * * *"], Tz::UTC).and_then(|all| all.with_blackouts(vec![blackout]));
+    let passed = schedule
+        .expect("one second is left")
+        .count_between(instant("2026-01-01T00:00:00Z"), instant("2027-01-01T00:00:00Z"));
     assert_eq!(passed.live, span("2026-01-01T00:00:01Z", "2026-12-31T00:00:01Z", 365));
     assert_eq!(passed.blacked_out, span("2026-01-01T12:00:00Z", "2026-12-31T12:00:00Z", 365));
 }
@@ -155,12 +160,12 @@ fn windows_beyond_number_leave_a_lower_bound_and_the_true_ends() {
     let begun = Instant::now();
     // Ten seconds of every minute, for years.
     let blackouts = || {
-        let how = Reading::in_zone(Tz::UTC);
+        let how = ParseOptions::in_zone(Tz::UTC);
         vec![Blackout::recurring("* * * * *", Duration::from_secs(10), &how).expect("valid")]
     };
-    let schedule = utc("*/5 * * * * *").without(blackouts()).expect("valid");
-    let Passed { live, blacked_out } =
-        schedule.passed(instant("2020-01-01T00:00:00Z"), instant("2027-06-15T12:34:56Z"));
+    let schedule = utc("*/5 * * * * *").with_blackouts(blackouts()).expect("valid");
+    let TriggerCounts { live, blacked_out } =
+        schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2027-06-15T12:34:56Z"));
     let (live, blacked_out) = (live.expect("most"), blacked_out.expect("some"));
     assert_eq!((live.first, live.last), (instant("2020-01-01T00:00:10Z"), instant("2027-06-15T12:34:55Z")));
     assert_eq!(blacked_out.first, instant("2020-01-01T00:00:05Z"), "the first is left out by `after`");
@@ -168,7 +173,7 @@ fn windows_beyond_number_leave_a_lower_bound_and_the_true_ends() {
     assert!(!live.exact && !blacked_out.exact);
     assert!(live.count >= 10 * 30_000 && live.count < 10 * 60 * 24 * 366 * 8, "{}", live.count);
     assert!((live.count / 5).abs_diff(blacked_out.count) < 3, "of twelve, two are taken");
-    let day = schedule.passed(instant("2020-01-01T00:00:00Z"), instant("2020-01-02T00:00:00Z"));
+    let day = schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2020-01-02T00:00:00Z"));
     assert_eq!(day.live.map(|live| (live.count, live.exact)), Some((14_400, true)));
     assert!(begun.elapsed() < Duration::from_secs(60), "it took {:?}", begun.elapsed());
 }
@@ -191,19 +196,19 @@ struct Case {
 
 impl Case {
     fn schedules(&self, zone: Tz, start: DateTime<Utc>) -> Option<(Schedule, Schedule)> {
-        let how = Reading { gap: self.gap, fold: self.fold, ..Reading::in_zone(zone) };
+        let how = ParseOptions { gap: self.gap, fold: self.fold, ..ParseOptions::in_zone(zone) };
         let [from, until] =
             [self.window.0, self.window.1].map(|bound| bound.map(|seconds| start + TimeDelta::seconds(seconds)));
-        let bare = Schedule::read(&self.expressions, &how).ok()?.within(from, until);
+        let bare = Schedule::parse_with(&self.expressions, &how).ok()?.with_active_period(from, until);
         let recurring = self.recurring.as_ref().map(|(expression, lasts)| {
-            Blackout::recurring(expression, Duration::from_secs(*lasts), &Reading::in_zone(zone))
+            Blackout::recurring(expression, Duration::from_secs(*lasts), &ParseOptions::in_zone(zone))
         });
         let once = self.once.map(|(from, lasts)| {
             let from = start + TimeDelta::seconds(from);
             Blackout::between(from, from + TimeDelta::seconds(lasts))
         });
         let blackouts = recurring.transpose().ok()?.into_iter().chain(once).collect();
-        Some((bare.clone().without(blackouts).ok()?, bare))
+        Some((bare.clone().with_blackouts(blackouts).ok()?, bare))
     }
 }
 
@@ -238,9 +243,9 @@ fn walk(schedule: &Schedule, after: DateTime<Utc>, through: DateTime<Utc>) -> Ve
     firings(schedule, after).take_while(|at| *at <= through).collect()
 }
 
-fn whole(instants: &[DateTime<Utc>]) -> Option<Span> {
+fn whole(instants: &[DateTime<Utc>]) -> Option<TriggerSpan> {
     let count = u64::try_from(instants.len()).expect("not so many");
-    Some(Span { first: *instants.first()?, last: *instants.last()?, count, exact: true })
+    Some(TriggerSpan { first: *instants.first()?, last: *instants.last()?, count, exact: true })
 }
 
 fn check(case: &Case, zone: Tz, after: DateTime<Utc>, length: i64) -> Result<(), TestCaseError> {
@@ -248,8 +253,8 @@ fn check(case: &Case, zone: Tz, after: DateTime<Utc>, length: i64) -> Result<(),
     let through = after + TimeDelta::seconds(length);
     let live = walk(&schedule, after, through);
     let taken: Vec<_> = walk(&bare, after, through).into_iter().filter(|at| live.binary_search(at).is_err()).collect();
-    let expected = Passed { live: whole(&live), blacked_out: whole(&taken) };
-    prop_assert_eq!(schedule.passed(after, through), expected, "{:?} in {} after {}", case, zone, after);
+    let expected = TriggerCounts { live: whole(&live), blacked_out: whole(&taken) };
+    prop_assert_eq!(schedule.count_between(after, through), expected, "{:?} in {} after {}", case, zone, after);
     Ok(())
 }
 
@@ -283,7 +288,7 @@ proptest! {
         let [period, offset] = [period, offset].map(Duration::from_secs);
         let schedule = Schedule::every(period, offset, Tz::UTC).expect("the offset is shorter");
         let through = start + TimeDelta::seconds(length.min(1_000 * i64::try_from(period.as_secs()).expect("small")));
-        let expected = Passed { live: whole(&walk(&schedule, start, through)), blacked_out: None };
-        prop_assert_eq!(schedule.passed(start, through), expected);
+        let expected = TriggerCounts { live: whole(&walk(&schedule, start, through)), blacked_out: None };
+        prop_assert_eq!(schedule.count_between(start, through), expected);
     }
 }

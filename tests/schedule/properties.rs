@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
-use cronlatch::job::schedule::{GapRule, Reading, Schedule, parse_zone};
+use cronlatch::job::schedule::{GapRule, ParseOptions, Schedule, parse_zone};
 use proptest::prelude::*;
 
 use super::firings;
@@ -19,7 +19,7 @@ proptest! {
         (zone, start) in start_near_a_change(),
     ) {
         let end = start + TimeDelta::hours(50);
-        let Ok(schedule) = Schedule::read([&expression], &Reading { gap, fold, ..Reading::in_zone(zone) }) else {
+        let Ok(schedule) = Schedule::parse_with([&expression], &ParseOptions { gap, fold, ..ParseOptions::in_zone(zone) }) else {
             return Ok(()); // 30 February and the like.
         };
         let got: Vec<_> = firings(&schedule, start - TimeDelta::seconds(1)).take_while(|at| *at < end).collect();
@@ -33,7 +33,7 @@ proptest! {
         (zone, start) in start_near_a_change(),
         shares in prop::collection::vec(0.0..1.0, 8),
     ) {
-        let Ok(schedule) = Schedule::read([&expression], &Reading { gap, fold, ..Reading::in_zone(zone) }) else {
+        let Ok(schedule) = Schedule::parse_with([&expression], &ParseOptions { gap, fold, ..ParseOptions::in_zone(zone) }) else {
             return Ok(());
         };
         let Some(end) = schedule.next_after(start) else {
@@ -56,11 +56,11 @@ proptest! {
         (gap, fold) in rules(),
         (zone, start) in start_anywhere(),
     ) {
-        let Ok(schedule) = Schedule::read([&expression], &Reading { gap, fold, ..Reading::in_zone(zone) }) else {
+        let Ok(schedule) = Schedule::parse_with([&expression], &ParseOptions { gap, fold, ..ParseOptions::in_zone(zone) }) else {
             return Ok(());
         };
-        prop_assert!(schedule.words().ends_with(zone.name()));
-        prop_assert!(schedule.cautions(start).iter().all(|caution| caution.expression == 0));
+        prop_assert!(schedule.describe().ends_with(zone.name()));
+        prop_assert!(schedule.warnings(start).iter().all(|caution| caution.expression == 0));
         let naive = Naive::read(&expression, gap, fold);
         let local = |at: DateTime<Utc>| at.with_timezone(&zone).naive_local().and_utc().timestamp();
         let mut last = start;
@@ -78,9 +78,9 @@ proptest! {
             match Schedule::parse(&text, Tz::Europe__Berlin) {
                 Err(refusal) => prop_assert!(!refusal.to_string().is_empty()),
                 Ok(schedule) => {
-                    prop_assert!(schedule.words().ends_with(", Europe/Berlin"));
-                    schedule.cautions(DateTime::UNIX_EPOCH);
-                    schedule.passed(DateTime::UNIX_EPOCH, DateTime::<Utc>::MAX_UTC);
+                    prop_assert!(schedule.describe().ends_with(", Europe/Berlin"));
+                    schedule.warnings(DateTime::UNIX_EPOCH);
+                    schedule.count_between(DateTime::UNIX_EPOCH, DateTime::<Utc>::MAX_UTC);
                 }
             }
             prop_assert!(parse_zone(&text).is_err() || text.trim() == text);

@@ -2,7 +2,7 @@
 
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
-use cronlatch::job::schedule::{InvalidSchedule, Reading, Schedule};
+use cronlatch::job::schedule::{InvalidSchedule, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
 
@@ -42,8 +42,8 @@ fn a_last_day_that_begins_in_a_gap_begins_when_the_gap_ends() {
 fn a_jobs_hashed_times_follow_from_its_name() {
     let [backup, reports] = ["nightly-backup", "reports"].map(|name| JobName::new(name).expect("a name"));
     let first = |expression: &str, job: &JobName, zone| {
-        let how = Reading { job: Some(job), ..Reading::in_zone(zone) };
-        let schedule = Schedule::read([expression], &how).expect(expression);
+        let how = ParseOptions { job: Some(job), ..ParseOptions::in_zone(zone) };
+        let schedule = Schedule::parse_with([expression], &how).expect(expression);
         schedule.next_after(instant("2027-03-28T00:00:00Z")).expect("it fires").to_rfc3339()
     };
     assert_eq!(first("H H * * *", &backup, Tz::UTC), "2027-03-28T02:51:00+00:00");

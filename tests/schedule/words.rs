@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
-use cronlatch::job::schedule::{Blackout, Reading, Schedule};
+use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
 
 fn words(expression: &str) -> String {
-    let words = utc(expression).words();
+    let words = utc(expression).describe();
     words.strip_suffix(", UTC").unwrap_or_else(|| panic!("{expression}: {words:?} names no zone")).to_owned()
 }
 
@@ -131,14 +131,14 @@ fn days_months_and_years_are_told_by_name() {
 fn several_expressions_share_the_zone_at_the_end() {
     let texts = ["0 9 * * MON-FRI", "0 12 * * SAT"];
     let schedule = Schedule::parse_all(texts, Tz::Europe__Berlin).expect("valid");
-    assert_eq!(schedule.words(), "at 09:00 on Monday to Friday, and at 12:00 on Saturday, Europe/Berlin");
+    assert_eq!(schedule.describe(), "at 09:00 on Monday to Friday, and at 12:00 on Saturday, Europe/Berlin");
 }
 
 #[test]
 fn h_is_told_as_the_number_that_it_stands_for() {
     let job = JobName::new("nightly-backup").expect("a name");
-    let how = Reading { job: Some(&job), ..Reading::in_zone(Tz::UTC) };
-    let words = |expression: &str| Schedule::read([expression], &how).expect("valid").words();
+    let how = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
+    let words = |expression: &str| Schedule::parse_with([expression], &how).expect("valid").describe();
     assert_eq!(words("H H * * *"), "at 02:51 every day, UTC");
     assert_eq!(words("H/15 * * * *"), "every 15 minutes from :06, UTC");
 }
@@ -147,18 +147,18 @@ fn h_is_told_as_the_number_that_it_stands_for() {
 fn schedules_without_an_expression_have_words_too() {
     let every = |period, offset| {
         let [period, offset] = [period, offset].map(Duration::from_secs);
-        Schedule::every(period, offset, Tz::UTC).expect("valid").words()
+        Schedule::every(period, offset, Tz::UTC).expect("valid").describe()
     };
     assert_eq!(every(90, 10), "every 90 seconds, counted from the epoch plus 10s");
     assert_eq!(every(1, 0), "every second, counted from the epoch");
     assert_eq!(every(300, 0), "every 5 minutes, counted from the epoch");
     assert_eq!(every(5_400, 1_800), "every 90 minutes, counted from the epoch plus 30m");
     assert_eq!(every(86_400, 7_200), "every day, counted from the epoch plus 2h");
-    let at = |text: &str| Schedule::at(instant(text), Tz::Europe__Berlin).words();
+    let at = |text: &str| Schedule::at(instant(text), Tz::Europe__Berlin).describe();
     assert_eq!(at("2027-01-01T02:00:00Z"), "once, at 2027-01-01 03:00 +01:00");
     assert_eq!(at("2027-07-01T02:00:05Z"), "once, at 2027-07-01 04:00:05 +02:00");
     assert_eq!(
-        Schedule::by_hand(Tz::UTC).within(Some(instant("2027-01-01T00:00:00Z")), None).words(),
+        Schedule::manual(Tz::UTC).with_active_period(Some(instant("2027-01-01T00:00:00Z")), None).describe(),
         "only when triggered manually"
     );
 }
@@ -167,15 +167,17 @@ fn schedules_without_an_expression_have_words_too() {
 fn windows_and_blackouts_are_told_in_the_schedules_zone() {
     let daily = || Schedule::parse("15 2 * * *", Tz::Europe__Berlin).expect("valid");
     let [from, until] = ["2027-01-01T00:00:00Z", "2027-07-01T00:00:00Z"].map(instant);
-    let words = |from, until| daily().within(from, until).words().replace("at 02:15 every day, Europe/Berlin, ", "");
+    let words = |from, until| {
+        daily().with_active_period(from, until).describe().replace("at 02:15 every day, Europe/Berlin, ", "")
+    };
     assert_eq!(words(Some(from), Some(until)), "from 2027-01-01 01:00 +01:00 until 2027-07-01 02:00 +02:00");
     assert_eq!(words(Some(from), None), "from 2027-01-01 01:00 +01:00 on");
     assert_eq!(words(None, Some(until)), "until 2027-07-01 02:00 +02:00");
     let blackout = |expression, half_hours: u64, zone| {
         let lasts = Duration::from_secs(half_hours * 1_800);
-        Blackout::recurring(expression, lasts, &Reading::in_zone(zone)).expect("valid")
+        Blackout::recurring(expression, lasts, &ParseOptions::in_zone(zone)).expect("valid")
     };
-    let words = |blackouts| daily().without(blackouts).expect("valid").words();
+    let words = |blackouts| daily().with_blackouts(blackouts).expect("valid").describe();
     assert_eq!(
         words(vec![blackout("0 22 * * FRI", 116, Tz::Europe__Berlin), Blackout::between(from, until)]),
         "at 02:15 every day, Europe/Berlin, except for 58h from 22:00 on Friday, except from 2027-01-01 01:00 \
@@ -202,8 +204,8 @@ fn what_has_the_same_words_fires_at_the_same_instants() {
                 let starts = ["2027-01-01T00:00:00Z", "2027-02-28T08:59:59Z", "2027-03-12T23:00:00Z"].map(instant);
                 let instants: Vec<_> = starts.into_iter().flat_map(|at| firings(&schedule, at).take(8)).collect();
                 let (first, before) =
-                    seen.entry(schedule.words()).or_insert_with(|| (expression.clone(), instants.clone()));
-                assert_eq!(*before, instants, "{first} and {expression} are both: {}", schedule.words());
+                    seen.entry(schedule.describe()).or_insert_with(|| (expression.clone(), instants.clone()));
+                assert_eq!(*before, instants, "{first} and {expression} are both: {}", schedule.describe());
             }
         }
     }

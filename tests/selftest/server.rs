@@ -128,7 +128,7 @@ fn promises_are_kept_when_a_synchronous_standby_takes_over() {
     wait_for_a_while(&corner);
     first.kill9();
     runtime.block_on(second.promote());
-    way.lead_to(Server::Tcp("127.0.0.1".to_owned(), second.port()));
+    way.redirect(Server::Tcp("127.0.0.1".to_owned(), second.port()));
     wait_for_a_while(&corner);
     kill_process(Pid::from_child(&command), Signal::INT).unwrap();
     kept(&command.wait_with_output().unwrap());

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cronlatch::clock::BootInstant;
-use cronlatch::shim::{Exit, OwnStop};
+use cronlatch::shim::{Exit, ShimStopCause};
 
 use crate::shim::fixtures::{Stage, to_the_end};
 use crate::support::wait::{PATIENCE, eventually_async};
@@ -62,7 +62,7 @@ async fn a_tree_is_dead_by_its_deadline_without_a_word_of_the_daemon() {
     let mut child = stage.spawn(&request).await.unwrap();
     let heard = to_the_end(&mut child).await;
     assert_eq!(stage.population(), 0);
-    assert_eq!(heard.ended.unwrap().by_itself, Some(OwnStop::Deadline));
+    assert_eq!(heard.ended.unwrap().by_itself, Some(ShimStopCause::Deadline));
     let late = BootInstant::now().since(request.deadline);
     assert!(late < PATIENCE / 3, "it took {late:?} longer");
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
-use cronlatch::job::OutputKeep;
+use cronlatch::job::OutputRetention;
 use cronlatch::shim::{Exit, Program, SpawnRequest};
 use nix::sys::ptrace;
 use nix::sys::wait::{WaitStatus, waitpid};
@@ -126,7 +126,7 @@ async fn a_job_whose_channel_closes_gets_term_then_kill() {
 async fn what_a_daemon_has_written_when_it_dies_is_in_the_jobs_file() {
     let stage = Stage::new();
     let path = stage.file("job.log");
-    let keep = OutputKeep { size: 1 << 20, files: 1, age: None };
+    let keep = OutputRetention { size: 1 << 20, files: 1, age: None };
     let program = Program::WriteFiles(path.clone(), keep);
     let mut child = stage.spawn(&SpawnRequest { program, kill_grace: PATIENCE, ..stage.request("") }).await.unwrap();
     let mut input = child.take_input().unwrap();

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use cronlatch::fleet::HostName;
-use cronlatch::store::{Claim, Claimed, JobHost, MissedStart, OpenStart, Paused, RunKey, StartWish, Taken, WhenHeld};
-use cronlatch::trigger::{MissedReason, Origin, Particulars, RequestOutcome, RunId, RunState, Target, TriggerKind};
+use cronlatch::store::{
+    Claim, Claimed, JobHost, ManualRequest, MissedStart, OpenStart, Paused, RunKey, Taken, WhenHeld,
+};
+use cronlatch::trigger::{ManualDetails, MissedReason, Origin, RequestOutcome, RunId, RunState, Target, TriggerKind};
 use uuid::Uuid;
 
 use super::database::TestDb;
@@ -27,8 +29,8 @@ on_both_databases!(
     paused_jobs_are_listed_while_they_are_paused,
 );
 
-pub fn wish(name: &str) -> StartWish {
-    StartWish {
+pub fn wish(name: &str) -> ManualRequest {
+    ManualRequest {
         request: Uuid::now_v7(),
         job: job(name),
         host: None,
@@ -36,12 +38,12 @@ pub fn wish(name: &str) -> StartWish {
         reason: Some("the table was empty".to_owned()),
         even_if_paused: false,
         at: None,
-        particulars: Particulars::default(),
+        particulars: ManualDetails::default(),
     }
 }
 
 /// Asks, and gives what the hosts see.
-pub async fn ask(host: &Host, wish: &StartWish) -> OpenStart {
+pub async fn ask(host: &Host, wish: &ManualRequest) -> OpenStart {
     let at = host.store.request_start(wish).await.unwrap();
     let open = open(host).await.into_iter().find(|open| open.request == wish.request).unwrap();
     assert_eq!(open.at, at);
@@ -71,14 +73,14 @@ fn miss(open: &OpenStart, reason: MissedReason) -> MissedStart {
 
 async fn a_request_is_open_until_a_host_answers_it(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let wish = StartWish { host: Some(HostName::new("web-2").unwrap()), ..wish("backup") };
+    let wish = ManualRequest { host: Some(HostName::new("web-2").unwrap()), ..wish("backup") };
     let seen = ask(&host, &wish).await;
     assert_eq!((seen.job.as_str(), &seen.host), ("backup", &wish.host));
     assert_eq!((seen.by.as_str(), seen.reason.as_deref()), ("anna@laptop", Some("the table was empty")));
     assert!(host.store.answer_request(seen.request, host.instance, RequestOutcome::Claimed).await.unwrap());
     assert_eq!(open(&host).await, []);
     let by = host.store.started_by(&Origin::from_column(wish.request.to_string())).await.unwrap().unwrap();
-    assert_eq!(by.in_words(), "anna@laptop: the table was empty");
+    assert_eq!(by.describe(), "anna@laptop: the table was empty");
     for origin in [Origin::schedule(), Origin::from_column(Uuid::now_v7().to_string())] {
         assert_eq!(host.store.started_by(&origin).await.unwrap(), None);
     }
@@ -170,7 +172,7 @@ async fn a_pause_holds_back_what_was_not_asked_for_in_spite_of_it(db: &TestDb) {
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
     assert_eq!(host.store.claim(&claim(&host, &before)).await.unwrap(), Claimed::Paused);
     assert_eq!(db.count("runs", "1 = 1").await, 0);
-    let all_the_same = ask(&host, &StartWish { even_if_paused: true, ..wish("backup") }).await;
+    let all_the_same = ask(&host, &ManualRequest { even_if_paused: true, ..wish("backup") }).await;
     let run: RunKey = host.run(&claim(&host, &all_the_same)).await;
     let schedule = host.claim("backup", db.now().await);
     assert_eq!(host.store.claim(&schedule).await.unwrap(), Claimed::Paused);
@@ -186,7 +188,7 @@ async fn what_was_asked_for_in_spite_of_a_pause_waits_through_it(db: &TestDb) {
     host.register("backup", "one").await;
     let holder = host.run(&host.claim("backup", db.now().await)).await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
-    let open = ask(&host, &StartWish { even_if_paused: true, ..wish("backup") }).await;
+    let open = ask(&host, &ManualRequest { even_if_paused: true, ..wish("backup") }).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..claim(&host, &open) };
     assert!(matches!(host.store.claim(&waits).await.unwrap(), Claimed::Held { .. }));
     let again = host.store.pause(&job("backup"), &pausing()).await.unwrap();
@@ -267,7 +269,7 @@ async fn paused_jobs_are_listed_while_they_are_paused(db: &TestDb) {
         host.store.register(Host::new(db, "web-2").instance, &[seen(name, "one")], Duration::ZERO).await.unwrap();
     }
     assert_eq!(host.store.job_names().await.unwrap(), [job("a"), job("b"), job("c")]);
-    let until = |at: DateTime<Utc>| cronlatch::store::Pausing { until: Some(at), reason: None, ..pausing() };
+    let until = |at: DateTime<Utc>| cronlatch::store::PauseRequest { until: Some(at), reason: None, ..pausing() };
     host.store.pause(&job("b"), &pausing()).await.unwrap();
     host.store.pause(&job("a"), &until(noon() + SECOND)).await.unwrap();
     let names = async || {

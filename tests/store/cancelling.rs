@@ -1,6 +1,8 @@
 //! Requests that a run stop: seen by its host alone, answered once, and final.
 
-use cronlatch::store::{Asked, Cancel, CancelAsked, Claim, OpenCancel, Recorded, Retried, RunKey, Taken, WhenHeld};
+use cronlatch::store::{
+    Cancel, CancelCause, CancelOutcome, Claim, OpenCancel, Recorded, Retried, RunKey, Taken, WhenHeld,
+};
 use cronlatch::trigger::{RequestOutcome, RunId, RunState};
 
 use super::database::TestDb;
@@ -27,7 +29,7 @@ async fn running(host: &Host, db: &TestDb) -> RunKey {
     host.run(&Claim { reruns_left: 2, ..host.claim("backup", now) }).await
 }
 
-async fn ask(host: &Host, run: RunId) -> CancelAsked {
+async fn ask(host: &Host, run: RunId) -> CancelOutcome {
     host.store.request_cancel(run, &cancel()).await.unwrap()
 }
 
@@ -39,10 +41,10 @@ async fn a_run_under_way_has_a_request_that_its_host_sees(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = running(&host, db).await;
     assert_eq!(seen_by(&host).await, []);
-    assert_eq!(ask(&other, run.run).await, CancelAsked::Asked);
+    assert_eq!(ask(&other, run.run).await, CancelOutcome::Asked);
     let seen = seen_by(&host).await;
-    assert_eq!((seen.len(), seen[0].run, &seen[0].asked), (1, run.run, &Asked::Cancelled(cancel())));
-    assert_eq!(cancel().in_words(), "cancelled by anna@laptop: it hangs");
+    assert_eq!((seen.len(), seen[0].run, &seen[0].asked), (1, run.run, &CancelCause::Cancelled(cancel())));
+    assert_eq!(cancel().describe(), "cancelled by anna@laptop: it hangs");
     // It goes on until its host stops it.
     host.store.start(&run, noon()).await.unwrap();
     assert_eq!(seen_by(&host).await, seen);
@@ -58,11 +60,11 @@ async fn a_run_that_waits_is_cancelled_at_once(db: &TestDb) {
     host.store.claim(&waits).await.unwrap();
     db.freeze_clock(noon() + SECOND).await;
     let by_hand = Cancel { by: "anna".to_owned(), reason: None };
-    assert_eq!(host.store.request_cancel(waits.run, &by_hand).await.unwrap(), CancelAsked::Cancelled);
+    assert_eq!(host.store.request_cancel(waits.run, &by_hand).await.unwrap(), CancelOutcome::Cancelled);
     let cancelled = row(&host.store, waits.run).await;
     assert_eq!((cancelled.state, cancelled.finished_at), (RunState::Cancelled, Some(noon() + SECOND)));
     assert_eq!(cancelled.reason.as_deref(), Some("cancelled by anna"));
-    assert_eq!(ask(&host, waits.run).await, CancelAsked::Over(RunState::Cancelled));
+    assert_eq!(ask(&host, waits.run).await, CancelOutcome::Over(RunState::Cancelled));
     host.store.finish(&run, &success(), &[]).await.unwrap();
     assert_eq!(host.store.take(waits.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     assert_eq!(db.count("requests", "1 = 1").await, 0);
@@ -70,12 +72,12 @@ async fn a_run_that_waits_is_cancelled_at_once(db: &TestDb) {
 
 async fn a_run_that_is_over_or_unknown_is_not_asked(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    assert_eq!(ask(&host, RunId::generate()).await, CancelAsked::Unknown);
+    assert_eq!(ask(&host, RunId::generate()).await, CancelOutcome::Unknown);
     let now = db.now().await;
     for state in RunState::ALL.iter().copied().filter(|state| state.is_final()) {
         let run = host.run(&host.claim(state.as_str(), now)).await;
         host.store.finish(&run, &ending(state), &[]).await.unwrap();
-        assert_eq!(ask(&host, run.run).await, CancelAsked::Over(state));
+        assert_eq!(ask(&host, run.run).await, CancelOutcome::Over(state));
         assert_eq!(row(&host.store, run.run).await.state, state);
     }
     assert_eq!(db.count("requests", "1 = 1").await, 0);
@@ -86,11 +88,11 @@ async fn a_run_that_is_asked_twice_has_one_request(db: &TestDb) {
     let run = running(&host, db).await;
     let stores = warm_stores(db, 4).await;
     let asking = stores.into_iter().map(|store| async move { store.request_cancel(run.run, &cancel()).await.unwrap() });
-    assert_eq!(at_once(asking).await, [CancelAsked::Asked; 4]);
+    assert_eq!(at_once(asking).await, [CancelOutcome::Asked; 4]);
     let seen = seen_by(&host).await;
     assert_eq!(seen.len(), 1);
     let again = Cancel { by: "bert".to_owned(), reason: None };
-    assert_eq!(host.store.request_cancel(run.run, &again).await.unwrap(), CancelAsked::Asked);
+    assert_eq!(host.store.request_cancel(run.run, &again).await.unwrap(), CancelOutcome::Asked);
     assert_eq!(seen_by(&host).await, seen, "the first one stands");
 }
 
@@ -105,7 +107,7 @@ async fn a_request_is_answered_once_and_not_seen_again(db: &TestDb) {
     let told = format!("outcome = 'told' AND taken_by = '{}' AND done_at IS NOT NULL", host.instance);
     assert_eq!(db.count("requests", &told).await, 1);
     // Asked once more, it is told already.
-    assert_eq!(ask(&host, run.run).await, CancelAsked::Asked);
+    assert_eq!(ask(&host, run.run).await, CancelOutcome::Asked);
     assert_eq!(seen_by(&host).await, []);
 }
 
@@ -149,7 +151,7 @@ async fn a_run_that_was_to_stop_and_is_lost_is_not_run_again(db: &TestDb) {
     db.let_expire("job:backup").await;
     let lost = host.store.recover(None).await.unwrap().lost;
     assert_eq!((lost.len(), lost[0].run, lost[0].rerun), (1, run.run, None));
-    let why = format!("lease_expired; {}", cancel().in_words());
+    let why = format!("lease_expired; {}", cancel().describe());
     assert_eq!((&lost[0].reason, lost[0].is_forced), (&why, false));
     assert_eq!(row(&host.store, run.run).await.reason, Some(why));
     let other = host.run(&Claim { reruns_left: 2, ..host.claim("other", db.now().await) }).await;
@@ -199,12 +201,12 @@ async fn of_a_take_and_a_cancel_at_once_the_run_is_cancelled_or_asked(db: &TestD
         let (take, ask) =
             tokio::join!(taker.take(run.run, &claimant), async { asker.request_cancel(run.run, &cancel()).await });
         match (take.unwrap(), ask.unwrap()) {
-            (Taken::Granted(grant), CancelAsked::Asked) => {
+            (Taken::Granted(grant), CancelOutcome::Asked) => {
                 let key = RunKey { owner: claimant.owner, token: grant.token, ..run };
                 assert_eq!(seen_by(&host).await.len(), 1);
                 host.store.finish(&key, &ending(RunState::Cancelled), &[]).await.unwrap();
             }
-            (Taken::Gone, CancelAsked::Cancelled) => {}
+            (Taken::Gone, CancelOutcome::Cancelled) => {}
             other => panic!("{other:?}"),
         }
         assert_eq!(row(&host.store, run.run).await.state, RunState::Cancelled);

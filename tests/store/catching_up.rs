@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{
-    CatchUpPlan, Claim, Claimed, JobProgress, LateRun, MissedRow, Pausing, ProgressQuery, RangeKind, Recorded,
+    CatchUpPlan, Claim, Claimed, JobProgress, LateRun, MissedRow, PauseRequest, ProgressQuery, RangeKind, Recorded,
     RunFilter, TriggerRange,
 };
 use cronlatch::trigger::{MissedReason, Origin, RunId, RunState, Target, Trigger, TriggerKind};
@@ -421,7 +421,7 @@ async fn a_plan_without_a_late_run_is_carried_out_whatever_is_newer(db: &TestDb)
 async fn nothing_is_to_run_late_of_a_paused_job(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
-    host.store.pause(&job("backup"), &Pausing { until: Some(minute(5)), ..pausing() }).await.unwrap();
+    host.store.pause(&job("backup"), &PauseRequest { until: Some(minute(5)), ..pausing() }).await.unwrap();
     assert!(!host.store.catch_up(&plan(noon())).await.unwrap());
     assert_eq!(db.count("runs", "1 = 1").await + db.count("trigger_ranges", "1 = 1").await, 0);
     assert_eq!(progress(&host).await.caught_up_through, noon());

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 use cronlatch::clock::BootInstant;
 use cronlatch::job::JobName;
 use cronlatch::lock::PublicOwner;
-use cronlatch::store::{Became, Claim, Claimed, RunRow, WhenHeld};
+use cronlatch::store::{BlockedOutcome, Claim, Claimed, RunRow, WhenHeld};
 use cronlatch::trigger::{Origin, RunState, SkipReason, Target, Trigger, TriggerKind};
 
 use super::database::{TestDb, text};
@@ -170,7 +170,7 @@ async fn a_trigger_whose_lock_is_held_is_skipped_and_says_by_which_run(db: &Test
     let second = other.claim("backup", now);
     let answer = other.store.claim(&second).await.unwrap();
     let Claimed::Held { holder: Some(held), became } = answer else { panic!("{answer:?}") };
-    assert_eq!(became, Became::Skipped(SkipReason::LockHeld));
+    assert_eq!(became, BlockedOutcome::Skipped(SkipReason::LockHeld));
     let mut expected = holder("job:backup", first.claimant.owner.reveal(), &grant, now);
     expected.run = Some(first.run);
     assert_eq!(held, expected);
@@ -190,7 +190,7 @@ async fn a_trigger_whose_lock_is_held_by_no_run_is_skipped(db: &TestDb) {
     let claim = host.claim("backup", db.now().await);
     let answer = host.store.claim(&claim).await.unwrap();
     let Claimed::Held { holder: Some(held), became } = answer else { panic!("{answer:?}") };
-    assert_eq!(became, Became::Skipped(SkipReason::LockHeld));
+    assert_eq!(became, BlockedOutcome::Skipped(SkipReason::LockHeld));
     assert_eq!((held.owner, held.token, held.run), (PublicOwner::of("by hand"), grant.token, None));
     assert_eq!(row(&host.store, claim.run).await.blocked_by, None);
 }
@@ -205,7 +205,7 @@ async fn a_trigger_that_may_wait_waits_without_an_owner(db: &TestDb) {
     let second = Claim { when_held: WhenHeld::Wait(300 * SECOND), ..host.claim("backup", now) };
     let answer = host.store.claim(&second).await.unwrap();
     let Claimed::Held { holder: Some(held), became } = answer else { panic!("{answer:?}") };
-    assert_eq!(became, Became::Waiting { until: now + 300 * SECOND });
+    assert_eq!(became, BlockedOutcome::Waiting { until: now + 300 * SECOND });
     assert_eq!(held.run, Some(first.run));
     let waiting = row(&host.store, second.run).await;
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("lock_held")));
@@ -225,13 +225,13 @@ async fn at_most_one_trigger_of_a_job_waits_for_its_lock(db: &TestDb) {
         let Claimed::Held { became: this, .. } = answer else { panic!("{answer:?}") };
         became.push(this);
     }
-    assert!(matches!(became[0], Became::Waiting { .. }), "{became:?}");
-    assert_eq!(became[1..], [Became::Skipped(SkipReason::AlreadyWaiting); 2]);
+    assert!(matches!(became[0], BlockedOutcome::Waiting { .. }), "{became:?}");
+    assert_eq!(became[1..], [BlockedOutcome::Skipped(SkipReason::AlreadyWaiting); 2]);
     // Another job that waits for the same lock does so for itself.
     let mut other = waits(host.claim("restore", at));
     other.claimant.resource = resource("job:backup");
     let answer = host.store.claim(&other).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { became: Became::Waiting { .. }, .. }), "{answer:?}");
+    assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
 }
 
 async fn at_most_one_trigger_of_a_job_waits_though_hosts_claim_at_once(db: &TestDb) {
@@ -261,7 +261,7 @@ async fn a_claim_given_back_does_not_keep_another_from_waiting_for_the_lock(db: 
     acquire(&host.store, "job:backup", "by hand").await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", at) };
     let answer = host.store.claim(&waits).await.unwrap();
-    assert!(matches!(answer, Claimed::Held { became: Became::Waiting { .. }, .. }), "{answer:?}");
+    assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
 }
 
 async fn a_claim_that_was_held_off_answers_the_same_when_sent_again(db: &TestDb) {
@@ -371,7 +371,7 @@ async fn a_live_run_under_another_lock_holds_the_job(db: &TestDb) {
     let answer = new.store.claim(&second).await.unwrap();
     let Claimed::Held { holder: Some(held), became } = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.token, held.run), (resource("job:backup"), grant.token, Some(first.run)));
-    assert_eq!(became, Became::Skipped(SkipReason::LockHeld));
+    assert_eq!(became, BlockedOutcome::Skipped(SkipReason::LockHeld));
     assert_eq!(row(&new.store, second.run).await.blocked_by, Some(first.run));
     assert!(!is_held(&new.store, "storage").await);
     db.let_expire("job:backup").await;
@@ -445,7 +445,7 @@ async fn a_claim_while_the_clock_is_off_waits_and_takes_nothing_over(db: &TestDb
     claim.claimant.expected_now = Some(Expected::new(noon()));
     let answer = other.store.claim(&claim).await.unwrap();
     let Claimed::Held { became, .. } = answer else { panic!("{answer:?}") };
-    assert_eq!(became, Became::Waiting { until: now + claim.start_deadline });
+    assert_eq!(became, BlockedOutcome::Waiting { until: now + claim.start_deadline });
     let waiting = row(&other.store, claim.run).await;
     assert_eq!((waiting.state, waiting.token), (RunState::Waiting, None));
     assert_eq!(db.count("distributed_locks", &format!("token = {}", run.token)).await, 1);

@@ -1,6 +1,6 @@
 //! Many claims of one host at once: on PostgreSQL they share statements.
 
-use cronlatch::store::{Became, Claim, Claimed, WhenHeld};
+use cronlatch::store::{BlockedOutcome, Claim, Claimed, WhenHeld};
 use cronlatch::trigger::SkipReason;
 
 use super::database::TestDb;
@@ -43,8 +43,8 @@ async fn each_of_many_has_its_own_trigger_its_own_lock_and_its_own_answer(db: &T
     }
     let became = |answer: &Claimed| match answer {
         Claimed::Granted(_) => "granted",
-        Claimed::Held { became: Became::Skipped(SkipReason::LockHeld), .. } => "skipped",
-        Claimed::Held { became: Became::Waiting { .. }, .. } => "waits",
+        Claimed::Held { became: BlockedOutcome::Skipped(SkipReason::LockHeld), .. } => "skipped",
+        Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. } => "waits",
         Claimed::AlreadyClaimed { .. } => "is another's",
         Claimed::TooEarly { .. } => "is early",
         _ => "is odd",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronlatch::fleet::HostName;
-use cronlatch::store::{Disagreement, HostBeat};
+use cronlatch::store::{Disagreement, HostHeartbeat};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -29,7 +29,7 @@ async fn read(host: &Host, jobs: &[(&str, &str)]) {
     let seen: Vec<_> = jobs.iter().map(|(name, digest)| seen(name, digest)).collect();
     host.store.register(host.instance, &seen, Duration::ZERO).await.unwrap();
     let schedule_digest = jobs.iter().map(|(name, digest)| format!("{name} {digest}")).collect::<Vec<_>>().join(";");
-    host.store.beat(&HostBeat { schedule_digest, ..beat(host) }).await.unwrap();
+    host.store.beat(&HostHeartbeat { schedule_digest, ..beat(host) }).await.unwrap();
 }
 
 fn names(hosts: &[&str]) -> Vec<HostName> {

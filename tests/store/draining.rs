@@ -1,6 +1,6 @@
 //! Hosts that somebody drains: they claim and take nothing more, and other hosts do.
 
-use cronlatch::store::{AskedFor, Claimed, Drained, Draining, HostDrain, Recorded, StartWish, Taken};
+use cronlatch::store::{Claimed, DrainRequest, Drained, HostDrain, ManualRequest, PendingRequests, Recorded, Taken};
 use cronlatch::trigger::RunState;
 
 use super::by_hand::wish;
@@ -17,8 +17,8 @@ on_both_databases!(
     one_look_hears_of_all_that_is_asked_for_and_what_can_not_be_read_keeps_nothing_back,
 );
 
-fn draining(host: &Host, reason: Option<&str>) -> Draining {
-    Draining { host: host.name.clone(), by: "anna@web-1".to_owned(), reason: reason.map(str::to_owned) }
+fn draining(host: &Host, reason: Option<&str>) -> DrainRequest {
+    DrainRequest { host: host.name.clone(), by: "anna@web-1".to_owned(), reason: reason.map(str::to_owned) }
 }
 
 async fn two_hosts(db: &TestDb) -> (Host, Host) {
@@ -62,7 +62,7 @@ async fn a_drain_says_by_whom_why_and_since_when_and_keeps_its_beginning(db: &Te
     let first = two.store.drain(&draining(&one, Some("it's \"new\""))).await.unwrap();
     assert_eq!(first, Drained { from: noon(), before: false });
     db.freeze_clock(noon() + TTL).await;
-    let again = Draining { by: "ben".to_owned(), ..draining(&one, None) };
+    let again = DrainRequest { by: "ben".to_owned(), ..draining(&one, None) };
     assert_eq!(two.store.drain(&again).await.unwrap(), Drained { from: noon(), before: true });
     let told = HostDrain {
         host: one.name.clone(),
@@ -122,11 +122,11 @@ async fn the_same_claim_sent_again_is_granted_although_its_host_was_drained_mean
 async fn one_look_hears_of_all_that_is_asked_for_and_what_can_not_be_read_keeps_nothing_back(db: &TestDb) {
     let (one, two) = two_hosts(db).await;
     let hears = async |host: &Host| host.store.asked_for(host.instance, false).await.unwrap();
-    assert_eq!(hears(&one).await, AskedFor::default());
+    assert_eq!(hears(&one).await, PendingRequests::default());
     let key = one.run(&one.claim("backup", noon())).await;
     one.store.request_cancel(key.run, &cancel()).await.unwrap();
     one.store.drain(&draining(&two, Some("a disk"))).await.unwrap();
-    let meant = StartWish { host: Some(two.name.clone()), ..wish("backup") };
+    let meant = ManualRequest { host: Some(two.name.clone()), ..wish("backup") };
     for wish in [wish("backup"), meant, wish("report")] {
         one.store.request_start(&wish).await.unwrap();
     }
@@ -138,5 +138,9 @@ async fn one_look_hears_of_all_that_is_asked_for_and_what_can_not_be_read_keeps_
     assert_eq!((heard.drains.len(), heard.starts.len()), (1, 2), "{heard:?}");
     db.sql("DELETE FROM requests WHERE job = 'report'").await;
     assert_eq!(heard.starts, one.store.open_starts().await.unwrap());
-    assert_eq!(hears(&two).await, AskedFor { cancels: Vec::new(), ..heard }, "what is asked of others' runs is theirs");
+    assert_eq!(
+        hears(&two).await,
+        PendingRequests { cancels: Vec::new(), ..heard },
+        "what is asked of others' runs is theirs"
+    );
 }

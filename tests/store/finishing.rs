@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use cronlatch::lock::FencingToken;
-use cronlatch::store::{Claim, Ending, Finished, LockAtEnd, Recorded, RunKey};
+use cronlatch::store::{Claim, Finished, LockAtEnd, Recorded, RunKey, RunResult};
 use cronlatch::trigger::{RunState, TriggerKind};
 
 use super::database::{TestDb, text};
@@ -36,7 +36,7 @@ async fn an_ending_is_recorded_and_the_lock_is_free(db: &TestDb) {
     let run = host.run(&host.claim("backup", noon())).await;
     host.store.start(&run, noon()).await.unwrap();
     db.freeze_clock(noon() + 9 * SECOND).await;
-    let how = Ending {
+    let how = RunResult {
         state: RunState::Failed,
         exit_code: Some(3),
         signal: Some(9),
@@ -141,7 +141,7 @@ async fn a_loss_that_was_found_before_stands_and_is_told_apart_from_ones_own(db:
     db.let_expire("job:backup").await;
     host.store.recover(None).await.unwrap();
     let found = row(&host.store, run.run).await;
-    let own = Ending { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..ending(RunState::Lost) };
+    let own = RunResult { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..ending(RunState::Lost) };
     for _ in 0..2 {
         let answer = host.store.finish(&run, &own, &[]).await.unwrap();
         assert_eq!(answer.recorded, Recorded::AfterLoss);
@@ -240,7 +240,7 @@ async fn a_start_that_was_not_recorded_comes_with_the_ending(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
-    let how = Ending { started_at: Some(noon() + SECOND), ..success() };
+    let how = RunResult { started_at: Some(noon() + SECOND), ..success() };
     host.store.finish(&run, &how, &[]).await.unwrap();
     assert_eq!(row(&host.store, run.run).await.started_at, Some(noon() + SECOND));
 }

@@ -10,8 +10,9 @@ use cronlatch::fleet::{HostName, InstanceId};
 use cronlatch::job::JobName;
 use cronlatch::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use cronlatch::store::{
-    Acquire, Acquired, Cancel, CatchUpPlan, Claim, Claimant, Claimed, Ending, Follower, Grant, Holder, HostBeat,
-    JobSeen, LockRow, Pausing, Renewal, RunFilter, RunKey, RunRow, SharedStore, Taken, WhenHeld,
+    Acquire, Acquired, Cancel, CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Grant, Holder, HostHeartbeat,
+    JobRegistration, LockRow, PauseRequest, Renewal, RunFilter, RunKey, RunResult, RunRow, SharedStore, Taken,
+    WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Target, Trigger, TriggerKind};
 use tokio::sync::Barrier;
@@ -211,8 +212,8 @@ impl Host {
 }
 
 /// A job of one host of the fleet, that starts at its instants.
-pub fn seen(name: &str, digest: &str) -> JobSeen {
-    JobSeen {
+pub fn seen(name: &str, digest: &str) -> JobRegistration {
+    JobRegistration {
         job: job(name),
         digest: digest.to_owned(),
         target: Target::fleet(),
@@ -223,8 +224,8 @@ pub fn seen(name: &str, digest: &str) -> JobSeen {
 }
 
 /// A follower of these jobs, with the lock `job:NAME`.
-pub fn follower(name: &str, upstreams: &[&str]) -> Follower {
-    Follower {
+pub fn follower(name: &str, upstreams: &[&str]) -> DownstreamJob {
+    DownstreamJob {
         run: RunId::generate(),
         job: job(name),
         upstreams: upstreams.iter().map(|name| job(name)).collect(),
@@ -235,13 +236,13 @@ pub fn follower(name: &str, upstreams: &[&str]) -> Follower {
 }
 
 /// A pause without an end.
-pub fn pausing() -> Pausing {
-    Pausing { by: "anna".to_owned(), reason: Some("a test".to_owned()), until: None }
+pub fn pausing() -> PauseRequest {
+    PauseRequest { by: "anna".to_owned(), reason: Some("a test".to_owned()), until: None }
 }
 
 /// What a host says of itself.
-pub fn beat(host: &Host) -> HostBeat {
-    HostBeat {
+pub fn beat(host: &Host) -> HostHeartbeat {
+    HostHeartbeat {
         instance: host.instance,
         name: host.name.clone(),
         version: "0.1.0".to_owned(),
@@ -272,8 +273,8 @@ pub fn key(claim: &Claim, grant: &Grant) -> RunKey {
 }
 
 /// An ending without details.
-pub fn ending(state: RunState) -> Ending {
-    Ending {
+pub fn ending(state: RunState) -> RunResult {
+    RunResult {
         state,
         exit_code: None,
         signal: None,
@@ -287,8 +288,8 @@ pub fn ending(state: RunState) -> Ending {
 }
 
 /// The ending of a run that went well.
-pub fn success() -> Ending {
-    Ending { exit_code: Some(0), ..ending(RunState::Succeeded) }
+pub fn success() -> RunResult {
+    RunResult { exit_code: Some(0), ..ending(RunState::Succeeded) }
 }
 
 /// As many stores as hosts, each with a connection that is open already, for what they do at once.
@@ -338,8 +339,8 @@ pub fn accounted(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
 }
 
 /// The ending of a run whose process failed.
-pub fn failure() -> Ending {
-    Ending { exit_code: Some(1), ..ending(RunState::Failed) }
+pub fn failure() -> RunResult {
+    RunResult { exit_code: Some(1), ..ending(RunState::Failed) }
 }
 
 /// The key of the attempt that follows one under the same lease.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cronlatch::clock::BootInstant;
 use cronlatch::fleet::{HostRow, Label};
-use cronlatch::store::HostBeat;
+use cronlatch::store::HostHeartbeat;
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -59,7 +59,7 @@ async fn a_beat_again_keeps_the_start_and_takes_the_rest_over(db: &TestDb) {
     db.freeze_clock(noon()).await;
     host.store.beat(&beat(&host)).await.unwrap();
     db.freeze_clock(noon() + 9 * SECOND).await;
-    let changed = HostBeat {
+    let changed = HostHeartbeat {
         version: "0.2.0".to_owned(),
         schedule_digest: "edited".to_owned(),
         clock_offset_ms: Some(-1500),
@@ -79,8 +79,8 @@ async fn a_beat_again_keeps_the_start_and_takes_the_rest_over(db: &TestDb) {
 async fn a_daemon_without_a_beat_is_left_out_by_its_own_measure(db: &TestDb) {
     let (quick, slow) = (Host::new(db, "quick"), Host::new(db, "slow"));
     db.freeze_clock(noon()).await;
-    quick.store.beat(&HostBeat { stale_after: 10 * SECOND, ..beat(&quick) }).await.unwrap();
-    slow.store.beat(&HostBeat { stale_after: 100 * SECOND, ..beat(&slow) }).await.unwrap();
+    quick.store.beat(&HostHeartbeat { stale_after: 10 * SECOND, ..beat(&quick) }).await.unwrap();
+    slow.store.beat(&HostHeartbeat { stale_after: 100 * SECOND, ..beat(&slow) }).await.unwrap();
     for (after, expected) in [(9, vec!["quick", "slow"]), (11, vec!["slow"]), (99, vec!["slow"]), (101, vec![])] {
         db.freeze_clock(noon() + after * SECOND).await;
         assert_eq!(names(&quick).await, expected, "after {after} s");
@@ -121,7 +121,7 @@ async fn a_beat_brings_a_reading_of_the_databases_clock(db: &TestDb) {
 async fn a_label_that_this_version_refuses_is_left_out(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let words = ["ssd", "it's \"big\"", "", "ssd", "größe:9"].map(str::to_owned).to_vec();
-    let live = host.store.beat(&HostBeat { labels: words, ..beat(&host) }).await.unwrap().live;
+    let live = host.store.beat(&HostHeartbeat { labels: words, ..beat(&host) }).await.unwrap().live;
     assert_eq!(live[0].labels, labels(&["größe:9", "ssd"]));
     db.sql("UPDATE hosts SET labels = 'no list'").await;
     assert_eq!(host.store.hosts().await.unwrap()[0].labels, labels(&[]));

@@ -2,7 +2,7 @@
 //! records it, once.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use cronlatch::store::{Claim, Finished, Follower, LockAtEnd, Recorded, RunKey, StoreError};
+use cronlatch::store::{Claim, DownstreamJob, Finished, LockAtEnd, Recorded, RunKey, StoreError};
 use cronlatch::trigger::{Origin, RunId, RunState, Target, Trigger, TriggerKind};
 
 use super::database::{TestDb, text};
@@ -29,7 +29,7 @@ on_both_databases!(
     what_waits_for_another_reason_or_target_or_is_over_skips_no_follower,
 );
 
-async fn succeed(host: &Host, claim: &Claim, followers: &[Follower]) -> Finished {
+async fn succeed(host: &Host, claim: &Claim, followers: &[DownstreamJob]) -> Finished {
     let run = host.run(claim).await;
     host.store.finish(&run, &success(), followers).await.unwrap()
 }
@@ -132,7 +132,7 @@ async fn each_of_several_followers_is_looked_at_by_itself(db: &TestDb) {
 }
 
 /// Ends a run, as a host does: until there is an answer.
-async fn end(host: &Host, run: &RunKey, followers: &[Follower]) -> Finished {
+async fn end(host: &Host, run: &RunKey, followers: &[DownstreamJob]) -> Finished {
     loop {
         match host.store.finish(run, &success(), followers).await {
             Ok(answer) => return answer,

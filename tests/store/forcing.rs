@@ -2,8 +2,8 @@
 
 use cronlatch::lock::Owner;
 use cronlatch::store::{
-    Acquired, Asked, Cancel, Claim, Claimed, Ending, Evicted, Forced, ForcedRelease, Freed, LockAtEnd, Loss, Recorded,
-    Released, Renewed, Retried, RunKey, Taken,
+    Acquired, Cancel, CancelCause, Claim, Claimed, Evicted, Forced, ForcedRelease, ForcedReleaseMode, LockAtEnd, Loss,
+    Recorded, Released, Renewed, Retried, RunKey, RunResult, Taken,
 };
 use cronlatch::trigger::{RunId, RunState};
 use uuid::Uuid;
@@ -39,13 +39,13 @@ pub fn force(name: &str) -> ForcedRelease {
         by: "anna@laptop".to_owned(),
         reason: "the host hangs".to_owned(),
         tombstone: Owner::forced("anna@laptop"),
-        when: Freed::AfterItsHolder,
+        when: ForcedReleaseMode::AfterItsHolder,
     }
 }
 
 /// What is told of it.
 fn words() -> String {
-    Asked::Forced(Cancel { by: "anna@laptop".to_owned(), reason: Some("the host hangs".to_owned()) }).in_words()
+    CancelCause::Forced(Cancel { by: "anna@laptop".to_owned(), reason: Some("the host hangs".to_owned()) }).describe()
 }
 
 pub async fn take_away(host: &Host, name: &str) -> Evicted {
@@ -112,8 +112,8 @@ async fn its_run_is_asked_to_stop_and_its_end_frees_the_lock(db: &TestDb) {
     assert_eq!((evicted.run, evicted.owner.host()), (Some((run.run, "backup".to_owned())), Some("web-1")));
     let asked = host.store.open_cancels(host.instance).await.unwrap();
     let [asked] = &asked[..] else { panic!("{asked:?}") };
-    assert!(asked.run == run.run && matches!(&asked.asked, Asked::Forced(_)), "{asked:?}");
-    assert_eq!(asked.asked.in_words(), "its lock was released by force by anna@laptop: the host hangs");
+    assert!(asked.run == run.run && matches!(&asked.asked, CancelCause::Forced(_)), "{asked:?}");
+    assert_eq!(asked.asked.describe(), "its lock was released by force by anna@laptop: the host hangs");
     let held = lock(&host.store, "job:backup").await;
     assert_eq!(held.holder.run, Some(run.run), "it is known what is being stopped");
     // Between its claim and its process, or later: it is the run's host that ends it.
@@ -137,7 +137,7 @@ async fn its_end_says_by_whom_and_why_whatever_its_host_has_heard(db: &TestDb) {
     ] {
         let run = running(&host, db).await;
         take_away(&host, "job:backup").await;
-        let ending = Ending { reason: Some(reason.to_owned()), ..ending(state) };
+        let ending = RunResult { reason: Some(reason.to_owned()), ..ending(state) };
         host.store.finish(&run, &ending, &[]).await.unwrap();
         assert_eq!(row(&host.store, run.run).await.reason, Some(told));
     }
@@ -241,7 +241,7 @@ async fn what_nobody_holds_is_not_taken_away_and_nothing_is_twice(db: &TestDb) {
 async fn at_once_means_at_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
-    let now = ForcedRelease { when: Freed::Now, ..force("job:backup") };
+    let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("job:backup") };
     let answer = host.store.force_release(&now).await.unwrap();
     assert!(matches!(&answer, Forced::Forced(evicted) if evicted.free_at == evicted.now), "{answer:?}");
     let next = acquire(&host.store, "job:backup", "b").await;
@@ -252,7 +252,7 @@ async fn at_once_means_at_once(db: &TestDb) {
     // Also of what somebody has taken away before.
     acquire(&host.store, "report", "a").await;
     take_away(&host, "report").await;
-    let now = ForcedRelease { when: Freed::Now, ..force("report") };
+    let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("report") };
     assert!(matches!(host.store.force_release(&now).await.unwrap(), Forced::Before { .. }));
     assert!(!is_held(&host.store, "report").await);
 }

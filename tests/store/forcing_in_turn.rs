@@ -1,7 +1,7 @@
 //! Who takes a lock away waits for its run's row, on PostgreSQL: what has that may be claiming the next attempt.
 
 use cronlatch::lock::Owner;
-use cronlatch::store::{Forced, ForcedRelease, Freed};
+use cronlatch::store::{Forced, ForcedRelease, ForcedReleaseMode};
 use uuid::Uuid;
 
 use super::database::TestDb;
@@ -22,7 +22,7 @@ async fn nothing_is_done_while_a_row_is_locked(db: &TestDb, table: &str) {
         by: "anna@laptop".to_owned(),
         reason: "the host hangs".to_owned(),
         tombstone: Owner::forced("anna@laptop"),
-        when: Freed::AfterItsHolder,
+        when: ForcedReleaseMode::AfterItsHolder,
     };
     let before = lock(&host.store, "job:backup").await.holder.token;
     let blocker = db.block(table, "true").await;

@@ -2,7 +2,7 @@
 
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{Claim, Finished, LockAtEnd, Recorded, RunKey, WaitingRun, WhenHeld};
-use cronlatch::trigger::{Particulars, RunState, TriggerKind};
+use cronlatch::trigger::{ManualDetails, RunState, TriggerKind};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -126,7 +126,7 @@ async fn waiting_runs_are_listed_oldest_first(db: &TestDb) {
             since: noon(),
             wait_until: noon() + TTL,
             retries: 0,
-            particulars: Particulars::default(),
+            particulars: ManualDetails::default(),
         });
     }
     host.run(&host.claim("running", noon())).await;

@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use cronlatch::store::{Claim, RunFilter};
-use cronlatch::trigger::{RunId, RunIdEnd, RunState};
+use cronlatch::trigger::{RunId, RunIdSuffix, RunState};
 
 use super::database::{TestDb, text};
 use super::fixtures::*;
@@ -122,10 +122,10 @@ async fn a_run_is_found_by_the_end_of_its_id(db: &TestDb) {
     let runs = nine_runs(&host).await;
     let whole = runs[4].as_uuid().simple().to_string();
     for digits in [whole[24..].to_owned(), whole[12..].to_uppercase(), whole.clone()] {
-        let id_end = RunIdEnd::new(&digits);
+        let id_end = RunIdSuffix::new(&digits);
         assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, [runs[4]], "{digits}");
     }
-    let id_end = RunIdEnd::new(&whole[..8]);
+    let id_end = RunIdSuffix::new(&whole[..8]);
     assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, [], "a beginning is no end");
 }
 
@@ -145,10 +145,10 @@ async fn ids_that_end_alike_are_found_whenever_they_were_made(db: &TestDb) {
         }
     }
     for (end, places) in [("ab", [8, 6, 4, 2, 0]), ("000ba", [9, 7, 5, 3, 1])] {
-        let id_end = RunIdEnd::new(end);
+        let id_end = RunIdSuffix::new(end);
         assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, pick(&runs, &places), "{end}");
     }
-    let id_end = RunIdEnd::new("2700080000000000000ab");
+    let id_end = RunIdSuffix::new("2700080000000000000ab");
     assert_eq!(
         listed(&host, RunFilter { id_end, ..everything() }).await,
         pick(&runs, &[6, 0]),

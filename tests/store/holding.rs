@@ -5,7 +5,9 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use cronlatch::fleet::HostName;
 use cronlatch::lock::FencingToken;
-use cronlatch::store::{Acquired, ForcedRelease, Freed, Grant, Holding, Released, Retention, SharedStore};
+use cronlatch::store::{
+    Acquired, CommandHolder, ForcedRelease, ForcedReleaseMode, Grant, Released, Retention, SharedStore,
+};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -27,8 +29,13 @@ on_both_databases!(
     holds_are_pruned_by_age_and_open_ones_stay,
 );
 
-pub fn holding() -> Holding {
-    Holding { host: HostName::new("web-1").unwrap(), user: "anna".to_owned(), command: "deploy".to_owned(), pid: None }
+pub fn holding() -> CommandHolder {
+    CommandHolder {
+        host: HostName::new("web-1").unwrap(),
+        user: "anna".to_owned(),
+        command: "deploy".to_owned(),
+        pid: None,
+    }
 }
 
 async fn hold(store: &SharedStore, owner: &str) -> Grant {
@@ -49,7 +56,7 @@ async fn a_hold_is_asked_for_twice_and_written_down_once(db: &TestDb) {
     assert_eq!(db.count("holds", "resource = 'shared' AND owner = 'a' AND ended_at IS NULL").await, 1);
     assert_eq!(store.holdings().await.unwrap(), [(first.token, holding())].into());
     store.note_process(first.token, 4242).await.unwrap();
-    let noted = Holding { pid: Some(4242), ..holding() };
+    let noted = CommandHolder { pid: Some(4242), ..holding() };
     assert_eq!(store.holdings().await.unwrap(), [(first.token, noted)].into());
 }
 
@@ -143,7 +150,7 @@ async fn a_hold_that_was_taken_away_at_once_ended_then(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let grant = hold(&host.store, "a").await;
     db.freeze_clock(noon() + SECOND).await;
-    host.store.force_release(&ForcedRelease { when: Freed::Now, ..force("shared") }).await.unwrap();
+    host.store.force_release(&ForcedRelease { when: ForcedReleaseMode::Now, ..force("shared") }).await.unwrap();
     hold(&host.store, "b").await;
     db.freeze_clock(noon() + 2 * SECOND).await;
     let_go(&host.store, "a", grant.token).await;

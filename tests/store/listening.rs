@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use cronlatch::store::{Cancel, Draining, Listener, Location, Notified, SharedStore, Taken};
+use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, SharedStore, Taken};
 
 use super::by_hand::wish;
 use super::database::{TestDb, cluster};
@@ -51,7 +51,7 @@ async fn who_listens_hears_of_all_that_is_asked_for_and_of_hosts_that_go(db: &Te
     assert_eq!(hears(&mut listener, "a trigger by hand").await, Notified::Asked);
     host.store.request_cancel(run.run, &Cancel { by: by(), reason: None }).await.unwrap();
     assert_eq!(hears(&mut listener, "a cancel").await, Notified::Asked);
-    host.store.drain(&Draining { host: host.name.clone(), by: by(), reason: None }).await.unwrap();
+    host.store.drain(&DrainRequest { host: host.name.clone(), by: by(), reason: None }).await.unwrap();
     assert_eq!(hears(&mut listener, "a drain").await, Notified::Asked);
     host.store.undrain(&host.name).await.unwrap();
     assert_eq!(hears(&mut listener, "the end of a drain").await, Notified::Asked);

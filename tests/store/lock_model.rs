@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 use cronlatch::lock::{FencingToken, Owner};
-use cronlatch::store::{Acquired, Forced, ForcedRelease, Freed, Loss, Released, Renewed, SharedStore};
+use cronlatch::store::{Acquired, Forced, ForcedRelease, ForcedReleaseMode, Loss, Released, Renewed, SharedStore};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -137,14 +137,14 @@ impl Model {
         }
     }
 
-    async fn force(&mut self, store: &SharedStore, resource: &str, when: Freed) {
+    async fn force(&mut self, store: &SharedStore, resource: &str, when: ForcedReleaseMode) {
         let release = ForcedRelease { when, tombstone: Owner::forced("operator"), ..force(resource) };
         match (self.live(resource), store.force_release(&release).await.unwrap()) {
             (None, Forced::Free) => {}
             (Some(live), answer)
                 if answer != Forced::Free && matches!(answer, Forced::Before { .. }) == live.forced =>
             {
-                (live.forced, live.freed) = (true, when == Freed::Now);
+                (live.forced, live.freed) = (true, when == ForcedReleaseMode::Now);
             }
             (live, answer) => panic!("{answer:?} while the holder is {live:?}"),
         }
@@ -178,8 +178,8 @@ async fn lock_operations_match_the_reference_model(db: &TestDb) {
             0..12 => model.hold(&store, caller).await,
             12..17 => model.renew(&store, caller).await,
             17..33 => model.let_go(&store, caller).await,
-            33..38 => model.force(&store, caller.resource, Freed::AfterItsHolder).await,
-            38 => model.force(&store, caller.resource, Freed::Now).await,
+            33..38 => model.force(&store, caller.resource, ForcedReleaseMode::AfterItsHolder).await,
+            38 => model.force(&store, caller.resource, ForcedReleaseMode::Now).await,
             _ => {
                 model.now += TTL_SECONDS / rng.i64(1..=2);
                 db.freeze_clock(noon() + TimeDelta::seconds(model.now)).await;

@@ -1,7 +1,7 @@
 //! Holders and locks by their names, as reports tell them.
 
 use chrono::TimeDelta;
-use cronlatch::store::{Acquired, Claim, Holding};
+use cronlatch::store::{Acquired, Claim, CommandHolder};
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -22,11 +22,11 @@ async fn a_command_that_held_a_trigger_off_is_told_with_its_process(db: &TestDb)
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let (command, user) = ("deploy".to_owned(), "anna".to_owned());
-    let holding = Holding { host: host.name.clone(), user, command, pid: None };
+    let holding = CommandHolder { host: host.name.clone(), user, command, pid: None };
     let held = host.store.hold(&attempt("shared", "a"), &holding).await.unwrap();
     let Acquired::Granted(grant) = held else { panic!("{held:?}") };
     host.store.note_process(grant.token, 4242).await.unwrap();
-    let noted = Holding { pid: Some(4242), ..holding };
+    let noted = CommandHolder { pid: Some(4242), ..holding };
     db.freeze_clock(noon() + 10 * SECOND).await;
     let claim = report(&host);
     host.store.claim(&claim).await.unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cronlatch::store::{Claim, Ending, JobSeen};
+use cronlatch::store::{Claim, JobRegistration, RunResult};
 use cronlatch::trigger::{RunState, Target};
 
 use super::catching_up::minute;
@@ -83,7 +83,7 @@ async fn each_target_has_an_outcome_and_a_job_that_nobody_has_none(db: &TestDb) 
     for (host, state) in hosts.iter().zip([RunState::Succeeded, RunState::Failed]) {
         db.freeze_clock(minute(60)).await;
         let target = Target::of_host(&host.name);
-        let seen = JobSeen { target: target.clone(), ..seen("backup", "digest") };
+        let seen = JobRegistration { target: target.clone(), ..seen("backup", "digest") };
         host.store.register(host.instance, &[seen], Duration::ZERO).await.unwrap();
         db.freeze_clock(minute(61)).await;
         let mut claim = host.claim("backup", minute(61));
@@ -110,7 +110,7 @@ async fn successes(host: &Host) -> Vec<(String, i64)> {
 async fn ends_later(host: &Host, claim: &Claim, state: RunState) {
     let run = host.run(claim).await;
     let finished_at = claim.trigger.scheduled_at + 10 * 60 * SECOND;
-    host.store.finish(&run, &Ending { finished_at, ..ending(state) }, &[]).await.unwrap();
+    host.store.finish(&run, &RunResult { finished_at, ..ending(state) }, &[]).await.unwrap();
 }
 
 async fn the_last_success_of_a_job_is_told_whatever_came_after_it(db: &TestDb) {
@@ -134,7 +134,11 @@ async fn a_job_that_runs_on_every_host_has_a_last_success_on_each(db: &TestDb) {
     for (host, at) in hosts.iter().zip([1, 2]) {
         let target = Target::of_host(&host.name);
         host.store
-            .register(host.instance, &[JobSeen { target: target.clone(), ..seen("rotate", "digest") }], Duration::ZERO)
+            .register(
+                host.instance,
+                &[JobRegistration { target: target.clone(), ..seen("rotate", "digest") }],
+                Duration::ZERO,
+            )
             .await
             .unwrap();
         db.sql("UPDATE job_progress SET caught_up_through = '2001-01-01T00:00:00.000Z'").await;

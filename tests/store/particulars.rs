@@ -1,8 +1,8 @@
 //! What a trigger by hand says besides its job: which run it runs again, when, with what.
 
 use chrono::TimeDelta;
-use cronlatch::store::{Claim, Claimed, OpenStart, StartWish, WhenHeld};
-use cronlatch::trigger::{Origin, Particulars, RerunOf, RunId, Target, TriggerKind};
+use cronlatch::store::{Claim, Claimed, ManualRequest, OpenStart, WhenHeld};
+use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, Target, TriggerKind};
 use uuid::Uuid;
 
 use super::database::TestDb;
@@ -16,14 +16,14 @@ on_both_databases!(
     what_is_due_is_listed_before_what_is_far_ahead,
 );
 
-fn particulars() -> Particulars {
+fn particulars() -> ManualDetails {
     let rerun_of = RerunOf { run: RunId::generate(), scheduled_at: noon() - TimeDelta::days(3) };
     let parameters = [("day".to_owned(), "o'clock \"x\"; rm -rf $HOME".to_owned())].into();
-    Particulars { rerun_of: Some(rerun_of), parameters }
+    ManualDetails { rerun_of: Some(rerun_of), parameters }
 }
 
-fn wish() -> StartWish {
-    StartWish {
+fn wish() -> ManualRequest {
+    ManualRequest {
         request: Uuid::now_v7(),
         job: job("backup"),
         host: None,
@@ -44,7 +44,7 @@ async fn what_is_said_besides_comes_with_the_request_and_stays_with_its_trigger(
     let wish = wish();
     host.store.request_start(&wish).await.unwrap();
     assert_eq!(open(&host).await[0].particulars, wish.particulars);
-    let plain = StartWish { request: Uuid::now_v7(), particulars: Particulars::default(), ..wish.clone() };
+    let plain = ManualRequest { request: Uuid::now_v7(), particulars: ManualDetails::default(), ..wish.clone() };
     host.store.request_start(&plain).await.unwrap();
     for wish in [wish, plain] {
         let by = host.store.started_by(&Origin::from_column(wish.request.to_string())).await.unwrap().unwrap();
@@ -72,14 +72,14 @@ async fn what_is_said_besides_comes_with_a_run_that_waits(db: &TestDb) {
     let waiting = host.store.waiting(&host.name).await.unwrap();
     let of = |run: RunId| waiting.iter().find(|waiting| waiting.run == run).unwrap().particulars.clone();
     assert_eq!(of(claim.run), wish.particulars);
-    assert_eq!(of(other.run), Particulars::default());
+    assert_eq!(of(other.run), ManualDetails::default());
 }
 
 async fn a_request_for_later_has_that_instant_and_is_listed_before_it_is_due(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     let at = noon() + TimeDelta::hours(2);
-    let wish = StartWish { at: Some(at), ..wish() };
+    let wish = ManualRequest { at: Some(at), ..wish() };
     for _ in 0..2 {
         assert_eq!(host.store.request_start(&wish).await.unwrap(), at, "sent again it is the same one");
     }
@@ -96,7 +96,7 @@ async fn a_request_for_later_has_that_instant_and_is_listed_before_it_is_due(db:
 async fn a_request_for_an_instant_that_is_over_is_one_of_now(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
-    let wish = StartWish { at: Some(noon() - SECOND), ..wish() };
+    let wish = ManualRequest { at: Some(noon() - SECOND), ..wish() };
     assert_eq!(host.store.request_start(&wish).await.unwrap(), noon());
     assert_eq!(open(&host).await[0].at, noon());
 }
@@ -104,10 +104,10 @@ async fn a_request_for_an_instant_that_is_over_is_one_of_now(db: &TestDb) {
 async fn what_is_due_is_listed_before_what_is_far_ahead(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
-    let later = StartWish { at: Some(noon() + TimeDelta::days(1)), ..wish() };
+    let later = ManualRequest { at: Some(noon() + TimeDelta::days(1)), ..wish() };
     host.store.request_start(&later).await.unwrap();
     db.freeze_clock(noon() + SECOND).await;
-    let due = StartWish { request: Uuid::now_v7(), ..wish() };
+    let due = ManualRequest { request: Uuid::now_v7(), ..wish() };
     host.store.request_start(&due).await.unwrap();
     assert_eq!(open(&host).await.iter().map(|open| open.request).collect::<Vec<_>>(), [due.request, later.request]);
 }

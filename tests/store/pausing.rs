@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{
-    CatchUpPlan, Claim, Claimed, Pause, Paused, Pausing, ProgressQuery, RangeKind, Recorded, Resumed, Retention,
+    CatchUpPlan, Claim, Claimed, Pause, PauseRequest, Paused, ProgressQuery, RangeKind, Recorded, Resumed, Retention,
     StoreError, Taken, TriggerRange, WhenHeld,
 };
 use cronlatch::trigger::{MissedReason, RunState, Target};
@@ -32,8 +32,8 @@ on_both_databases!(
     a_waiting_run_is_taken_or_closed_when_a_pause_comes_at_once,
 );
 
-fn until(at: DateTime<Utc>) -> Pausing {
-    Pausing { until: Some(at), ..pausing() }
+fn until(at: DateTime<Utc>) -> PauseRequest {
+    PauseRequest { until: Some(at), ..pausing() }
 }
 
 async fn registered(db: &TestDb) -> Host {
@@ -43,7 +43,7 @@ async fn registered(db: &TestDb) -> Host {
     host
 }
 
-async fn pause(host: &Host, how: &Pausing) -> Paused {
+async fn pause(host: &Host, how: &PauseRequest) -> Paused {
     host.store.pause(&job("backup"), how).await.unwrap()
 }
 
@@ -74,7 +74,7 @@ async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
 
 async fn a_pause_says_by_whom_and_why(db: &TestDb) {
     let host = registered(db).await;
-    let how = Pausing { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
+    let how = PauseRequest { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
     pause(&host, &how).await;
     let said = db.sql("SELECT paused_by, paused_reason FROM jobs WHERE paused").await;
     assert_eq!(said, ["anna|it's \"moving\""]);
@@ -202,7 +202,7 @@ async fn a_pause_that_is_changed_keeps_its_beginning(db: &TestDb) {
 
 async fn a_pause_soon_after_another_is_one_of_its_own(db: &TestDb) {
     let host = registered(db).await;
-    let by = |name: &str| Pausing { by: name.to_owned(), reason: Some(format!("{name} moves it")), until: None };
+    let by = |name: &str| PauseRequest { by: name.to_owned(), reason: Some(format!("{name} moves it")), until: None };
     let at = |seconds: u32| noon() + seconds * SECOND;
     pause(&host, &by("anna")).await;
     db.freeze_clock(at(1)).await;

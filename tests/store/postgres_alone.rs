@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use chrono::TimeDelta;
 use cronlatch::lock::PublicOwner;
-use cronlatch::store::{Claim, Examined, Location, OpenOptions, Recorded, Renewed, SharedStore, StoreError, WhenHeld};
+use cronlatch::store::{
+    Claim, DatabaseFacts, Location, OpenOptions, Recorded, Renewed, SharedStore, StoreError, WhenHeld,
+};
 use cronlatch::trigger::RunState;
 
 use super::claim_race::each_is_won_once;
@@ -162,10 +164,10 @@ async fn a_host_whose_sessions_were_ended_goes_on(db: &TestDb) {
         // The call that finds out may fail, and says that it is weather; the next does not.
         for _ in 0..2 {
             if let Err(error) = host.store.renew(&batch, WITHIN).await {
-                assert!(error.is_transient() && error.is_unknown(), "{error}");
+                assert!(error.is_transient() && error.may_have_committed(), "{error}");
             }
             if let Err(error) = host.store.locks().await {
-                assert!(error.is_transient() && error.is_unknown(), "{error}");
+                assert!(error.is_transient() && error.may_have_committed(), "{error}");
             }
         }
         assert!(matches!(host.store.renew(&batch, WITHIN).await.unwrap()[..], [Renewed::Renewed { .. }]));
@@ -197,7 +199,7 @@ async fn backend(db: &TestDb, application: &str) -> i32 {
 fn assert_timed_out<T: std::fmt::Debug>(began: Instant, answer: Result<T, StoreError>) {
     let error = answer.expect_err("a process that is stopped can't answer");
     assert!(matches!(error, StoreError::TimedOut { .. }), "{error:?}");
-    assert!(error.is_transient() && error.is_unknown());
+    assert!(error.is_transient() && error.may_have_committed());
     assert!(began.elapsed() < BOUND, "{:?}", began.elapsed());
 }
 
@@ -265,7 +267,7 @@ async fn a_role_without_rights_is_told_of_every_table(db: &TestDb) {
     let role = role(db, "poor", "jit = off").await;
     db.sql(format!("ALTER ROLE {role} NOSUPERUSER")).await;
     let store = store_as(db, &role, false);
-    let Examined::Postgres(facts) = store.examine().await.unwrap() else { panic!("it is PostgreSQL") };
+    let DatabaseFacts::Postgres(facts) = store.examine().await.unwrap() else { panic!("it is PostgreSQL") };
     let missing: Vec<_> =
         facts.missing_rights.iter().filter_map(|missing| missing.strip_prefix("SELECT on ")).collect();
     let tables = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cronlatch::store::{Examined, JobSeen, Location};
+use cronlatch::store::{DatabaseFacts, JobRegistration, Location};
 use cronlatch::trigger::RunId;
 
 use super::database::{TestDb, text};
@@ -98,7 +98,7 @@ async fn what_hosts_of_the_third_version_have_read_is_carried_over_and_they_go_o
     assert_eq!(old.sql("SELECT job, digest FROM job_definitions ORDER BY job").await, ["backup|one", "restore|same"]);
     let schedules = async || old.sql("SELECT schedule, former_schedule FROM job_progress WHERE job = 'backup'").await;
     let register_here = async |digest: &str, schedule: &str| {
-        let seen = JobSeen { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
+        let seen = JobRegistration { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
         host.store.register(host.instance, &[seen], Duration::ZERO).await.unwrap();
     };
     register_here("one", "hourly").await;
@@ -128,7 +128,7 @@ async fn who_may_use_the_tables_may_use_those_that_a_migration_brings(db: &TestD
     let url = old.as_postgres().url_as(&role);
     let place = || Location::Postgres { url: url.clone(), password: None, pooler: false, direct_url: None };
     let host = Host::with_store(old.store_with(|options| options.location = place()), "web-1");
-    let Examined::Postgres(facts) = host.store.examine().await.unwrap() else { panic!("it is PostgreSQL") };
+    let DatabaseFacts::Postgres(facts) = host.store.examine().await.unwrap() else { panic!("it is PostgreSQL") };
     assert_eq!(facts.missing_rights, [""; 0]);
     host.beat().await;
     register_long_ago(&old, &host, "backup", "digest").await;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::lock::PublicOwner;
 use cronlatch::store::{
-    CatchUpPlan, Claim, Claimant, Claimed, Follower, Loss, ProgressQuery, Recorded, Recovered, Renewed, Retention,
+    CatchUpPlan, Claim, Claimant, Claimed, DownstreamJob, Loss, ProgressQuery, Recorded, Recovered, Renewed, Retention,
     RunKey, StoreError, Taken, WhenHeld,
 };
 use cronlatch::trigger::{RunId, RunState, Target};
@@ -192,7 +192,7 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
 }
 
 /// No job follows itself, not even by way of others: a schedule that says so is refused.
-fn followers_of(name: &str) -> Vec<Follower> {
+fn followers_of(name: &str) -> Vec<DownstreamJob> {
     match name {
         "extract" => ["report", "load"].map(|name| follower(name, &["extract"])).into(),
         "load" => vec![follower("report", &["load"])],

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use cronlatch::store::{Location, Migrated, RunFilter, SCHEMA_VERSION, StoreError};
-use cronlatch::trigger::RunIdEnd;
+use cronlatch::trigger::RunIdSuffix;
 
 use tokio::task::JoinSet;
 
@@ -91,7 +91,7 @@ async fn hosts_claim_while_a_history_is_indexed(db: &TestDb) {
     let took = claim(&old, 0).await;
     assert!(took < BOUND, "it took {took:?}");
     let claimed = other.history(&everything()).await.unwrap()[0].run;
-    let id_end = RunIdEnd::new(&claimed.short());
+    let id_end = RunIdSuffix::new(&claimed.short());
     assert_eq!(other.history(&RunFilter { id_end, ..everything() }).await.unwrap().len(), 1, "found all the same");
     assert!(!other.index_history().await.unwrap(), "one host is enough");
     dump.end().await;

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use cronlatch::store::{ProgressQuery, Retention, Retried, RunFilter, RunKey};
-use cronlatch::trigger::{RunId, RunIdEnd, RunState, Target};
+use cronlatch::trigger::{RunId, RunIdSuffix, RunState, Target};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
@@ -147,7 +147,7 @@ async fn a_listing_that_is_asked_often_reads_what_it_lists(db: &TestDb) {
 
 async fn an_old_run_is_found_by_the_end_of_its_id_alone(db: &TestDb) {
     fill(db).await;
-    let filter = RunFilter { id_end: RunIdEnd::new("00000000000a"), limit: 10, ..everything() };
+    let filter = RunFilter { id_end: RunIdSuffix::new("00000000000a"), limit: 10, ..everything() };
     let read = read_by(db, ROWS, async |host| assert_eq!(host.store.history(&filter).await.unwrap().len(), 1));
     let read = read.await;
     assert!(read < 100, "{read} rows");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::job::JobName;
-use cronlatch::store::{Claimed, EndOf, Ending, Pruned, Retention, RunKey};
+use cronlatch::store::{Claimed, OutcomeSubject, Pruned, Retention, RunKey, RunResult};
 use cronlatch::trigger::{RunState, Trigger};
 
 use super::database::{TestDb, text};
@@ -39,7 +39,7 @@ pub fn keep(days: u32) -> Retention {
 async fn run_at(db: &TestDb, host: &Host, at: DateTime<Utc>, state: RunState) -> RunKey {
     db.freeze_clock(at).await;
     let run = host.run(&host.claim("backup", at)).await;
-    host.store.finish(&run, &Ending { finished_at: at, ..ending(state) }, &[]).await.unwrap();
+    host.store.finish(&run, &RunResult { finished_at: at, ..ending(state) }, &[]).await.unwrap();
     run
 }
 
@@ -125,8 +125,8 @@ async fn runs_beyond_the_count_go_but_failures_losses_and_the_last_success_stay(
 async fn tried_again(host: &Host, name: &str, at: DateTime<Utc>, state: RunState, reason: Option<&str>) {
     let run = host.run(&host.claim(name, at)).await;
     let next = next_attempt(&run);
-    host.store.retry(&run, &Ending { finished_at: at, ..failure() }, next.run, PAUSE).await.unwrap();
-    let how = Ending { finished_at: at, reason: reason.map(str::to_owned), ..ending(state) };
+    host.store.retry(&run, &RunResult { finished_at: at, ..failure() }, next.run, PAUSE).await.unwrap();
+    let how = RunResult { finished_at: at, reason: reason.map(str::to_owned), ..ending(state) };
     host.store.finish(&next, &how, &[]).await.unwrap();
 }
 
@@ -159,7 +159,7 @@ async fn a_failure_that_a_later_attempt_leaves_in_force_stays(db: &TestDb) {
     }
     db.freeze_clock(day(20)).await;
     let in_a_row = async || {
-        let end = EndOf::Trigger(Trigger::scheduled(job("backup"), day(2)));
+        let end = OutcomeSubject::Trigger(Trigger::scheduled(job("backup"), day(2)));
         host.store.standing(&end).await.unwrap().map(|standing| (standing.state, standing.failures))
     };
     assert_eq!(in_a_row().await, Some((RunState::Failed, 3)));
@@ -178,7 +178,7 @@ async fn requests_go_with_the_history_and_are_closed_when_their_run_is_over(db: 
         host.store.request_cancel(run.run, &cancel()).await.unwrap();
         runs.push(run);
     }
-    host.store.finish(&runs[0], &Ending { finished_at: day(0), ..ending(RunState::Cancelled) }, &[]).await.unwrap();
+    host.store.finish(&runs[0], &RunResult { finished_at: day(0), ..ending(RunState::Cancelled) }, &[]).await.unwrap();
     db.sql(format!("UPDATE runs SET state = 'lost', finished_at = created_at WHERE id = '{}'", runs[2].run)).await;
     db.freeze_clock(day(1)).await;
     host.store.prune(&keep(3)).await.unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cronlatch::store::{Claimed, Ending, JobSeen, ProgressQuery};
+use cronlatch::store::{Claimed, JobRegistration, ProgressQuery, RunResult};
 use cronlatch::trigger::Target;
 
 use super::database::TestDb;
@@ -17,8 +17,8 @@ on_both_databases!(
 );
 
 /// A job that each host runs.
-fn of_every_host(host: &Host, name: &str) -> JobSeen {
-    JobSeen { target: Target::from_column(host.name.as_str()), ..seen(name, "digest") }
+fn of_every_host(host: &Host, name: &str) -> JobRegistration {
+    JobRegistration { target: Target::from_column(host.name.as_str()), ..seen(name, "digest") }
 }
 
 async fn watermarks_of_hosts_that_are_gone_for_long_go(db: &TestDb) {
@@ -92,7 +92,7 @@ async fn what_was_pruned_is_forgotten_for_every_target(db: &TestDb) {
     for number in 0..4 {
         db.freeze_clock(day(number)).await;
         let run = one.run(&claim(&one, day(number))).await;
-        one.store.finish(&run, &Ending { finished_at: day(number), ..success() }, &[]).await.unwrap();
+        one.store.finish(&run, &RunResult { finished_at: day(number), ..success() }, &[]).await.unwrap();
     }
     db.freeze_clock(day(4)).await;
     assert_eq!(one.store.prune(&keep(2)).await.unwrap().runs, 2);

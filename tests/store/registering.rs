@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{FormerSchedule, JobProgress, JobSeen, ProgressQuery, Watched};
+use cronlatch::store::{FormerSchedule, JobProgress, JobRegistration, ProgressQuery, WatchedJob};
 use cronlatch::trigger::Target;
 
 use super::database::TestDb;
@@ -49,11 +49,11 @@ async fn progress_of(host: &Host, target: Target) -> Option<JobProgress> {
 }
 
 /// A job that this host runs beside all others.
-fn own(host: &Host, digest: &str) -> JobSeen {
-    JobSeen { target: Target::from_column(host.name.as_str()), ..seen("backup", digest) }
+fn own(host: &Host, digest: &str) -> JobRegistration {
+    JobRegistration { target: Target::from_column(host.name.as_str()), ..seen("backup", digest) }
 }
 
-async fn register(host: &Host, jobs: &[JobSeen]) {
+async fn register(host: &Host, jobs: &[JobRegistration]) {
     host.store.register(host.instance, jobs, Duration::ZERO).await.unwrap();
 }
 
@@ -153,11 +153,12 @@ async fn hosts_that_disagree_for_whom_jobs_are_register_at_once(db: &TestDb) {
         for round in 0..10 {
             let is_own = (number + round) % 2 == 0;
             let target = if is_own { Target::from_column(host.name.as_str()) } else { Target::fleet() };
-            let seen = (0..50).map(|job| JobSeen { target: target.clone(), ..seen(&format!("job-{job}"), "digest") });
+            let seen =
+                (0..50).map(|job| JobRegistration { target: target.clone(), ..seen(&format!("job-{job}"), "digest") });
             let mut jobs: Vec<_> = seen.collect();
             jobs.rotate_left(number * 6);
             register(&host, &jobs).await;
-            let watched = |JobSeen { job, target, .. }| Watched { job, target, alert_after: Some(TTL) };
+            let watched = |JobRegistration { job, target, .. }| WatchedJob { job, target, alert_after: Some(TTL) };
             host.store.watch(&jobs.into_iter().map(watched).collect::<Vec<_>>()).await.unwrap();
         }
     });
@@ -167,7 +168,7 @@ async fn hosts_that_disagree_for_whom_jobs_are_register_at_once(db: &TestDb) {
 
 async fn an_edited_job_that_starts_late_leaves_the_claims_that_are_on_their_way(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let late = |digest| JobSeen { start_delay: 90 * SECOND, ..seen("backup", digest) };
+    let late = |digest| JobRegistration { start_delay: 90 * SECOND, ..seen("backup", digest) };
     db.freeze_clock(noon()).await;
     register(&host, &[late("one")]).await;
     // A new job has nothing on its way.
@@ -215,7 +216,7 @@ async fn a_job_that_moves_from_one_host_to_every_host_and_back_begins_now(db: &T
 
 async fn a_job_that_was_taken_out_begins_anew_when_it_comes_back(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let both = [seen("backup", "one"), JobSeen { job: job("rotate"), ..own(&host, "one") }];
+    let both = [seen("backup", "one"), JobRegistration { job: job("rotate"), ..own(&host, "one") }];
     db.freeze_clock(noon()).await;
     host.beat().await;
     register(&host, &both).await;
@@ -275,7 +276,7 @@ async fn another_hosts_watermark_is_left_alone_when_a_job_is_taken_out(db: &Test
 async fn a_job_that_a_host_may_not_run_has_no_watermark_there(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
-    register(&one, &[JobSeen { serves: false, ..own(&one, "one") }]).await;
+    register(&one, &[JobRegistration { serves: false, ..own(&one, "one") }]).await;
     register(&other, &[own(&other, "one")]).await;
     let target = |host: &Host| Target::from_column(host.name.as_str());
     assert_eq!(progress_of(&one, target(&one)).await, None);
@@ -297,7 +298,7 @@ async fn a_job_that_a_host_may_run_again_counts_as_edited_there(db: &TestDb) {
         register(host, &[own(host, "one")]).await;
     }
     for _ in 0..2 {
-        register(&one, &[JobSeen { serves: false, ..own(&one, "one") }]).await;
+        register(&one, &[JobRegistration { serves: false, ..own(&one, "one") }]).await;
         assert_eq!(watermark_of(&one, target(&one)).await, noon());
     }
     let again = noon() + TTL;
@@ -314,7 +315,7 @@ async fn a_job_that_a_host_may_run_again_counts_as_edited_there(db: &TestDb) {
 async fn a_job_of_one_host_of_the_fleet_has_its_watermark_wherever_it_may_run(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
-    register(&one, &[JobSeen { serves: false, ..seen("backup", "one") }]).await;
+    register(&one, &[JobRegistration { serves: false, ..seen("backup", "one") }]).await;
     assert_eq!(watermark(&one).await, noon());
     db.freeze_clock(noon() + TTL).await;
     register(&other, &[seen("backup", "one")]).await;
@@ -360,7 +361,7 @@ async fn an_edit_by_a_clock_that_was_ahead_means_nothing(db: &TestDb) {
 
 async fn what_was_due_before_an_edit_is_told_by_the_schedule_of_that_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let ticks = |digest: &str| JobSeen { schedule: Some(format!("ticks {digest}")), ..seen("backup", digest) };
+    let ticks = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..seen("backup", digest) };
     let former = async || {
         let progress = progress_of(&host, Target::fleet()).await.unwrap();
         (progress.caught_up_through, progress.former)
@@ -390,7 +391,7 @@ async fn only_a_changed_schedule_counts_as_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let (released, current) = (r#"[["at","1"]]"#, r#"[["at","1"],["local_times","x"]]"#);
     for (digest, schedule, edits) in [("1", released, 0), ("2", current, 0), ("3", current, 0), ("4", "[]", 1)] {
-        let job = JobSeen { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
+        let job = JobRegistration { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
         host.store.register(host.instance, &[job], Duration::ZERO).await.unwrap();
         assert_eq!(db.count("job_progress", "edited_at IS NOT NULL").await, edits, "digest {digest}");
     }

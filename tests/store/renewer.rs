@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronlatch::job::OnLeaseLost;
-use cronlatch::lease::{Keeper, Lease, LeaseState, Terms};
+use cronlatch::lease::{Lease, LeaseRenewer, LeaseState, LeaseTerms};
 use cronlatch::lock::LeaseTiming;
 use cronlatch::store::{Acquire, SharedStore};
 
@@ -27,10 +27,10 @@ fn short() -> LeaseTiming {
 }
 
 /// Acquires a lock and hands it to the renewer as if it had been granted `age` ago.
-async fn lease(keeper: &Keeper, store: &SharedStore, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
+async fn lease(keeper: &LeaseRenewer, store: &SharedStore, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
     let grant = store.acquire(&Acquire { ttl: timing.ttl(), ..attempt(name, "a") }).await.unwrap().granted();
-    let terms = Terms { resource: resource(name), owner: owner("a"), timing, on_lost: OnLeaseLost::Kill };
-    keeper.handle().hold(grant.token, grant.valid_until - age, terms).await
+    let terms = LeaseTerms { resource: resource(name), owner: owner("a"), timing, on_lost: OnLeaseLost::Kill };
+    keeper.handle().start_renewing(grant.token, grant.valid_until - age, terms).await
 }
 
 /// Opens the renewal connection and suspends its server process, so that the next renewal gets no answer.
@@ -51,7 +51,7 @@ async fn assert_renewed_in_time(lease: &Lease) {
 
 async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_exists(db: &TestDb) {
     let store = db.store();
-    let keeper = Keeper::start(store.clone());
+    let keeper = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
     let short = lease(&keeper, &store, "short", short(), Duration::ZERO).await;
     let _long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
@@ -60,7 +60,7 @@ async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_exists(db: &TestDb
 
 async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_begins_later(db: &TestDb) {
     let store = db.store();
-    let keeper = Keeper::start(store.clone());
+    let keeper = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
     let _long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
     let short = lease(&keeper, &store, "short", short(), Duration::ZERO).await;
@@ -69,7 +69,7 @@ async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_begins_later(db: &
 
 async fn a_lease_can_be_stopped_while_its_renewal_hangs(db: &TestDb) {
     let store = db.store();
-    let keeper = Keeper::start(store.clone());
+    let keeper = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
     let long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
     // A round trip, during which the renewal is sent.

@@ -2,7 +2,7 @@
 //! waits for its lock, and what is older is over.
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{Asked, Became, Claim, Claimed, OpenCancel, OverdueRun, RunKey, Taken, WhenHeld};
+use cronlatch::store::{BlockedOutcome, CancelCause, Claim, Claimed, OpenCancel, OverdueRun, RunKey, Taken, WhenHeld};
 use cronlatch::trigger::{Origin, RequestOutcome, RunId, RunState, SkipReason, Target, TriggerKind};
 
 use super::database::TestDb;
@@ -31,7 +31,7 @@ pub fn replacing(host: &Host, at: DateTime<Utc>) -> Claim {
     Claim { when_held: WhenHeld::Replace(5 * TTL), ..host.claim("backup", at) }
 }
 
-async fn became(host: &Host, claim: &Claim) -> Became {
+async fn became(host: &Host, claim: &Claim) -> BlockedOutcome {
     let answer = host.store.claim(claim).await.unwrap();
     let Claimed::Held { became, .. } = answer else { panic!("{answer:?}") };
     became
@@ -41,7 +41,7 @@ async fn became(host: &Host, claim: &Claim) -> Became {
 pub async fn wait_to_replace(host: &Host, at: DateTime<Utc>) -> RunId {
     let claim = replacing(host, at);
     let became = became(host, &claim).await;
-    assert!(matches!(became, Became::Replacing { .. }), "{became:?}");
+    assert!(matches!(became, BlockedOutcome::Replacing { .. }), "{became:?}");
     claim.run
 }
 
@@ -69,12 +69,12 @@ async fn a_run_of_the_same_job_is_asked_to_stop_and_the_trigger_waits_for_its_lo
     let now = noon() + SECOND;
     db.freeze_clock(now).await;
     let second = replacing(&other, now);
-    assert_eq!(became(&other, &second).await, Became::Replacing { until: now + 5 * TTL });
+    assert_eq!(became(&other, &second).await, BlockedOutcome::Replacing { until: now + 5 * TTL });
     let waiting = row(&one.store, second.run).await;
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("replacing")));
     assert_eq!((waiting.host, waiting.token, waiting.blocked_by), (None, None, Some(first.run)));
     let seen = seen_by(&one).await;
-    assert_eq!((seen.len(), seen[0].run, &seen[0].asked), (1, first.run, &Asked::Replaced { by: second.run }));
+    assert_eq!((seen.len(), seen[0].run, &seen[0].asked), (1, first.run, &CancelCause::Replaced { by: second.run }));
     assert_eq!(seen_by(&other).await, []);
     assert!(is_held(&one.store, "job:backup").await, "until its host has stopped it");
 }
@@ -102,7 +102,7 @@ async fn a_foreign_holder_is_not_asked_and_the_trigger_is_skipped(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     acquire(&host.store, "job:backup", "by hand").await;
-    let held = Became::Skipped(SkipReason::LockHeld);
+    let held = BlockedOutcome::Skipped(SkipReason::LockHeld);
     assert_eq!(became(&host, &replacing(&host, now - SECOND)).await, held);
     let mut restore = host.claim("restore", now);
     restore.claimant.resource = resource("shared");
@@ -136,7 +136,7 @@ async fn a_run_for_another_target_is_not_replaced(db: &TestDb) {
     };
     host.run(&on("web-1", now - SECOND)).await;
     let other = on("web-2", now);
-    assert_eq!(became(&host, &other).await, Became::Skipped(SkipReason::LockHeld));
+    assert_eq!(became(&host, &other).await, BlockedOutcome::Skipped(SkipReason::LockHeld));
     assert_eq!(db.count("requests", "1 = 1").await, 0);
 }
 
@@ -158,7 +158,7 @@ async fn an_older_trigger_that_waits_is_superseded(db: &TestDb) {
 async fn an_older_trigger_replaces_neither_a_newer_run_nor_one_that_waits(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
-    let superseded = Became::Skipped(SkipReason::Superseded);
+    let superseded = BlockedOutcome::Skipped(SkipReason::Superseded);
     let run = host.run(&replacing(&host, now - 5 * SECOND)).await;
     assert_eq!(became(&host, &replacing(&host, now - 6 * SECOND)).await, superseded);
     assert_eq!(seen_by(&host).await, []);
@@ -275,7 +275,7 @@ async fn a_claim_sent_again_answers_the_same(db: &TestDb) {
     let first = became(&host, &older).await;
     assert_eq!(became(&host, &older).await, first);
     wait_to_replace(&host, now).await;
-    assert_eq!(became(&host, &older).await, Became::Skipped(SkipReason::Superseded), "it is over since");
+    assert_eq!(became(&host, &older).await, BlockedOutcome::Skipped(SkipReason::Superseded), "it is over since");
 }
 
 async fn of_ten_triggers_at_once_the_newest_waits(db: &TestDb) {

@@ -109,7 +109,7 @@ async fn uses_of_locks_are_those_since_an_instant_and_what_is_open(db: &TestDb) 
     let (open, old, long) = (claim("open", 9), claim("old", 9), claim("long", 0));
     host.run(&open).await;
     let over = host.run(&old).await;
-    let ended = |at| cronlatch::store::Ending { finished_at: at, ..success() };
+    let ended = |at| cronlatch::store::RunResult { finished_at: at, ..success() };
     host.store.finish(&over, &ended(noon() - TimeDelta::days(9)), &[]).await.unwrap();
     // Made before the window, and ended in it.
     db.freeze_clock(noon() - TimeDelta::hours(20)).await;
@@ -157,7 +157,7 @@ async fn a_range_that_a_pause_took_keeps_who_paused_the_job(db: &TestDb) {
     host.store.resume(&job("backup")).await.unwrap();
     assert!(host.store.catch_up(&range(RangeKind::Paused, MissedReason::Paused)).await.unwrap());
     // The next pause is somebody else's.
-    let other = cronlatch::store::Pausing { by: "bert".to_owned(), ..pausing() };
+    let other = cronlatch::store::PauseRequest { by: "bert".to_owned(), ..pausing() };
     host.store.pause(&job("backup"), &other).await.unwrap();
     let found = host.store.ranges_at(&job("backup"), noon() - TimeDelta::minutes(30)).await.unwrap();
     let told: Vec<_> = found.iter().map(|at| (at.paused_by.as_deref(), at.paused_reason.as_deref())).collect();

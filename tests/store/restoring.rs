@@ -6,7 +6,8 @@ use std::time::Duration;
 use chrono::DateTime;
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{
-    Acquired, Claim, Claimed, HostBeat, Restore, Restored, StartWish, Taken, TriggerRange, Unknown, WhenHeld,
+    Acquired, Claim, Claimed, HostHeartbeat, ManualRequest, Restore, RestoreGap, Restored, Taken, TriggerRange,
+    WhenHeld,
 };
 use cronlatch::trigger::{MissedReason, RangeKind, RunState, Target};
 
@@ -64,8 +65,8 @@ async fn where_the_tokens_stand_and_what_daemons_tell_of_them_is_known(db: &Test
     assert_eq!(counter.behind(key.token), None);
     let told = FencingToken::new(key.token.get() + 7);
     let other = Host::new(db, "web-2");
-    other.store.beat(&HostBeat { highest_token: told, ..beat(&other) }).await.unwrap();
-    let heard = host.store.beat(&HostBeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
+    other.store.beat(&HostHeartbeat { highest_token: told, ..beat(&other) }).await.unwrap();
+    let heard = host.store.beat(&HostHeartbeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
     assert_eq!((heard.last, heard.told, heard.behind(key.token)), (key.token, Some(told), Some(told)));
 }
 
@@ -73,7 +74,7 @@ async fn tokens_go_on_far_above_all_that_anybody_has_seen(db: &TestDb) {
     let host = at_noon(db).await;
     let drawn = host.run(&host.claim("backup", noon())).await.token.get();
     let told = drawn + 100;
-    host.store.beat(&HostBeat { highest_token: FencingToken::new(told), ..beat(&host) }).await.unwrap();
+    host.store.beat(&HostHeartbeat { highest_token: FencingToken::new(told), ..beat(&host) }).await.unwrap();
     let first = put_right(&host).await.tokens;
     assert_eq!((first.0, first.1 - told), (drawn, 1 << 32));
     assert_eq!(host.run(&host.claim("restore", noon())).await.token.get(), first.1 + 1);
@@ -137,8 +138,8 @@ async fn every_job_is_accounted_for_and_what_nobody_knows_of_is_a_range(db: &Tes
         count: 60,
         reason: MissedReason::Restored,
     };
-    let asked = Arc::new(Mutex::new(Vec::<Unknown>::new()));
-    let judge = |unknown: &Unknown| {
+    let asked = Arc::new(Mutex::new(Vec::<RestoreGap>::new()));
+    let judge = |unknown: &RestoreGap| {
         asked.lock().unwrap().push(unknown.clone());
         Some(range)
     };
@@ -200,7 +201,7 @@ async fn whoever_says_how_long_nothing_is_granted_has_the_last_word(db: &TestDb)
 async fn what_was_asked_for_is_taken_back_unless_it_is_yet_to_come(db: &TestDb) {
     let host = at_noon(db).await;
     ask(&host, &wish("backup")).await;
-    let later = ask(&host, &StartWish { at: Some(noon() + TTL), ..wish("backup") }).await;
+    let later = ask(&host, &ManualRequest { at: Some(noon() + TTL), ..wish("backup") }).await;
     assert_eq!(put_right(&host).await.starts, 1);
     let left: Vec<_> = open(&host).await.into_iter().map(|open| open.request).collect();
     assert_eq!(left, [later.request]);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{Due, Resumed, Silence, Telling, Watched};
+use cronlatch::store::{NotificationLease, Resumed, Silence, SilenceAlert, WatchedJob};
 use cronlatch::trigger::{RunState, Target};
 use uuid::Uuid;
 
@@ -30,8 +30,8 @@ on_both_databases!(
 /// How long the backup may be silent.
 const ALLOWED: std::time::Duration = std::time::Duration::from_secs(10 * 60);
 
-fn watched(target: Target) -> Watched {
-    Watched { job: job("backup"), target, alert_after: Some(ALLOWED) }
+fn watched(target: Target) -> WatchedJob {
+    WatchedJob { job: job("backup"), target, alert_after: Some(ALLOWED) }
 }
 
 /// A live host that watches the backup from the first minute on.
@@ -60,22 +60,22 @@ async fn quiet_at(db: &TestDb, host: &Host, at: i64) -> u64 {
 async fn ends(db: &TestDb, host: &Host, at: i64, state: RunState) {
     db.freeze_clock(minute(at)).await;
     let run = host.run(&host.claim("backup", minute(at))).await;
-    let ending = cronlatch::store::Ending { finished_at: minute(at) + SECOND, ..ending(state) };
+    let ending = cronlatch::store::RunResult { finished_at: minute(at) + SECOND, ..ending(state) };
     db.freeze_clock(minute(at) + SECOND).await;
     host.store.finish(&run, &ending, &[]).await.unwrap();
 }
 
-async fn starts(host: &Host, telling: &Telling, seen: &Silence) -> bool {
+async fn starts(host: &Host, telling: &NotificationLease, seen: &Silence) -> bool {
     host.store.start_alert(telling, seen, TTL).await.unwrap()
 }
 
 /// Tells what there is to tell, as a host does.
-async fn tell_of(host: &Host) -> Option<Due> {
+async fn tell_of(host: &Host) -> Option<SilenceAlert> {
     let seen = silence(host).await;
     let due = seen.due()?;
     let telling = telling();
     assert!(starts(host, &telling, &seen).await);
-    let told_for = (due == Due::Alert).then_some(seen.since);
+    let told_for = (due == SilenceAlert::Alert).then_some(seen.since);
     assert!(host.store.stop_alert(&telling, told_for).await.unwrap());
     Some(due)
 }
@@ -92,9 +92,9 @@ async fn a_job_that_never_ran_is_silent_since_it_was_first_seen(db: &TestDb) {
     other.store.watch(&[watched(Target::fleet())]).await.unwrap();
     db.freeze_clock(minute(10)).await;
     let seen = silence(&host).await;
-    assert!(seen.is_overdue() && seen.due() == Some(Due::Alert), "{seen:?}");
+    assert!(seen.is_overdue() && seen.due() == Some(SilenceAlert::Alert), "{seen:?}");
     // A longer time is heeded at once.
-    let longer = Watched { alert_after: Some(ALLOWED * 2), ..watched(Target::fleet()) };
+    let longer = WatchedJob { alert_after: Some(ALLOWED * 2), ..watched(Target::fleet()) };
     host.store.watch(&[longer]).await.unwrap();
     assert!(!silence(&host).await.is_overdue());
 }
@@ -128,7 +128,7 @@ async fn the_time_of_a_pause_does_not_count(db: &TestDb) {
     assert_eq!(quiet_at(db, &host, 35).await, 9 * 60);
     // One pause more: that of every night.
     host.store
-        .pause(&job("backup"), &cronlatch::store::Pausing { until: Some(minute(40)), ..pausing() })
+        .pause(&job("backup"), &cronlatch::store::PauseRequest { until: Some(minute(40)), ..pausing() })
         .await
         .unwrap();
     assert_eq!(quiet_at(db, &host, 41).await, 10 * 60);
@@ -141,19 +141,19 @@ async fn the_time_of_a_pause_does_not_count(db: &TestDb) {
 async fn a_silence_is_told_once_and_its_end_once(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(Due::Alert));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
     db.freeze_clock(minute(60)).await;
     assert_eq!(tell_of(&host).await, None, "however long it lasts");
     ends(db, &host, 61, RunState::Succeeded).await;
-    assert_eq!(tell_of(&host).await, Some(Due::End));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::End));
     assert_eq!(tell_of(&host).await, None);
     db.freeze_clock(minute(72)).await;
-    assert_eq!(tell_of(&host).await, Some(Due::Alert), "another silence");
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert), "another silence");
     // A success after which it is too long again: first the end of the one, then the other.
     ends(db, &host, 73, RunState::Succeeded).await;
     db.freeze_clock(minute(90)).await;
-    assert_eq!(tell_of(&host).await, Some(Due::End));
-    assert_eq!(tell_of(&host).await, Some(Due::Alert));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::End));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
 }
 
 async fn of_many_that_would_tell_one_may(db: &TestDb) {
@@ -198,7 +198,7 @@ async fn a_recovery_that_was_told_says_that_the_silence_is_over(db: &TestDb) {
     ends(db, &host, 1, RunState::Failed).await;
     tell(&host, minute(1) + SECOND, true).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(Due::Alert));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
     ends(db, &host, 12, RunState::Succeeded).await;
     assert!(!silence(&host).await.recovery_was_told, "not yet");
     tell(&host, minute(12) + SECOND, false).await;
@@ -223,7 +223,7 @@ async fn a_job_is_forgotten_with_the_last_host_that_has_it(db: &TestDb) {
 async fn a_job_that_is_watched_no_more_begins_anew(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(5)).await;
-    host.store.watch(&[Watched { alert_after: None, ..watched(Target::fleet()) }]).await.unwrap();
+    host.store.watch(&[WatchedJob { alert_after: None, ..watched(Target::fleet()) }]).await.unwrap();
     assert!(host.store.silences().await.unwrap().is_empty());
     host.store.watch(&[watched(Target::fleet())]).await.unwrap();
     assert_eq!(silence(&host).await.since, minute(5));
@@ -234,7 +234,7 @@ async fn each_host_of_a_job_for_all_is_silent_by_itself(db: &TestDb) {
     let hosts = [Host::new(db, "web-1"), Host::new(db, "web-2")];
     for host in &hosts {
         let target = Target::of_host(&host.name);
-        let seen = cronlatch::store::JobSeen { target: target.clone(), ..seen("backup", "digest") };
+        let seen = cronlatch::store::JobRegistration { target: target.clone(), ..seen("backup", "digest") };
         host.store.register(host.instance, &[seen], Duration::ZERO).await.unwrap();
         host.beat().await;
         host.store.watch(&[watched(target)]).await.unwrap();
@@ -252,14 +252,14 @@ async fn each_host_of_a_job_for_all_is_silent_by_itself(db: &TestDb) {
     assert_eq!(hosts[0].store.silences().await.unwrap().len(), 1);
 }
 
-fn success_at(at: DateTime<Utc>) -> cronlatch::store::Ending {
-    cronlatch::store::Ending { finished_at: at, ..success() }
+fn success_at(at: DateTime<Utc>) -> cronlatch::store::RunResult {
+    cronlatch::store::RunResult { finished_at: at, ..success() }
 }
 
 async fn a_clock_that_was_ahead_makes_no_success_and_no_end(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(Due::Alert));
+    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
     let ahead = text(minute(500));
     db.sql(format!("UPDATE silences SET succeeded_at = '{ahead}'; UPDATE jobs SET last_success_at = '{ahead}'")).await;
     let seen = silence(&host).await;

@@ -1,7 +1,7 @@
 //! How a job stands when something of it has ended, as those look at it who tell somebody of failures in a row.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use cronlatch::store::{CatchUpPlan, EndOf, Ending, RangeKind, RunKey, Standing, TriggerRange};
+use cronlatch::store::{CatchUpPlan, OutcomeSubject, RangeKind, RunKey, RunResult, TriggerOutcome, TriggerRange};
 use cronlatch::trigger::{MissedReason, RunId, RunState, Target, Trigger, TriggerKind};
 
 use super::catching_up::minute;
@@ -26,8 +26,8 @@ async fn host(db: &TestDb) -> Host {
     Host::new(db, "web-1")
 }
 
-fn ending_at(state: RunState, at: DateTime<Utc>) -> Ending {
-    Ending { finished_at: at, ..ending(state) }
+fn ending_at(state: RunState, at: DateTime<Utc>) -> RunResult {
+    RunResult { finished_at: at, ..ending(state) }
 }
 
 /// A run of the backup of one minute that ended so in another.
@@ -45,11 +45,11 @@ fn trigger(at: i64) -> Trigger {
     Trigger::scheduled(job("backup"), minute(at))
 }
 
-async fn standing_of(host: &Host, trigger: Trigger) -> Option<Standing> {
-    host.store.standing(&EndOf::Trigger(trigger)).await.unwrap()
+async fn standing_of(host: &Host, trigger: Trigger) -> Option<TriggerOutcome> {
+    host.store.standing(&OutcomeSubject::Trigger(trigger)).await.unwrap()
 }
 
-async fn standing(host: &Host, at: i64) -> Standing {
+async fn standing(host: &Host, at: i64) -> TriggerOutcome {
     standing_of(host, trigger(at)).await.unwrap_or_else(|| panic!("{at} is no outcome"))
 }
 
@@ -223,7 +223,7 @@ async fn missed_triggers_without_rows_count_where_something_went_wrong(db: &Test
     assert!(host.store.catch_up(&plan).await.unwrap());
     let of_range = async |from, to| {
         let (job, target) = (job("backup"), Target::fleet());
-        host.store.standing(&EndOf::Range { job, target, from: minute(from), to: minute(to) }).await.unwrap()
+        host.store.standing(&OutcomeSubject::Range { job, target, from: minute(from), to: minute(to) }).await.unwrap()
     };
     let stands = of_range(2, 4).await.unwrap();
     assert_eq!((stands.state, stands.failures, stands.last_success), (RunState::Missed, 3, Some(minute(1))));

@@ -32,7 +32,7 @@ async fn what_is_taken_back_is_cancelled_once_and_never_claimed(db: &TestDb) {
     assert_eq!(open(&host).await, []);
     let seen = row(&host.store, cancelled.run).await;
     assert_eq!((seen.state, seen.kind, seen.scheduled_at), (RunState::Cancelled, TriggerKind::Manual, asked.made_at));
-    assert_eq!(seen.reason, Some(cancel().in_words()));
+    assert_eq!(seen.reason, Some(cancel().describe()));
     let late = host.store.claim(&claim(&host, &asked)).await.unwrap();
     assert!(matches!(late, Claimed::AlreadyClaimed { state: RunState::Cancelled, .. }), "{late:?}");
     let found = host.store.run_of_start(&job("backup"), asked.made_at, asked.request).await.unwrap();

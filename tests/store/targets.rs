@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use cronlatch::store::{CatchUpPlan, Claim, Claimed, JobProgress, JobSeen, ProgressQuery};
+use cronlatch::store::{CatchUpPlan, Claim, Claimed, JobProgress, JobRegistration, ProgressQuery};
 use cronlatch::trigger::{RunState, Target};
 
 use super::catching_up::{claimed_and_finished, minute, plan, progress_for};
@@ -26,7 +26,7 @@ async fn registered_for_itself(db: &TestDb, number: u32) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, web(number).as_str());
     host.store
-        .register(host.instance, &[JobSeen { target: web(number), ..seen("backup", "digest") }], Duration::ZERO)
+        .register(host.instance, &[JobRegistration { target: web(number), ..seen("backup", "digest") }], Duration::ZERO)
         .await
         .unwrap();
     host

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use cronlatch::store::{Claim, Ending, LockCount, Timeline, TimelineQuery};
+use cronlatch::store::{Claim, LockCount, RunResult, Timeline, TimelineQuery};
 use cronlatch::trigger::Trigger;
 
 use super::database::{TestDb, text};
@@ -42,7 +42,7 @@ async fn claim(db: &TestDb, host: &Host, name: &str, seconds: i64) -> Claim {
 async fn run(db: &TestDb, host: &Host, name: &str, from: i64, to: i64) -> Claim {
     let claim = claim(db, host, name, from).await;
     let key = host.run(&claim).await;
-    host.store.finish(&key, &Ending { finished_at: at(to), ..success() }, &[]).await.unwrap();
+    host.store.finish(&key, &RunResult { finished_at: at(to), ..success() }, &[]).await.unwrap();
     claim
 }
 
@@ -60,7 +60,7 @@ async fn locks_that_held_most_off_come_first_and_short_holds_are_counted_togethe
     let key = one.run(&long).await;
     let off = claim(db, &two, "report", 90).await;
     two.store.claim(&off).await.unwrap();
-    one.store.finish(&key, &Ending { finished_at: at(100), ..success() }, &[]).await.unwrap();
+    one.store.finish(&key, &RunResult { finished_at: at(100), ..success() }, &[]).await.unwrap();
     db.freeze_clock(at(110)).await;
     for name in ["idle", "other"] {
         one.run(&one.claim(name, at(110))).await;

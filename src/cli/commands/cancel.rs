@@ -8,13 +8,13 @@ use clap::Args;
 
 use crate::cli::lookup::{no_run_or_job, single_run};
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, when};
+use crate::cli::{Database, Failure, print, timestamp};
 use crate::job::JobName;
-use crate::operator::fate::why;
-use crate::operator::history::{Found, find, is_part_of, newest_of, open_runs, run_of};
-use crate::operator::stopping::cancel_in_words;
-use crate::operator::{reason, stopping};
-use crate::store::{Cancel as Cancellation, CancelAsked, OpenStart, RunRow, SharedStore, StoreError};
+use crate::operator::cancel::describe_outcome;
+use crate::operator::history::{Found, find, matches_id, newest_run, open_runs, run_by_id};
+use crate::operator::run_details::state_reason;
+use crate::operator::{cancel, parse_reason};
+use crate::store::{Cancel as Cancellation, CancelOutcome, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -29,7 +29,7 @@ pub(super) struct Cancel {
     #[arg(value_name = "RUN")]
     run: String,
     /// Reason for the cancellation, recorded in the history
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
     /// Wait until the run has ended
     #[arg(long)]
@@ -43,9 +43,11 @@ impl Cancel {
         let run = match self.find_target(&db)? {
             CancelTarget::Run(run) => *run,
             CancelTarget::Request(open) => match withdraw_request(&db, &open, cancellation.clone())? {
-                Some(run) => db.query(async |store| run_of(store, run).await)?.ok_or_else(|| run_was_pruned(&open))?,
+                Some(run) => {
+                    db.query(async |store| run_by_id(store, run).await)?.ok_or_else(|| run_was_pruned(&open))?
+                }
                 None => {
-                    let (job, at) = (&open.job, when::people(open.made_at));
+                    let (job, at) = (&open.job, timestamp::utc(open.made_at));
                     return print(&format!(
                         "Cancelled the request for job {job} made at {at}. No host had claimed it.\n"
                     ));
@@ -53,14 +55,14 @@ impl Cancel {
             },
         };
         let reply = db.query(async |store| store.request_cancel(run.run, &cancellation).await)?;
-        if self.wait && reply == CancelAsked::Asked {
-            let name = format!("{} ({} at {})", run.run, run.job, when::people(run.scheduled_at));
+        if self.wait && reply == CancelOutcome::Asked {
+            let name = format!("{} ({} at {})", run.run, run.job, timestamp::utc(run.scheduled_at));
             let finished = db.query(async |store| wait_until_finished(store, &run).await)?;
             let outcome =
-                finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_outcome);
+                finished.as_ref().map_or_else(|| "it is no longer in the history".to_owned(), describe_final_state);
             return print(&format!("Run {name} has ended: {outcome}.\n"));
         }
-        print(&format!("{}\n", cancel_in_words(&run, reply)?))
+        print(&format!("{}\n", describe_outcome(&run, reply)?))
     }
 
     fn find_target(&self, db: &Database) -> Result<CancelTarget, Failure> {
@@ -111,21 +113,21 @@ async fn find_job_runs(store: &SharedStore, input: &str) -> Result<JobRuns, Stor
     if !open.is_empty() {
         return Ok(JobRuns::Open(open.into()));
     }
-    Ok(if newest_of(store, &job).await?.is_some() { JobRuns::AllFinished } else { JobRuns::Unknown })
+    Ok(if newest_run(store, &job).await?.is_some() { JobRuns::AllFinished } else { JobRuns::Unknown })
 }
 
 /// Waits until the run has finished. Returns `None` if it was pruned in the meantime.
 async fn wait_until_finished(store: &SharedStore, run: &RunRow) -> Result<Option<RunRow>, StoreError> {
     loop {
-        match run_of(store, run.run).await? {
+        match run_by_id(store, run.run).await? {
             Some(row) if !row.state.is_final() => tokio::time::sleep(POLL_INTERVAL).await,
             row => return Ok(row),
         }
     }
 }
 
-fn describe_outcome(row: &RunRow) -> String {
-    match why(row, Utc::now()) {
+fn describe_final_state(row: &RunRow) -> String {
+    match state_reason(row, Utc::now()) {
         // "cancelled by ..." already names the state.
         Some(why) if why.starts_with(row.state.as_str()) => why,
         Some(why) => format!("{} ({why})", row.state),
@@ -137,12 +139,12 @@ fn describe_outcome(row: &RunRow) -> String {
 fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure> {
     let mut pending = db.query(async |store| store.open_starts().await)?;
     let is_job_name = pending.iter().any(|request| request.job == input);
-    pending.retain(|request| if is_job_name { request.job == input } else { is_part_of(input, request.request) });
+    pending.retain(|request| if is_job_name { request.job == input } else { matches_id(input, request.request) });
     match pending.as_slice() {
         [] | [_] => Ok(pending.pop()),
         several => {
             let line = |request: &OpenStart| {
-                format!("\n  {}  {}, requested at {}", request.request, request.job, when::people(request.made_at))
+                format!("\n  {}  {}, requested at {}", request.request, request.job, timestamp::utc(request.made_at))
             };
             let lines: String = several.iter().map(line).collect();
             Err(Failure::usage(format!("{input:?} matches several pending requests; specify one by its ID:{lines}")))
@@ -154,5 +156,5 @@ fn find_request(db: &Database, input: &str) -> Result<Option<OpenStart>, Failure
 fn withdraw_request(db: &Database, request: &OpenStart, cancel: Cancellation) -> Result<Option<RunId>, Failure> {
     let name = JobName::new(request.job.as_str()).map_err(|error| Failure::usage(error.to_string()))?;
     let job = db.config().job(&name);
-    db.query(async |store| stopping::take_back(store, request, &name, job, cancel).await)
+    db.query(async |store| cancel::cancel_pending(store, request, &name, job, cancel).await)
 }

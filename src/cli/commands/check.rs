@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::cli::{Failure, print, print_json};
 use crate::clock::{counted, human};
-use crate::config::{self, InWords, Loaded, Problem, Settings};
+use crate::config::{self, Loaded, Problem, ScheduleSummary, Settings};
 use crate::job::OnLeaseLost;
 
 #[derive(Args, Debug)]
@@ -59,8 +59,10 @@ fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
 
 /// States the longest database outage that every job survives. Names the limiting job if it overrides the timing.
 fn outage_tolerance(loaded: &Loaded, settings: &Settings) -> String {
-    let stoppable =
-        loaded.jobs.iter().filter(|job| job.enabled && job.on_lease_lost == OnLeaseLost::Kill && !job.runs_alone());
+    let stoppable = loaded
+        .jobs
+        .iter()
+        .filter(|job| job.enabled && job.on_lease_lost == OnLeaseLost::Kill && !job.may_run_offline());
     let weakest = stoppable.min_by_key(|job| job.timing.survived_outage());
     let timing = weakest.map_or(settings.lock, |job| job.timing);
     let limit = weakest.filter(|_| timing != settings.lock).map(|job| format!(" (limited by {})", job.name));
@@ -82,7 +84,7 @@ fn problem_json(problem: &Problem, severity: &str) -> serde_json::Value {
     })
 }
 
-fn description_json(description: &InWords) -> serde_json::Value {
+fn description_json(description: &ScheduleSummary) -> serde_json::Value {
     json!({
         "severity": "info",
         "file": description.file.display().to_string(),

@@ -12,9 +12,9 @@ use crate::clock::counted;
 use crate::config;
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
-use crate::run::{Marks, request};
-use crate::shim::{Variable, VariableFrom, environment_of};
-use crate::trigger::{Particulars, RunId};
+use crate::run::{RunIdentity, spawn_request};
+use crate::shim::{Variable, VariableSource, environment_of};
+use crate::trigger::{ManualDetails, RunId};
 
 /// Shown instead of a value that may be a secret.
 const MASK: &str = "********";
@@ -44,7 +44,7 @@ impl Env {
         let (settings, job) = configured_job(&loaded, &self.job, path)?;
         let host = &settings.daemon.host;
         let resource = job.resource_on(host);
-        let identity = Marks {
+        let identity = RunIdentity {
             job,
             run: RunId::generate(),
             scheduled_at: Utc::now().trunc_subsecs(0),
@@ -52,9 +52,9 @@ impl Env {
             host,
             // Lower than any granted token, so a system that checks fencing tokens rejects it.
             lock: Some((&resource, FencingToken::new(0))),
-            particulars: &Particulars::default(),
+            particulars: &ManualDetails::default(),
         };
-        let mut variables = environment_of(&request(&identity)).map_err(Failure::host)?;
+        let mut variables = environment_of(&spawn_request(&identity)).map_err(Failure::host)?;
         variables.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let is_masked = |variable: &Variable| !self.reveal && may_be_secret(variable);
         if self.json {
@@ -86,10 +86,10 @@ impl Env {
 /// configuration, but are masked if they look like secrets, to hide them from onlookers.
 fn may_be_secret(variable: &Variable) -> bool {
     match variable.from {
-        VariableFrom::Base | VariableFrom::User => false,
-        VariableFrom::EnvFile => true,
-        VariableFrom::Request if is_run_variable(&variable.name) => false,
-        VariableFrom::Request => {
+        VariableSource::Base | VariableSource::User => false,
+        VariableSource::EnvFile => true,
+        VariableSource::Request if is_run_variable(&variable.name) => false,
+        VariableSource::Request => {
             let name = variable.name.to_uppercase();
             let has_userinfo = variable.value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
             has_userinfo || SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
@@ -104,11 +104,11 @@ fn is_run_variable(name: &str) -> bool {
 
 fn source(variable: &Variable, job: &Job) -> &'static str {
     match variable.from {
-        VariableFrom::Base => "base",
-        VariableFrom::User => "user",
-        VariableFrom::EnvFile => "env_file",
-        VariableFrom::Request if !is_run_variable(&variable.name) && job.env.contains_key(&variable.name) => "env",
-        VariableFrom::Request => "run",
+        VariableSource::Base => "base",
+        VariableSource::User => "user",
+        VariableSource::EnvFile => "env_file",
+        VariableSource::Request if !is_run_variable(&variable.name) && job.env.contains_key(&variable.name) => "env",
+        VariableSource::Request => "run",
     }
 }
 

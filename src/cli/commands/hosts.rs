@@ -9,23 +9,23 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::cli::process::requester;
-use crate::cli::table::{Column, Fit, table, width};
-use crate::cli::{Database, Failure, print, print_json, when};
+use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::RunOn;
-use crate::operator::reason;
+use crate::operator::parse_reason;
 use crate::operator::time_zones::host_versions;
-use crate::store::{Drained, Draining, HostDrain, SharedStore, StoreError};
+use crate::store::{DrainRequest, Drained, HostDrain, SharedStore, StoreError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 const COLUMNS: [Column<'static>; 6] = [
-    ("HOST", Fit::Wraps),
-    ("STATE", Fit::Whole),
-    ("SEEN", Fit::Whole),
-    ("RUNNING", Fit::Whole),
-    ("DRAINED", Fit::Wraps),
-    ("VERSION", Fit::Whole),
+    ("HOST", Overflow::Wrap),
+    ("STATE", Overflow::Keep),
+    ("SEEN", Overflow::Keep),
+    ("RUNNING", Overflow::Keep),
+    ("DRAINED", Overflow::Wrap),
+    ("VERSION", Overflow::Keep),
 ];
 
 #[derive(Args, Debug)]
@@ -60,7 +60,7 @@ struct Drain {
     #[arg(value_parser = |name: &str| HostName::new(name))]
     host: HostName,
     /// Reason for the drain, shown in `hosts`, `status` and the web UI
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
     /// Wait until the host has no active runs
     #[arg(long)]
@@ -106,7 +106,7 @@ impl Drain {
         let Some(host) = known.iter().find(|host| host.name == self.host) else {
             return Err(unknown_host(&self.host, &known));
         };
-        let draining = Draining { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
+        let draining = DrainRequest { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
         let drained = db.query(async |store| store.drain(&draining).await)?;
         print(&drained_message(&self.host, drained))?;
         let stranded = jobs_without_fallback(db, host, &known);
@@ -142,7 +142,7 @@ impl Drain {
 fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
     match db.query_checked(async |store| store.undrain(host).await)? {
         Some(drain) => {
-            let (since, drained) = (when::people(drain.from), drain.in_words());
+            let (since, drained) = (timestamp::utc(drain.from), drain.describe());
             print(&format!("Host {host} can claim runs again. At {since} it was {drained}.\n"))
         }
         None => {
@@ -194,13 +194,13 @@ impl HostState {
 
     fn cells(&self, now: DateTime<Utc>) -> Vec<String> {
         let drained = self.drain.as_ref().map(|drain| {
-            let by = drain.in_words();
-            format!("{} {}", when::relative(drain.from.min(now), now), by.trim_start_matches("drained "))
+            let by = drain.describe();
+            format!("{} {}", timestamp::relative(drain.from.min(now), now), by.trim_start_matches("drained "))
         });
         vec![
             self.name.to_string(),
             self.state().to_owned(),
-            self.newest.as_ref().map(|host| when::relative(host.seen_at.min(now), now)).unwrap_or_default(),
+            self.newest.as_ref().map(|host| timestamp::relative(host.seen_at.min(now), now)).unwrap_or_default(),
             self.running.to_string(),
             drained.unwrap_or_default(),
             self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),
@@ -213,12 +213,12 @@ impl HostState {
             "host": self.name.as_str(),
             "alive": self.is_alive,
             "stopping": newest.is_some_and(|host| self.is_alive && host.draining),
-            "seen_at": newest.map(|host| when::json(host.seen_at)),
+            "seen_at": newest.map(|host| timestamp::json(host.seen_at)),
             "running": self.running,
             "version": newest.map(|host| host.version.as_str()),
             "tzdata": self.tzdata,
             "drained": drain.is_some(),
-            "drained_since": drain.map(|drain| when::json(drain.from)),
+            "drained_since": drain.map(|drain| timestamp::json(drain.from)),
             "drained_by": drain.map(|drain| drain.by.as_str()),
             "drained_reason": drain.and_then(|drain| drain.reason.as_deref()),
         })
@@ -245,7 +245,7 @@ fn unknown_host(host: &HostName, known: &[HostState]) -> Failure {
 }
 
 fn drained_message(host: &HostName, drained: Drained) -> String {
-    let from = when::people(drained.from);
+    let from = timestamp::utc(drained.from);
     match drained.before {
         true => format!("Host {host} has already been drained since {from}.\n"),
         false => format!("Host {host} is drained as of {from}. To undo this, run `cronlatch hosts undrain {host}`.\n"),

@@ -10,10 +10,10 @@ use chrono_tz::Tz;
 use clap::Args;
 
 use crate::cli::output::print_stderr;
-use crate::cli::table::{Column, Fit, table, width_of};
+use crate::cli::table::{Column, Overflow, table, width_of};
 use crate::cli::{Failure, print, print_json};
 use crate::crontab::{self, Source, Span};
-use crate::job::instant::{Side, Typed, typed};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::parse_zone;
 
 const COMPARED_DAYS: i64 = 31;
@@ -22,12 +22,12 @@ const COMPARED_DAYS: i64 = 31;
 const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 const RUN_TIME_COLUMNS: [Column<'_>; 6] = [
-    ("JOB", Fit::Whole),
-    ("LINE", Fit::Whole),
-    ("OLD RUNS", Fit::Whole),
-    ("NEW RUNS", Fit::Whole),
-    ("CRON TIMES", Fit::Wraps),
-    ("CRONLATCH TIMES", Fit::Wraps),
+    ("JOB", Overflow::Keep),
+    ("LINE", Overflow::Keep),
+    ("OLD RUNS", Overflow::Keep),
+    ("NEW RUNS", Overflow::Keep),
+    ("CRON TIMES", Overflow::Wrap),
+    ("CRONLATCH TIMES", Overflow::Wrap),
 ];
 
 #[derive(Args, Debug)]
@@ -53,8 +53,8 @@ pub(super) struct Import {
     #[arg(long, value_name = "ZONE")]
     timezone: Option<String>,
     /// Start comparing run times at this time or date [default: now]
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    from: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    from: Option<TimeInput>,
     /// Print a JSON array with one object per entry instead of the TOML and the report
     #[arg(long)]
     json: bool,
@@ -84,7 +84,7 @@ impl Import {
     /// Returns the period to compare. Schedules support only the years 1970 to 2100.
     fn span(&self, zone: Tz) -> Result<Span, Failure> {
         let now = Utc::now();
-        let from = self.from.as_ref().map_or(Ok(now), |from| from.at(zone, now, Side::Future));
+        let from = self.from.as_ref().map_or(Ok(now), |from| from.at(zone, now, TimeDirection::Future));
         let from = from.map_err(|error| Failure::usage(format!("invalid `--from` value {error}")))?;
         if !(1970..2100).contains(&from.year()) {
             return Err(Failure::usage("`--from` is out of range; use a time in the years 1970 to 2099"));

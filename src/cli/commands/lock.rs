@@ -10,7 +10,7 @@ use clap::{Args, ValueEnum};
 use crate::cli::Failure;
 use crate::cli::args::parse_duration;
 use crate::cli::database::require_settings;
-use crate::cli::foreground::{Caller, LockRequest, LockedCommand, Payload, Wait, run_to_exit};
+use crate::cli::foreground::{Caller, ForegroundCommand, LockRequest, Payload, Wait, run_to_exit};
 use crate::cli::process::own_executable;
 use crate::clock::human;
 use crate::config;
@@ -77,7 +77,7 @@ impl Lock {
         let printable = |c: char| if c.is_control() { '?' } else { c };
         let program = self.command[0].to_string_lossy().chars().map(printable).take(MAX_COMMAND_LENGTH).collect();
         let wait = self.wait.unwrap_or(Wait::Within(Duration::ZERO));
-        let command = LockedCommand {
+        let command = ForegroundCommand {
             payload: Payload::CommandLine { argv: &self.command, linger: self.linger },
             lock: LockRequest::new(settings, resource, timing, program, wait)?,
             is_quiet: self.quiet,

@@ -9,23 +9,23 @@ use serde::Serialize;
 use crate::cli::database::database_time;
 use crate::cli::lookup::require_lock;
 use crate::cli::process::requester;
-use crate::cli::table::{Column, Fit, table, width};
-use crate::cli::{Database, Failure, print, print_json, when};
+use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
 use crate::lock::Resource;
-use crate::operator::held::Held;
-use crate::operator::reason;
-use crate::operator::releasing::{evicted, release, take_away};
-use crate::store::{Forced, ForcedRelease, Freed, LockRow, SharedStore, StoreError};
+use crate::operator::held_locks::HeldLock;
+use crate::operator::held_locks::{describe_eviction, force_release, release_request};
+use crate::operator::parse_reason;
+use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, LockRow, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
-    ("LOCK", Fit::Wraps),
-    ("JOB OR COMMAND", Fit::Wraps),
-    ("HOST", Fit::Wraps),
-    ("TOKEN", Fit::Whole),
-    ("HELD", Fit::Whole),
-    ("LEFT", Fit::Whole),
-    ("HEARTBEAT", Fit::Whole),
+    ("LOCK", Overflow::Wrap),
+    ("JOB OR COMMAND", Overflow::Wrap),
+    ("HOST", Overflow::Wrap),
+    ("TOKEN", Overflow::Keep),
+    ("HELD", Overflow::Keep),
+    ("LEFT", Overflow::Keep),
+    ("HEARTBEAT", Overflow::Keep),
 ];
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -66,7 +66,7 @@ impl Locks {
                 // An expired lock has no holder, even though it was never released.
                 None => store.locks().await?.into_iter().filter(LockRow::is_live).collect(),
             };
-            Held::of(store, rows).await
+            HeldLock::read(store, rows).await
         })?;
         if let (Some(resource), []) = (&resource, rows.as_slice()) {
             require_lock(&db, resource, path)?;
@@ -92,18 +92,18 @@ async fn find_lock(store: &SharedStore, resource: &Resource) -> Result<Vec<LockR
     Ok(store.locks().await?.into_iter().filter(|row| row.holder.resource == *resource).collect())
 }
 
-fn cells(held: &Held) -> Vec<String> {
+fn cells(held: &HeldLock) -> Vec<String> {
     let row = &held.row;
     let holder = &row.holder;
     let left = if row.is_live() { human(holder.remaining) } else { "expired".to_owned() };
     vec![
         holder.resource.to_string(),
-        held.what(),
-        held.place().unwrap_or_default().to_owned(),
+        held.describe(),
+        held.location().unwrap_or_default().to_owned(),
         holder.token.to_string(),
         human(holder.held),
         left,
-        when::relative(row.renewed_at, database_time(holder)),
+        timestamp::relative(row.renewed_at, database_time(holder)),
     ]
 }
 
@@ -130,7 +130,7 @@ struct LockJson<'a> {
     pid: Option<i32>,
 }
 
-fn to_json(Held { row, job, holding }: &Held) -> LockJson<'_> {
+fn to_json(HeldLock { row, job, holding }: &HeldLock) -> LockJson<'_> {
     let command = holding.as_ref();
     let holder = &row.holder;
     LockJson {
@@ -144,9 +144,9 @@ fn to_json(Held { row, job, holding }: &Held) -> LockJson<'_> {
             false => "expired",
         },
         forced_by: holder.owner.forced_by(),
-        acquired_at: when::json(holder.acquired_at),
-        renewed_at: when::json(row.renewed_at),
-        expires_at: when::json(holder.expires_at),
+        acquired_at: timestamp::json(holder.acquired_at),
+        renewed_at: timestamp::json(row.renewed_at),
+        expires_at: timestamp::json(holder.expires_at),
         held_ms: holder.held.as_millis(),
         remaining_ms: holder.remaining.as_millis(),
         run: holder.run.map(|run| run.to_string()),
@@ -166,7 +166,7 @@ struct Release {
     #[arg(long, required = true)]
     force: bool,
     /// Reason for the release, recorded in the history
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: String,
     /// Free the lock immediately, without giving its holder time to stop. UNSAFE: the current and the next holder may
     /// run at the same time
@@ -180,20 +180,20 @@ struct Release {
 impl Release {
     fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let freed = if self.now { Freed::Now } else { Freed::AfterItsHolder };
-        let release = release(self.resource.clone(), requester(), self.reason.clone(), freed);
+        let freed = if self.now { ForcedReleaseMode::Now } else { ForcedReleaseMode::AfterItsHolder };
+        let release = release_request(self.resource.clone(), requester(), self.reason.clone(), freed);
         let name = &self.resource;
-        match db.query_checked(async |store| take_away(store, &release).await)? {
+        match db.query_checked(async |store| force_release(store, &release).await)? {
             Forced::Free => {
                 require_lock(&db, name, path)?;
                 return Err(Failure::nothing_to_do(format!("cannot release lock {name}: it is not held")));
             }
             Forced::Before { owner, free_at } => {
                 let by = owner.forced_by().unwrap_or(owner.as_str());
-                let at = when::people(free_at);
+                let at = timestamp::utc(free_at);
                 print(&format!("Lock {name} was already force-released by {by}. It will be free by {at}.\n"))?;
             }
-            Forced::Forced(previous) => print(&evicted(&release, &previous))?,
+            Forced::Forced(previous) => print(&describe_eviction(&release, &previous))?,
         }
         if !self.wait || self.now {
             return Ok(());

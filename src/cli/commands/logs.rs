@@ -14,10 +14,10 @@ use crate::cli::lookup::find_run;
 use crate::cli::output::output_tail;
 use crate::cli::{Database, Failure, print, print_notice};
 use crate::fleet::HostName;
-use crate::job::{Job, OutputNames, OutputTo};
-use crate::operator::history::run_of;
-use crate::operator::told::printable;
-use crate::shim::Reader;
+use crate::job::{Job, OutputPlaceholders, OutputTo};
+use crate::operator::history::run_by_id;
+use crate::operator::run_details::printable;
+use crate::shim::CommandReader;
 use crate::store::RunRow;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -66,7 +66,7 @@ impl Logs {
                 return if matches!(source, OutputSource::StoredTail) { print_stored_tail(&row) } else { Ok(()) };
             }
             db.sleep(POLL_INTERVAL);
-            match db.query(async |store| run_of(store, row.run).await) {
+            match db.query(async |store| run_by_id(store, row.run).await) {
                 Ok(Some(current)) => row = current,
                 Ok(None) => return Err(Failure::usage(format!("run {} is no longer in the history", row.run))),
                 // The run continues during a database outage, so keep waiting.
@@ -125,7 +125,7 @@ fn choose_source(db: &Database, row: &RunRow) -> Result<OutputSource, Failure> {
 fn output_file(job: &Job, row: &RunRow, host: &str) -> Option<PathBuf> {
     let OutputTo::File(file) = &job.output else { return None };
     let host = HostName::new(host).ok()?;
-    let names = OutputNames {
+    let names = OutputPlaceholders {
         job: &job.name,
         host: &host,
         run: &row.run.to_string(),
@@ -200,7 +200,7 @@ fn read_journal(row: &RunRow, cursor: Option<&str>) -> Option<Vec<JournalEntry>>
         ["--output=json", "--quiet", "--no-pager", "--all"].into_iter().map(str::to_owned).collect();
     arguments.extend(cursor.map(|cursor| format!("--after-cursor={cursor}")));
     arguments.extend([format!("CRONLATCH_RUN={}", row.run), "CRONLATCH_EVENT=run.output".to_owned()]);
-    let mut reader = Reader::start("journalctl", &arguments).ok()?;
+    let mut reader = CommandReader::start("journalctl", &arguments).ok()?;
     let entries = reader.output().lines().map_while(Result::ok).filter_map(|line| parse_journal_entry(&line)).collect();
     reader.finish().ok().filter(std::process::ExitStatus::success).map(|_| entries)
 }

@@ -8,13 +8,13 @@ use clap::Args;
 
 use crate::cli::database::require_settings;
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, when};
+use crate::cli::{Database, Failure, print, timestamp};
 use crate::clock::{counted, human};
 use crate::daemon::unknown_triggers;
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::operator::time_zones::load_shared_rules;
-use crate::store::{Restore, Restored, TriggerRange, Unknown};
+use crate::store::{Restore, RestoreGap, Restored, TriggerRange};
 use crate::trigger::{MissedReason, RangeKind, Target};
 
 /// The most jobs and runs that are listed. The database records all of them.
@@ -77,7 +77,7 @@ fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {
     let job_ttl = loaded.longest_ttl().map(|ttl| ttl.get()).unwrap_or_default();
     let lock_ttl = require_settings(loaded)?.lock.ttl().get();
     let jobs: BTreeMap<&JobName, &Job> = loaded.jobs.iter().map(|job| (&job.name, &**job)).collect();
-    let find_triggers = |unknown: &Unknown| unknown_range(unknown, &jobs);
+    let find_triggers = |unknown: &RestoreGap| unknown_range(unknown, &jobs);
     let restore = Restore {
         by: requester(),
         above: args.above.map(FencingToken::new),
@@ -91,10 +91,11 @@ fn repair_after_restore(args: &Migrate, db: &Database) -> Result<(), Failure> {
 }
 
 fn describe_repair(restored: &Restored, dry_run: bool) -> String {
-    let newest =
-        restored.newest_run.map(|at| format!("The newest run in the database was created at {}.\n", when::people(at)));
+    let newest = restored
+        .newest_run
+        .map(|at| format!("The newest run in the database was created at {}.\n", timestamp::utc(at)));
     let held = (restored.held_until - restored.at).to_std().unwrap_or_default();
-    let until = when::people(restored.held_until);
+    let until = timestamp::utc(restored.held_until);
     let parts = [
         if dry_run { "Dry run: nothing was changed. The result would be:\n" } else { "" }.to_owned(),
         newest.unwrap_or_else(|| "The database contains no runs.\n".to_owned()),
@@ -114,7 +115,7 @@ fn describe_repair(restored: &Restored, dry_run: bool) -> String {
 
 /// Returns the job's triggers in the gap, according to this host's schedule. For a job that this host does not have,
 /// returns the whole gap with a count of 0, which means "unknown".
-fn unknown_range(unknown: &Unknown, jobs: &BTreeMap<&JobName, &Job>) -> Option<TriggerRange> {
+fn unknown_range(unknown: &RestoreGap, jobs: &BTreeMap<&JobName, &Job>) -> Option<TriggerRange> {
     let job = JobName::new(unknown.job.as_str()).ok().and_then(|name| jobs.get(&name).copied());
     match job {
         Some(job) => unknown_triggers(job, unknown),
@@ -137,7 +138,7 @@ fn describe_unknown(unknown: &[(String, Target, TriggerRange)]) -> String {
             "" => String::new(),
             host => format!(" on {host}"),
         };
-        let (from, to) = (when::people(range.from), when::people(range.to));
+        let (from, to) = (timestamp::utc(range.from), timestamp::utc(range.to));
         let count = match range.count {
             0 => "unknown number of triggers (the job is not configured on this host)".to_owned(),
             count => counted(usize::try_from(count).unwrap_or(usize::MAX), "trigger"),
@@ -158,7 +159,7 @@ fn describe_lost_runs(restored: &Restored) -> String {
             .to_owned();
     }
     let line = |(run, job, at): &(crate::trigger::RunId, String, _)| {
-        format!("  {job}, due {}, run {}\n", when::people(*at), run.short())
+        format!("  {job}, due {}, run {}\n", timestamp::utc(*at), run.short())
     };
     let listed: String = restored.lost.iter().take(MAX_LISTED).map(line).collect();
     format!("These runs were unfinished and are marked as lost:\n{listed}{}", omitted_line(restored.lost.len(), "run"))

@@ -13,11 +13,11 @@ use serde_json::json;
 
 use crate::cli::args::resolve_time;
 use crate::cli::failure::invalid_config;
-use crate::cli::table::{Column, Fit, table, width};
-use crate::cli::{Failure, print, print_json, when};
+use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::{Failure, print, print_json, timestamp};
 use crate::config;
-use crate::job::instant::{Side, Typed, typed};
-use crate::job::schedule::{FieldProblem, InvalidSchedule, Reading, Schedule, parse_zone};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::job::schedule::{FieldProblem, InvalidSchedule, ParseOptions, Schedule, parse_zone};
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
 
@@ -45,8 +45,8 @@ pub(super) struct Next {
     count: u32,
     /// Show run times after this time: a timestamp (2026-12-02T08:00:00Z), a local time (2026-12-02T08:00 or 08:00),
     /// a date (2026-12-02, meaning midnight) or a duration from now (24h) [default: now]
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    from: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    from: Option<TimeInput>,
     /// Show times in UTC
     #[arg(long)]
     utc: bool,
@@ -97,8 +97,8 @@ impl Next {
 
     fn parse_expressions(&self) -> Result<NamedSchedule, Failure> {
         let zone = self.timezone.unwrap_or(Tz::UTC);
-        let reading = Reading { job: self.name.as_ref(), ..Reading::in_zone(zone) };
-        let schedule = Schedule::read(&self.expr, &reading).map_err(|error| match &error {
+        let reading = ParseOptions { job: self.name.as_ref(), ..ParseOptions::in_zone(zone) };
+        let schedule = Schedule::parse_with(&self.expr, &reading).map_err(|error| match &error {
             InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => Failure::usage(format!(
                 "cannot parse `--expr`: {error} To use `H` here, pass the job name with `--name NAME`."
             )),
@@ -114,12 +114,12 @@ impl Next {
         let found: Vec<&Arc<Job>> =
             loaded.jobs.iter().filter(|job| job.enabled && is_selected(job.name.as_str())).collect();
         match (&self.job, found.as_slice()) {
-            (Some(name), [job]) if job.schedule.is_by_hand() => {
-                let description = job.ticks_in_words();
+            (Some(name), [job]) if job.schedule.is_manual() => {
+                let description = job.describe_schedule();
                 Ok(Selection::Unscheduled(format!("Job {name} has no schedule of its own. It runs {description}.\n")))
             }
             (_, [_, ..]) => {
-                let schedules = found.into_iter().filter(|job| !job.schedule.is_by_hand());
+                let schedules = found.into_iter().filter(|job| !job.schedule.is_manual());
                 Ok(Selection::Schedules(schedules.map(|job| NamedSchedule::from_job(job)).collect()))
             }
             _ if !loaded.problems.is_empty() => Err(invalid_config(&loaded)),
@@ -136,7 +136,7 @@ impl Next {
         let mut next = BinaryHeap::new();
         for (index, named) in schedules.iter().enumerate() {
             let zone = self.timezone.unwrap_or(named.schedule.zone());
-            let from = resolve_time("--from", self.from.as_ref(), zone, now, Side::Future)?.unwrap_or(now);
+            let from = resolve_time("--from", self.from.as_ref(), zone, now, TimeDirection::Future)?.unwrap_or(now);
             next.extend(named.schedule.next_after(from).map(|at| Reverse((at, index))));
         }
         let mut times = Vec::new();
@@ -153,15 +153,15 @@ impl Next {
     fn table(&self, times: Vec<RunTime>, now: DateTime<Utc>) -> String {
         let at = common_zone(&times).map_or_else(|| "AT".to_owned(), |zone| format!("AT ({zone})"));
         let is_splayed = times.iter().any(|time| time.starts_at > time.at);
-        let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Fit::Wraps));
-        let starts: Option<Column<'_>> = is_splayed.then_some(("STARTS", Fit::Whole));
-        let rest = [(at.as_str(), Fit::Whole)].into_iter().chain(starts).chain([("DUE", Fit::Whole)]);
+        let job: Option<Column<'_>> = self.expr.is_empty().then_some(("JOB", Overflow::Wrap));
+        let starts: Option<Column<'_>> = is_splayed.then_some(("STARTS", Overflow::Keep));
+        let rest = [(at.as_str(), Overflow::Keep)].into_iter().chain(starts).chain([("DUE", Overflow::Keep)]);
         let columns: Vec<_> = job.into_iter().chain(rest).collect();
         let cells = |time: RunTime| {
             let name = time.name.clone().filter(|_| self.expr.is_empty());
             let starts = is_splayed.then(|| self.format_time(time.starts_at, time.zone));
             let shown = [self.format_time(time.at, time.zone)].into_iter().chain(starts);
-            name.into_iter().chain(shown).chain([when::relative(time.at, now)]).collect()
+            name.into_iter().chain(shown).chain([timestamp::relative(time.at, now)]).collect()
         };
         table(&columns, &times.into_iter().map(cells).collect::<Vec<_>>(), width())
     }
@@ -169,15 +169,15 @@ impl Next {
     /// Includes `starts_at` only if a splay delays the start.
     fn to_json(&self, time: &RunTime) -> serde_json::Value {
         let local = self.format_time(time.at, time.zone);
-        let mut object = json!({ "job": time.name, "at": when::json(time.at), "local": local });
+        let mut object = json!({ "job": time.name, "at": timestamp::json(time.at), "local": local });
         if time.starts_at > time.at {
-            object["starts_at"] = when::json(time.starts_at).into();
+            object["starts_at"] = timestamp::json(time.starts_at).into();
         }
         object
     }
 
     fn format_time(&self, at: DateTime<Utc>, zone: Tz) -> String {
-        if self.utc { when::people(at) } else { when::local(at, zone) }
+        if self.utc { timestamp::utc(at) } else { timestamp::local(at, zone) }
     }
 }
 

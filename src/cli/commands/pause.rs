@@ -9,11 +9,11 @@ use clap::Args;
 use crate::cli::args::resolve_time;
 use crate::cli::lookup::unregistered_job;
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, when};
+use crate::cli::{Database, Failure, print, timestamp};
 use crate::job::JobName;
-use crate::job::instant::{Side, Typed, beyond, typed};
-use crate::operator::{pausing, reason};
-use crate::store::{Paused, Pausing, Resumed};
+use crate::job::instant::{TimeDirection, TimeInput, checked_add, parse};
+use crate::operator::{parse_reason, pause};
+use crate::store::{PauseRequest, Paused, Resumed};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -24,12 +24,12 @@ pub(super) struct Pause {
     #[command(flatten)]
     jobs: Jobs,
     /// Reason for the pause, shown in `status` and the web UI
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
     /// Resume automatically at this time, such as 2026-12-02T08:00:00Z, 08:00 or "tomorrow 08:00". Without an offset,
     /// the `[daemon]` time zone applies [default: stay paused until resumed]
-    #[arg(long, value_name = "TIME", value_parser = typed, conflicts_with = "for_")]
-    until: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse, conflicts_with = "for_")]
+    until: Option<TimeInput>,
     /// Resume automatically after this duration, such as 2h
     #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = parse_pause_duration)]
     duration: Option<Duration>,
@@ -71,19 +71,19 @@ impl Pause {
     fn pause(&self, db: &Database, job: &JobName) -> Result<(), Failure> {
         let Some(row) = db.query(async |store| store.job(job).await)? else { return Err(never_loaded(job)) };
         let until = self.end_time(db, row.now)?;
-        let request = Pausing { by: requester(), reason: self.reason.clone(), until };
+        let request = PauseRequest { by: requester(), reason: self.reason.clone(), until };
         match db.query(async |store| store.pause(job, &request).await)? {
             Paused::Paused { from, closed } => {
                 let manual_end = format!("you run `cronlatch resume {job}`");
                 let lines = [
-                    pausing::paused(job, from, until, row.now, &manual_end),
-                    pausing::goes_on(row.under_way),
-                    pausing::closed(closed),
+                    pause::paused(job, from, until, row.now, &manual_end),
+                    pause::still_running(row.under_way),
+                    pause::recorded_as_missed(closed),
                 ];
                 print(&lines.concat())
             }
             Paused::Over => {
-                let now = when::people(row.now);
+                let now = timestamp::utc(row.now);
                 Err(Failure::usage(format!(
                     "cannot pause job {job}: the end of the pause is in the past (the database time is {now})"
                 )))
@@ -94,10 +94,10 @@ impl Pause {
 
     fn end_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
         if let Some(duration) = self.duration {
-            let end = TimeDelta::from_std(duration).ok().and_then(|duration| beyond(now, duration));
+            let end = TimeDelta::from_std(duration).ok().and_then(|duration| checked_add(now, duration));
             return end.map(Some).ok_or_else(|| Failure::usage("--for: the duration is too long"));
         }
-        resolve_time("--until", self.until.as_ref(), db.timezone(), now, Side::Future)
+        resolve_time("--until", self.until.as_ref(), db.timezone(), now, TimeDirection::Future)
     }
 }
 
@@ -118,8 +118,8 @@ impl Resume {
 fn resume(db: &Database, job: &JobName) -> Result<(), Failure> {
     match db.query(async |store| store.resume(job).await)? {
         Resumed::Resumed { from, closed } => {
-            print(&pausing::resumed(job, from))?;
-            print(&pausing::closed(closed))
+            print(&pause::resumed(job, from))?;
+            print(&pause::recorded_as_missed(closed))
         }
         Resumed::NotPaused => print(&format!("Job {job} is not paused.\n")),
         Resumed::Unknown => Err(never_loaded(job)),

@@ -7,11 +7,11 @@ use clap::Args;
 
 use super::trigger::{Trigger, TriggerOptions};
 use crate::cli::lookup::find_run;
-use crate::cli::{Database, Failure, when};
+use crate::cli::{Database, Failure, timestamp};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::store::RunRow;
-use crate::trigger::{Particulars, RerunOf};
+use crate::trigger::{ManualDetails, RerunOf};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -50,13 +50,13 @@ impl Rerun {
             "" => None,
             host => Some(HostName::new(host).map_err(|error| Failure::usage(error.to_string()))?),
         };
-        let particulars = Particulars { rerun_of: Some(RerunOf { run: row.run, scheduled_at }), ..original };
+        let particulars = ManualDetails { rerun_of: Some(RerunOf { run: row.run, scheduled_at }), ..original };
         Ok(Trigger::for_rerun(job, host, particulars, self.options.clone()))
     }
 }
 
 fn unfinished_message(row: &RunRow, unfinished: &RunRow) -> String {
-    let run = format!("{} ({} at {})", row.run, row.job, when::people(row.scheduled_at));
+    let run = format!("{} ({} at {})", row.run, row.job, timestamp::utc(row.scheduled_at));
     let RunRow { run: id, attempt, state, .. } = unfinished;
     let reason = if *id == row.run {
         format!("it has not finished ({state})")

@@ -9,16 +9,16 @@ use clap::Args;
 
 use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::foreground::{
-    Caller, LockRequest, LockedCommand, Payload, Wait, describe_event, run_to_exit, run_without_lock,
+    Caller, ForegroundCommand, LockRequest, Payload, Wait, describe_event, run_to_exit, run_without_lock,
 };
 use crate::cli::lookup::configured_job;
 use crate::cli::process::own_executable;
 use crate::cli::{Failure, print_notice};
 use crate::config;
-use crate::job::instant::{Side, Typed, typed};
-use crate::job::{Job, JobName, judge_parameters};
-use crate::run::{Marks, request};
-use crate::trigger::{Particulars, RunId};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::job::{Job, JobName, validate_parameters};
+use crate::run::{RunIdentity, spawn_request};
+use crate::trigger::{ManualDetails, RunId};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -44,8 +44,8 @@ pub(super) struct Run {
     no_lock: bool,
     /// The time to pass as `CRONLATCH_SCHEDULED_AT`, such as 2026-12-02T08:00:00Z. Without an offset, the `[daemon]`
     /// time zone applies [default: now]
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    as_now: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    as_now: Option<TimeInput>,
     /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
     parameters: Vec<(String, String)>,
@@ -58,11 +58,12 @@ impl Run {
         let loaded = config::load_to_run(path);
         let (settings, job) = configured_job(&loaded, &self.job, path)?;
         let parameters = self.parameters.iter().cloned().collect();
-        judge_parameters(&job.parameters, &parameters)
+        validate_parameters(&job.parameters, &parameters)
             .map_err(|error| Failure::usage(format!("cannot run job {}: {error}", job.name)))?;
-        let particulars = Particulars { parameters, ..Particulars::default() };
-        let as_now = resolve_time("--as-now", self.as_now.as_ref(), settings.daemon.timezone, Utc::now(), Side::Today)?;
-        let identity = Marks {
+        let particulars = ManualDetails { parameters, ..ManualDetails::default() };
+        let as_now =
+            resolve_time("--as-now", self.as_now.as_ref(), settings.daemon.timezone, Utc::now(), TimeDirection::Today)?;
+        let identity = RunIdentity {
             job,
             run: RunId::generate(),
             scheduled_at: as_now.unwrap_or_else(|| Utc::now().trunc_subsecs(0)),
@@ -71,7 +72,7 @@ impl Run {
             lock: None,
             particulars: &particulars,
         };
-        let request = request(&identity);
+        let request = spawn_request(&identity);
         if self.no_lock {
             let Job { name, resource, .. } = job;
             print_notice(&format!("running job {name} without lock {resource}; it may overlap with other runs"));
@@ -80,7 +81,7 @@ impl Run {
             return run_to_exit(run_without_lock(&request, job.timeout, &caller, executable, start_error, on_event));
         }
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
-        let command = LockedCommand {
+        let command = ForegroundCommand {
             payload: Payload::Job(Box::new(request)),
             lock: LockRequest::new(settings, resource, job.timing, name, Wait::Within(Duration::ZERO))?,
             is_quiet: false,

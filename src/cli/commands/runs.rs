@@ -9,15 +9,15 @@ use serde_json::{Value, json};
 use crate::cli::args::resolve_time;
 use crate::cli::lookup::{find_run, single_run, unknown_job};
 use crate::cli::output::{millis, output_tail, time_with_age};
-use crate::cli::table::{Column, Fit, table, width};
-use crate::cli::{Database, Failure, print, print_json, when};
+use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
 use crate::job::JobName;
-use crate::job::instant::{Side, Typed, typed};
-use crate::operator::entry::{Entry, ShownState, entries, missed_why, shown_state};
-use crate::operator::fate::{took, why, why_of_attempt};
-use crate::operator::history::{find, newest, newest_of};
-use crate::operator::told::{Told, blocked_by, memory, parameters, who};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::history::{Entry, StateFilter, describe_range, entries, parse_state_filter};
+use crate::operator::history::{find, newest, newest_run};
+use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
+use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
 use crate::store::{RunFilter, RunRow, StartedBy};
 
 #[derive(Args, Debug)]
@@ -33,11 +33,11 @@ pub(super) struct Runs {
     job: Option<String>,
     /// Filter by state (comma-separated): waiting, claimed, running, succeeded, failed, cancelled, lost, skipped,
     /// missed, paused or blackout
-    #[arg(long, value_delimiter = ',', value_parser = shown_state)]
-    state: Vec<ShownState>,
+    #[arg(long, value_delimiter = ',', value_parser = parse_state_filter)]
+    state: Vec<StateFilter>,
     /// Show runs since a time, a date or a duration ago, such as 24h
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    since: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    since: Option<TimeInput>,
     /// Show runs older than the run with this ID (or at least six hex digits from its start or end)
     #[arg(long, value_name = "ID")]
     before: Option<String>,
@@ -56,14 +56,14 @@ enum RunsCommand {
 }
 
 const COLUMNS: [Column<'static>; 8] = [
-    ("JOB", Fit::Wraps),
-    ("SCHEDULED", Fit::Whole),
-    ("AGO", Fit::Whole),
-    ("STATE", Fit::Whole),
-    ("HOST", Fit::Wraps),
-    ("TOOK", Fit::Whole),
-    ("REASON", Fit::Wraps),
-    ("ID", Fit::IfRoom),
+    ("JOB", Overflow::Wrap),
+    ("SCHEDULED", Overflow::Keep),
+    ("AGO", Overflow::Keep),
+    ("STATE", Overflow::Keep),
+    ("HOST", Overflow::Wrap),
+    ("TOOK", Overflow::Keep),
+    ("REASON", Overflow::Wrap),
+    ("ID", Overflow::Omit),
 ];
 
 impl Runs {
@@ -74,7 +74,7 @@ impl Runs {
         let job = self.job.as_deref().map(JobName::new).transpose();
         let job = job.map_err(|error| Failure::usage(error.to_string()))?;
         let db = Database::open(path)?;
-        let since = resolve_time("--since", self.since.as_ref(), db.timezone(), Utc::now(), Side::Past)?;
+        let since = resolve_time("--since", self.since.as_ref(), db.timezone(), Utc::now(), TimeDirection::Past)?;
         let before = match &self.before {
             Some(id) => {
                 let none = || Failure::usage(format!("no run {id:?} in the history; check the ID, or omit `--before`"));
@@ -113,7 +113,7 @@ fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failur
     if !loaded.problems.is_empty() || loaded.jobs.iter().any(|known| known.name == *job) {
         return Ok(());
     }
-    let ran = db.query(async |store| newest_of(store, job).await)?.is_some();
+    let ran = db.query(async |store| newest_run(store, job).await)?.is_some();
     if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
 }
 
@@ -121,22 +121,22 @@ fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
     match entry {
         Entry::Run(row) => vec![
             row.job.clone(),
-            when::people(row.scheduled_at),
-            when::ago(row.scheduled_at, now),
+            timestamp::utc(row.scheduled_at),
+            timestamp::ago(row.scheduled_at, now),
             row.state.to_string(),
             row.host.clone().unwrap_or_default(),
-            took(row).unwrap_or_default(),
-            why_of_attempt(row, now),
+            run_duration(row).unwrap_or_default(),
+            state_reason_with_attempt(row, now),
             row.run.to_string(),
         ],
         Entry::Range(missed) => vec![
             missed.job.clone(),
-            when::people(missed.to),
-            when::ago(missed.to, now),
+            timestamp::utc(missed.to),
+            timestamp::ago(missed.to, now),
             missed.kind.to_string(),
             missed.target.as_str().to_owned(),
             String::new(),
-            missed_why(missed),
+            describe_range(missed),
             String::new(),
         ],
     }
@@ -146,7 +146,7 @@ pub(super) fn run_json(row: &RunRow) -> Value {
     json!({
         "id": row.run.to_string(),
         "job": row.job,
-        "scheduled_at": when::json(row.scheduled_at),
+        "scheduled_at": timestamp::json(row.scheduled_at),
         "target": row.target.as_str(),
         "attempt": row.attempt,
         "trigger": row.kind.as_str(),
@@ -154,10 +154,10 @@ pub(super) fn run_json(row: &RunRow) -> Value {
         "host": row.host,
         "lock": row.resource,
         "token": row.token.map(crate::lock::FencingToken::get),
-        "claimed_at": row.claimed_at.map(when::json),
-        "started_at": row.started_at.map(when::json),
-        "finished_at": row.finished_at.map(when::json),
-        "wait_until": row.wait_until.map(when::json),
+        "claimed_at": row.claimed_at.map(timestamp::json),
+        "started_at": row.started_at.map(timestamp::json),
+        "finished_at": row.finished_at.map(timestamp::json),
+        "wait_until": row.wait_until.map(timestamp::json),
         "exit_code": row.exit_code,
         "signal": row.signal,
         "reason": row.reason,
@@ -174,13 +174,13 @@ fn entry_json(entry: &Entry) -> Value {
         Entry::Range(missed) => json!({
             "id": null,
             "job": missed.job,
-            "scheduled_at": when::json(missed.from),
-            "scheduled_until": when::json(missed.to),
+            "scheduled_at": timestamp::json(missed.from),
+            "scheduled_until": timestamp::json(missed.to),
             "target": missed.target.as_str(),
             "count": missed.count,
             "state": missed.kind.as_str(),
             "reason": missed.reason,
-            "finished_at": when::json(missed.recorded_at),
+            "finished_at": timestamp::json(missed.recorded_at),
         }),
     }
 }
@@ -200,7 +200,7 @@ impl Show {
     fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let row = find_run(&db, &self.run)?;
-        let Told { blocker, started_by, held } = db.query(async |store| Told::of(store, &row).await)?;
+        let RunContext { blocker, started_by, held } = db.query(async |store| RunContext::read(store, &row).await)?;
         if self.json {
             let mut object = run_json(&row);
             object["asked_by"] = started_by.as_ref().map(|request| request.by.as_str()).into();
@@ -213,7 +213,7 @@ impl Show {
             add_request_fields(&mut object, started_by.as_ref());
             return print_json(&[object]);
         }
-        let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(who);
+        let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
         print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))
     }
 }
@@ -233,12 +233,12 @@ fn run_details(
         ("job", Some(row.job.clone())),
         ("scheduled", Some(at(row.scheduled_at))),
         ("trigger", Some(row.kind.to_string())),
-        ("requested by", started_by.map(StartedBy::in_words)),
+        ("requested by", started_by.map(StartedBy::describe)),
         ("parameters", started_by.map(parameters).filter(|text| !text.is_empty())),
         ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", of.run, at(of.scheduled_at)))),
         ("attempt", Some(row.attempt.to_string())),
         ("state", Some(row.state.to_string())),
-        ("reason", why(row, now)),
+        ("reason", state_reason(row, now)),
         ("host", row.host.clone()),
         ("lock", Some(row.resource.clone())),
         ("token", row.token.map(|token| token.to_string())),
@@ -247,7 +247,7 @@ fn run_details(
         ("claimed", row.claimed_at.map(at)),
         ("started", row.started_at.map(at)),
         ("finished", row.finished_at.map(at)),
-        ("took", took(row)),
+        ("took", run_duration(row)),
         ("cpu time", row.cpu.map(human)),
         ("memory", row.memory_peak_kib.map(|kib| format!("{} (peak of the largest process)", memory(kib)))),
         ("exit code", row.exit_code.map(|code| code.to_string())),
@@ -266,5 +266,5 @@ fn add_request_fields(object: &mut Value, started_by: Option<&StartedBy>) {
     let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
     object["parameters"] = started_by.map(|request| json!(request.particulars.parameters)).unwrap_or(json!({}));
     object["rerun_of"] = rerun_of.map(|of| of.run.to_string()).into();
-    object["rerun_scheduled_at"] = rerun_of.map(|of| when::json(of.scheduled_at)).into();
+    object["rerun_scheduled_at"] = rerun_of.map(|of| timestamp::json(of.scheduled_at)).into();
 }

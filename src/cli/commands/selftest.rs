@@ -19,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 use crate::cli::args::parse_duration;
 use crate::cli::database::{IfMissing, open_options, require_settings};
 use crate::cli::foreground::{Caller, Termination, run_to_exit, run_without_lock};
-use crate::cli::table::{Fit, table, width};
+use crate::cli::table::{Overflow, table, width};
 use crate::cli::{Failure, internal_error, print, print_json, print_notice};
 use crate::clock::{BootInstant, counted, human};
 use crate::config;
 use crate::job::ProcessSetup;
-use crate::selftest::{Fault, Outcome, Plan, Rule, Unfinished, lease_timing, play};
-use crate::shim::{Called, Executable, Program, SpawnRequest};
+use crate::selftest::{Fault, Outcome, Plan, Rule, SelftestError, lease_timing, run};
+use crate::shim::{Executable, Program, SpawnRequest, VerbatimCommand};
 use crate::store::{self, OpenOptions, Sandbox};
 
 /// How long the daemons have to stop before they are killed.
@@ -101,19 +101,19 @@ impl Selftest {
             let directory = directory.display();
             Failure::host(format!("cannot create {directory}: {error}; set `TMPDIR` to a writable directory"))
         })?;
-        if let Err(error) = sandbox.make().await {
+        if let Err(error) = sandbox.create().await {
             // The directory is still empty. Removing the sandbox is not attempted, because the database just failed.
             remove_dir_all(directory).ok();
             return Err(error.into());
         }
         let result = self.spawn_child(path, directory, caller).await;
         if self.keep || matches!(result, Ok(Termination::Code(1))) {
-            let (directory, sandbox) = (directory.display(), sandbox.in_words());
+            let (directory, sandbox) = (directory.display(), sandbox.describe());
             print_notice(&format!("kept {directory} and {sandbox} for inspection; remove them when you are done"));
             return result;
         }
         if let Err(error) = sandbox.remove().await {
-            print_notice(&format!("cannot remove {}: {error}", sandbox.in_words()));
+            print_notice(&format!("cannot remove {}: {error}", sandbox.describe()));
         }
         if let Err(error) = remove_dir_all(directory) {
             print_notice(&format!("cannot remove {}: {error}", directory.display()));
@@ -131,7 +131,7 @@ impl Selftest {
         let flags = [("--chaos", self.chaos), ("--json", self.json)];
         argv.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.into()));
         let request = SpawnRequest {
-            program: Program::AsCalled(Box::new(Called::with_own_environment(argv))),
+            program: Program::AsCalled(Box::new(VerbatimCommand::with_own_environment(argv))),
             base_env: Vec::new(),
             env: Vec::new(),
             directory: Some(directory.to_owned()),
@@ -160,13 +160,13 @@ impl Selftest {
         let plan = Plan { folder: directory.to_owned(), hosts, chaos, lasts, seed, password_file };
         let stop_early = CancellationToken::new();
         let result = tokio::select! {
-            result = play(&plan, &sandbox, &store, &stop_early, print_notice) => result,
+            result = run(&plan, &sandbox, &store, &stop_early, print_notice) => result,
             interrupted = handle_interrupts(&stop_early) => return interrupted,
         };
         let outcome = result.map_err(|unfinished| match unfinished {
-            Unfinished::Store(error) => error.into(),
-            Unfinished::Io(error) => Failure::host(error.to_string()),
-            Unfinished::NotUp(_) => Failure::unavailable(unfinished.to_string()),
+            SelftestError::Store(error) => error.into(),
+            SelftestError::Io(error) => Failure::host(error.to_string()),
+            SelftestError::NotUp(_) => Failure::unavailable(unfinished.to_string()),
         })?;
         if self.json {
             print_json(&[to_json(&plan, &outcome)])?;
@@ -192,9 +192,9 @@ fn to_text(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
     let verdict = &outcome.verdict;
     let mut text = String::new();
     if !outcome.faults.is_empty() {
-        let row = |(fault, count): (&Fault, &usize)| vec![fault.in_words().to_owned(), count.to_string()];
+        let row = |(fault, count): (&Fault, &usize)| vec![fault.describe().to_owned(), count.to_string()];
         let rows: Vec<_> = outcome.faults.iter().map(row).collect();
-        text += &table(&[("FAULT", Fit::Wraps), ("COUNT", Fit::Whole)], &rows, width());
+        text += &table(&[("FAULT", Overflow::Wrap), ("COUNT", Overflow::Keep)], &rows, width());
         text += "\n";
     }
     let violations = |rule| verdict.violations.iter().filter(|violation| violation.rule == rule).count();
@@ -202,9 +202,9 @@ fn to_text(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
         0 => "passed".to_owned(),
         count => format!("FAILED ({})", counted(count, "violation")),
     };
-    let rows: Vec<_> = Rule::ALL.into_iter().map(|rule| vec![rule.in_words().to_owned(), status(rule)]).collect();
-    text += &table(&[("GUARANTEE", Fit::Wraps), ("RESULT", Fit::Whole)], &rows, width());
-    let (location, duration) = (sandbox.in_words(), human(plan.lasts));
+    let rows: Vec<_> = Rule::ALL.into_iter().map(|rule| vec![rule.describe().to_owned(), status(rule)]).collect();
+    text += &table(&[("GUARANTEE", Overflow::Wrap), ("RESULT", Overflow::Keep)], &rows, width());
+    let (location, duration) = (sandbox.describe(), human(plan.lasts));
     text +=
         &format!("\nTested {} hosts in {location} (planned duration {duration}, seed {}).\n", plan.hosts, plan.seed);
     text += &format!(
@@ -224,7 +224,7 @@ fn to_text(plan: &Plan, sandbox: &Sandbox, outcome: &Outcome) -> String {
         }
     }
     for violation in verdict.violations.iter().take(MAX_VIOLATIONS_SHOWN) {
-        text += &format!("\nViolated: {}\n    {}\n", violation.rule.in_words(), violation.what);
+        text += &format!("\nViolated: {}\n    {}\n", violation.rule.describe(), violation.what);
     }
     if verdict.violations.len() > MAX_VIOLATIONS_SHOWN {
         text += &format!("\n... and {}.\n", counted(verdict.violations.len() - MAX_VIOLATIONS_SHOWN, "more violation"));

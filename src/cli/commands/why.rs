@@ -12,12 +12,12 @@ use serde_json::Value;
 use crate::cli::lookup::unknown_job;
 use crate::cli::table::width;
 use crate::cli::wrap::wrap_line;
-use crate::cli::{Database, Failure, print, print_json, when};
-use crate::job::instant::typed;
+use crate::cli::{Database, Failure, print, print_json, timestamp};
+use crate::job::instant::parse;
 use crate::job::{Job, JobName};
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
-use crate::operator::why::{Evidence, Finding, Standing, local, upstream_attempts};
+use crate::operator::why::{Evidence, Finding, JobContext, local, upstream_attempts};
 use crate::store::{Attempt, Silence};
 use crate::trigger::RunState;
 
@@ -50,19 +50,19 @@ struct Explanation {
 impl Why {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let name = JobName::new(&self.job).map_err(|error| Failure::usage(error.to_string()))?;
-        let time = typed(&self.instant.join(" ")).map_err(Failure::usage)?;
+        let time = parse(&self.instant.join(" ")).map_err(Failure::usage)?;
         let db = Database::open(path)?;
         let zone = db.config().job(&name).map_or_else(|| db.timezone(), |job| job.schedule.zone());
         // Checked before any query, so that an invalid time is a usage error even if the database is down.
         time.span(zone, Utc::now()).map_err(Failure::usage)?;
         db.query_checked(load_shared_rules)?;
         let job = db.config().job(&name).map(|job| Job {
-            schedule: job.schedule.by_shared_rules().unwrap_or_else(|| job.schedule.clone()),
+            schedule: job.schedule.with_cluster_rules().unwrap_or_else(|| job.schedule.clone()),
             ..job.clone()
         });
         let job = job.as_ref();
         let range = under_earlier_rules(job, time.span(zone, Utc::now()).map_err(Failure::usage)?);
-        let standing = db.query(async |store| Standing::gather(store, &name).await)?;
+        let standing = db.query(async |store| JobContext::gather(store, &name).await)?;
         let attempts = db.query(async |store| store.attempts(&name, &range).await)?;
         let mut attempts = by_scheduled_time(attempts);
         let mut upstream = by_scheduled_time(db.query(async |store| upstream_attempts(store, job, &range).await)?);
@@ -111,7 +111,7 @@ impl Explanation {
 
 /// Formats consecutive triggers that have the same findings. `group` must not be empty.
 fn group_text(group: &[Explanation], name: &JobName, zone: Tz, now: DateTime<Utc>) -> String {
-    let at = |one: &Explanation| format!("{} ({})", local(one.at, zone), when::relative(one.at, now));
+    let at = |one: &Explanation| format!("{} ({})", local(one.at, zone), timestamp::relative(one.at, now));
     let head = match group {
         [first, .., last] => format!("{name}, {} triggers from {} to {}", group.len(), at(first), at(last)),
         one => format!("{name} at {}", one.iter().map(at).collect::<String>()),
@@ -125,7 +125,7 @@ fn group_text(group: &[Explanation], name: &JobName, zone: Tz, now: DateTime<Utc
 fn overdue_finding(overdue_job: &Silence) -> Finding {
     Finding::new("overdue", overdue::sentence(overdue_job))
         .with("target", overdue_job.target.as_str())
-        .with("last_success_at", overdue_job.last_success.map(when::json))
+        .with("last_success_at", overdue_job.last_success.map(timestamp::json))
 }
 
 /// If `range` is a single time without a trigger, and earlier time zone rules put that trigger at another time, returns

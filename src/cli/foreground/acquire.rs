@@ -14,7 +14,7 @@ use crate::config::Settings;
 use crate::fleet::InstanceId;
 use crate::lease::Deadline;
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::{Acquire, Acquired, Grant, Holder, Holding, SharedStore, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holder, SharedStore, StoreError};
 
 /// The mean time between attempts. Waiting runs poll at the same rate, so that neither is favored. It is jittered
 /// because the first attempt after a release wins.
@@ -36,7 +36,7 @@ pub(in crate::cli) struct LockRequest {
     pub(super) resource: Resource,
     pub(super) owner: Owner,
     pub(super) timing: LeaseTiming,
-    pub(super) holding: Holding,
+    pub(super) holding: CommandHolder,
     retry_until: BootInstant,
 }
 
@@ -63,7 +63,7 @@ impl LockRequest {
         let store = open_store(settings, timing.call_timeout(), IfMissing::Fail)?;
         let host = settings.daemon.host.clone();
         let owner = Owner::generate(&host, InstanceId::generate());
-        let holding = Holding { host, user: requesting_user(), command, pid: None };
+        let holding = CommandHolder { host, user: requesting_user(), command, pid: None };
         let retry_until = match wait {
             Wait::Within(wait) => BootInstant::now() + wait,
             Wait::Infinite => BootInstant::NEVER,

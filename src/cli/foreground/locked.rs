@@ -10,15 +10,15 @@ use tokio::sync::mpsc;
 use super::acquire::{AcquireOutcome, LockRequest};
 use super::signals::{ReceivedSignal, SuspendLimit, forward_signals};
 use super::{Caller, Termination, job_streams};
-use crate::cli::{Failure, print_notice, when};
+use crate::cli::{Failure, print_notice, timestamp};
 use crate::clock::human;
 use crate::job::OnLeaseLost;
-use crate::lease::Keeper;
+use crate::lease::LeaseRenewer;
 use crate::lock::Resource;
-use crate::operator::history::run_of;
+use crate::operator::history::run_by_id;
 use crate::operator::restored;
-use crate::operator::told::whose;
-use crate::run::{Command, Errand, ErrandEnd, ErrandNews, LockAfter, What};
+use crate::operator::run_details::describe_command;
+use crate::run::{CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand};
 use crate::shim::{CallersStreams, Executable, Exit, SpawnRequest, Spawner, Survivors};
 use crate::store::{Grant, Holder, SharedStore};
 
@@ -26,7 +26,7 @@ use crate::store::{Grant, Holder, SharedStore};
 const SIGNAL_DELAY: Duration = Duration::from_secs(1);
 
 /// A command and the lock to run it under.
-pub(in crate::cli) struct LockedCommand<'a> {
+pub(in crate::cli) struct ForegroundCommand<'a> {
     pub(in crate::cli) payload: Payload<'a>,
     pub(in crate::cli) lock: LockRequest,
     /// Suppresses the error message if the lock is already held.
@@ -56,17 +56,19 @@ impl Payload<'_> {
         }
     }
 
-    fn command(&self, caller: &Caller) -> io::Result<Command> {
+    fn command(&self, caller: &Caller) -> io::Result<CommandSpec> {
         Ok(match self {
             Self::CommandLine { argv, linger } => {
-                Command { what: caller.inherit(argv, *linger), streams: CallersStreams::own()? }
+                CommandSpec { what: caller.inherit(argv, *linger), streams: CallersStreams::own()? }
             }
-            Self::Job(request) => Command { what: What::Job(request.clone()), streams: job_streams(request)? },
+            Self::Job(request) => {
+                CommandSpec { what: CommandProgram::Job(request.clone()), streams: job_streams(request)? }
+            }
         })
     }
 }
 
-impl LockedCommand<'_> {
+impl ForegroundCommand<'_> {
     pub(in crate::cli) async fn run(&self, executable: Executable) -> Result<Termination, Failure> {
         let LockRequest { store, resource, timing, .. } = &self.lock;
         let within = (timing.ttl().get() - timing.slack() - timing.kill_grace()).saturating_sub(timing.heartbeat());
@@ -92,7 +94,7 @@ impl LockedCommand<'_> {
         signals: &mut mpsc::Receiver<ReceivedSignal>,
     ) -> Result<Termination, Failure> {
         let LockRequest { store, resource, owner, timing, holding, .. } = &self.lock;
-        let renewer = Keeper::start(store.clone());
+        let renewer = LeaseRenewer::start(store.clone());
         let handle = renewer.handle();
         let prepared =
             self.payload.spawner(executable).and_then(|spawner| Ok((spawner, self.payload.command(&self.caller)?)));
@@ -103,7 +105,7 @@ impl LockedCommand<'_> {
                 return Err(Failure::bug(format!("cannot start a process: {error}")));
             }
         };
-        let errand = Errand {
+        let errand = LockedCommand {
             store,
             keeper: &handle,
             spawner: &spawner,
@@ -124,7 +126,7 @@ impl LockedCommand<'_> {
         self.report_release(&after);
         if has_terminal
             && stop_signal.is_none()
-            && matches!(end, ErrandEnd::Ended(Exit::Signal(n)) if n == Signal::SIGINT as i32)
+            && matches!(end, CommandOutcome::Ended(Exit::Signal(n)) if n == Signal::SIGINT as i32)
         {
             // Ctrl-C reaches both processes, but on a busy machine the command's exit can be seen first.
             stop_signal =
@@ -133,11 +135,11 @@ impl LockedCommand<'_> {
         Ok(Termination::new(end, stop_signal))
     }
 
-    fn report_release(&self, after: &LockAfter) {
+    fn report_release(&self, after: &LockRelease) {
         let message = match after {
-            LockAfter::Free => return,
-            LockAfter::Lost => format!("lock {} was lost before the command ended", self.lock.resource),
-            LockAfter::RunsOut(cause) => {
+            LockRelease::Free => return,
+            LockRelease::Lost => format!("lock {} was lost before the command ended", self.lock.resource),
+            LockRelease::RunsOut(cause) => {
                 let cause = cause.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
                 let within = human(self.lock.timing.ttl().get());
                 format!("cannot release lock {}{cause}; it expires within {within}", self.lock.resource)
@@ -153,14 +155,16 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
         return format!("cannot acquire lock {resource}: {reason}");
     }
     let by = match holder.run {
-        Some(run) => run_of(store, run).await.ok().flatten().map(|row| format!("job {}, run {run}", row.job)),
-        None => store.holdings().await.ok().and_then(|mut all| all.remove(&holder.token)).as_ref().map(whose),
+        Some(run) => run_by_id(store, run).await.ok().flatten().map(|row| format!("job {}, run {run}", row.job)),
+        None => {
+            store.holdings().await.ok().and_then(|mut all| all.remove(&holder.token)).as_ref().map(describe_command)
+        }
     };
-    let host = holder.owner.in_words();
+    let host = holder.owner.describe();
     let by = by.map(|by| format!(" ({by})")).unwrap_or_default();
     format!(
         "lock {resource} is held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
-        when::people(holder.acquired_at),
+        timestamp::utc(holder.acquired_at),
         human(holder.held),
         human(holder.remaining)
     )
@@ -175,17 +179,17 @@ async fn restore_in_progress(store: &SharedStore, holder: &Holder) -> Option<Str
 }
 
 /// Describes an event that occurs while the command runs or stops.
-pub(in crate::cli) fn describe_event(resource: &Resource, command: &str, event: &ErrandNews) -> String {
+pub(in crate::cli) fn describe_event(resource: &Resource, command: &str, event: &CommandEvent) -> String {
     let list = |survivors: &Survivors| format!("{} ({} in total)", survivors.names.join(", "), survivors.count);
     match event {
-        ErrandNews::LeaseOver(reason) => format!("lost lock {resource} ({reason}); terminating {command}"),
-        ErrandNews::TimedOut(timeout) => {
+        CommandEvent::LeaseOver(reason) => format!("lost lock {resource} ({reason}); terminating {command}"),
+        CommandEvent::TimedOut(timeout) => {
             format!("{command} exceeded its `timeout` of {}; terminating it", human(*timeout))
         }
-        ErrandNews::LeftBehind(survivors) => {
+        CommandEvent::LeftBehind(survivors) => {
             format!("terminating the processes that {command} left running: {}", list(survivors))
         }
-        ErrandNews::Unkillable(survivors) => {
+        CommandEvent::Unkillable(survivors) => {
             format!("holding lock {resource} until the processes that survived SIGKILL exit: {}", list(survivors))
         }
     }

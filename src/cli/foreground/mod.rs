@@ -22,11 +22,11 @@ use self::signals::{ReceivedSignal, SuspendLimit, exit_code_for, forward_signals
 use crate::cli::process::block_on_workers;
 use crate::cli::{Failure, internal_error, print_notice};
 use crate::job::{Job, Stdin, Umask};
-use crate::run::{ErrandEnd, ErrandNews, What, run_unlocked};
-use crate::shim::{Called, CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner};
+use crate::run::{CommandEvent, CommandOutcome, CommandProgram, run_unlocked};
+use crate::shim::{CallersStreams, Executable, Exit, SpawnError, SpawnRequest, Spawner, VerbatimCommand};
 
 pub(super) use acquire::{LockRequest, Wait};
-pub(super) use locked::{LockedCommand, Payload, describe_event};
+pub(super) use locked::{ForegroundCommand, Payload, describe_event};
 
 /// The command was stopped because its lock was lost.
 const LOCK_LOST: u8 = 76;
@@ -48,7 +48,7 @@ pub(super) async fn run_without_lock(
     caller: &Caller,
     executable: Executable,
     start_error: &'static str,
-    on_event: impl Fn(ErrandNews),
+    on_event: impl Fn(CommandEvent),
 ) -> Result<Termination, Failure> {
     let mut signals = caller.signals(None)?;
     let spawner = Spawner::start_as_reaper(executable).map_err(internal_error(start_error))?;
@@ -91,13 +91,13 @@ impl Caller {
         has_terminal.then(|| rustix::process::getpgrp().as_raw_nonzero().get())
     }
 
-    fn inherit(&self, argv: &[OsString], linger: Option<Duration>) -> What {
-        let inherited = Called::with_own_environment(argv.iter().cloned());
-        let mut called = Called { ignored: self.ignored.clone(), group: Self::terminal_group(), ..inherited };
+    fn inherit(&self, argv: &[OsString], linger: Option<Duration>) -> CommandProgram {
+        let inherited = VerbatimCommand::with_own_environment(argv.iter().cloned());
+        let mut called = VerbatimCommand { ignored: self.ignored.clone(), group: Self::terminal_group(), ..inherited };
         if let Some(linger) = linger {
             called.set_variable(Job::LINGER_VARIABLE, &linger.as_millis().to_string());
         }
-        What::Called {
+        CommandProgram::Called {
             called,
             // Going through `/proc` yields the same directory even if it was renamed or removed.
             directory: PathBuf::from(format!("/proc/{}/cwd", std::process::id())),
@@ -131,17 +131,17 @@ impl Termination {
     }
 
     /// `stop_signal` is the last termination signal that this process received.
-    fn new(end: ErrandEnd, stop_signal: Option<i32>) -> Self {
+    fn new(end: CommandOutcome, stop_signal: Option<i32>) -> Self {
         let is_interrupt = |number: i32| number == Signal::SIGINT as i32 && stop_signal == Some(number);
         match (end, stop_signal) {
-            (ErrandEnd::Ended(Exit::Code(code)), _) => Self::Code(u8::try_from(code).unwrap_or(u8::MAX)),
-            (ErrandEnd::Ended(Exit::Signal(number)), _) if is_interrupt(number) => Self::Interrupt,
-            (ErrandEnd::Ended(Exit::Signal(number)), _) => Self::Code(exit_code_for(number)),
-            (ErrandEnd::Stopped, _) => Self::Code(LOCK_LOST),
-            (ErrandEnd::TimedOut, _) => Self::Code(TIMED_OUT),
+            (CommandOutcome::Ended(Exit::Code(code)), _) => Self::Code(u8::try_from(code).unwrap_or(u8::MAX)),
+            (CommandOutcome::Ended(Exit::Signal(number)), _) if is_interrupt(number) => Self::Interrupt,
+            (CommandOutcome::Ended(Exit::Signal(number)), _) => Self::Code(exit_code_for(number)),
+            (CommandOutcome::Stopped, _) => Self::Code(LOCK_LOST),
+            (CommandOutcome::TimedOut, _) => Self::Code(TIMED_OUT),
             // The signal arrived before the command was executed.
-            (ErrandEnd::NotStarted(SpawnError::Job(_)), Some(number)) => Self::from_signal(number),
-            (ErrandEnd::NotStarted(error), _) => {
+            (CommandOutcome::NotStarted(SpawnError::Job(_)), Some(number)) => Self::from_signal(number),
+            (CommandOutcome::NotStarted(error), _) => {
                 print_notice(&error.to_string());
                 Self::Code(match error {
                     SpawnError::NoProgram(_) => NOT_FOUND,
@@ -150,7 +150,7 @@ impl Termination {
                     SpawnError::Hung(_) | SpawnError::Exhausted(_) | SpawnError::Vanished => 70,
                 })
             }
-            (ErrandEnd::Vanished, _) => {
+            (CommandOutcome::Vanished, _) => {
                 print_notice(
                     "the shim process that supervised the command was killed; killing the command's remaining \
                      processes",

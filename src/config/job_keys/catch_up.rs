@@ -123,7 +123,7 @@ fn clamped_half(period: Option<Duration>) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::job::schedule::Reading;
+    use crate::job::schedule::ParseOptions;
 
     #[test]
     fn half_the_period_is_clamped() {
@@ -162,7 +162,7 @@ mod tests {
         let cache = ScheduleCache::default();
         let age = |schedule: &Schedule, policy| default_max_age(policy, schedule, now, &cache);
         let daily = Schedule::parse("0 3 * * *", chrono_tz::UTC).expect("a good expression");
-        let once_more = daily.clone().within(None, Some(now + 30 * HOUR));
+        let once_more = daily.clone().with_active_period(None, Some(now + 30 * HOUR));
         for _ in 0..2 {
             assert_eq!(age(&daily, CatchUp::Latest), 12 * HOUR);
             assert_eq!(age(&once_more, CatchUp::Latest), DAY);
@@ -171,8 +171,8 @@ mod tests {
         // `H` resolves to 2 and 17 for these names.
         for (name, expected) in [("nightly-backup", HOUR / 2), ("reports", 5 * HOUR)] {
             let name = crate::job::JobName::new(name).expect("a name");
-            let reading = Reading { job: Some(&name), ..Reading::in_zone(chrono_tz::Asia::Shanghai) };
-            let schedule = Schedule::read(["0 H,3 * * *"], &reading).expect("a good expression");
+            let reading = ParseOptions { job: Some(&name), ..ParseOptions::in_zone(chrono_tz::Asia::Shanghai) };
+            let schedule = Schedule::parse_with(["0 H,3 * * *"], &reading).expect("a good expression");
             assert_eq!(age(&schedule, CatchUp::Latest), expected, "{name}");
         }
     }

@@ -7,7 +7,7 @@ use url::Url;
 use super::command::{read_argv, read_shell};
 use crate::config::document::{Field, InvalidValue, Section, Value};
 use crate::config::problem::Problem;
-use crate::job::{Command, Notices, PingUrl};
+use crate::job::{Command, JobNotifications, PingUrl};
 
 /// With a higher threshold the job would effectively be unmonitored.
 const MAX_FAILURES: u32 = 1_000;
@@ -49,8 +49,8 @@ impl RawNotifications {
     }
 
     /// Returns `None` if the job has no notification command and no ping URL.
-    pub fn resolve(&self) -> Option<Box<Notices>> {
-        let notices = Notices {
+    pub fn resolve(&self) -> Option<Box<JobNotifications>> {
+        let notices = JobNotifications {
             on_failure: self.on_failure.value().flatten(),
             on_recovery: self.on_recovery.value().flatten(),
             failures_before_notice: self.failures_before_notice.value_or(1),

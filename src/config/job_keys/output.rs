@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Section, Value};
 use crate::config::duration::SECOND;
 use crate::config::problem::Problem;
-use crate::job::{OutputFile, OutputKeep, OutputTo};
+use crate::job::{OutputFile, OutputRetention, OutputTo};
 
 const PLACEHOLDERS: [&str; 5] = ["job", "host", "run", "date", "time"];
 /// A smaller file would be rotated after almost every line.
@@ -88,9 +88,9 @@ impl RawOutputKeep {
         }
     }
 
-    fn resolve(&self) -> OutputKeep {
-        let defaults = OutputKeep::default();
-        OutputKeep {
+    fn resolve(&self) -> OutputRetention {
+        let defaults = OutputRetention::default();
+        OutputRetention {
             size: self.size.value_or(defaults.size),
             files: self.files.value_or(defaults.files),
             age: self.age.value().or(defaults.age),

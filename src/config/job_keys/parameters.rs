@@ -37,7 +37,7 @@ fn read_parameter(name: String, value: &Value<'_>) -> Result<Parameter, InvalidV
         (None, None) => Accepts::Anything,
     };
     let parameter = Parameter { name, description, default, accepts };
-    if let Some(Err(error)) = parameter.default.as_deref().map(|default| parameter.judge(default)) {
+    if let Some(Err(error)) = parameter.default.as_deref().map(|default| parameter.validate(default)) {
         return Err(reject(&format!("Invalid default: {error}."), "Change the default or the accepted values."));
     }
     Ok(parameter)

@@ -6,7 +6,7 @@ use super::raw::read_moment;
 use super::validation::{Validated, both, locate_error};
 use crate::config::document::{BLACKOUT, Field, InvalidValue, Located, Section, Value};
 use crate::job::Moment;
-use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, Reading};
+use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, ParseOptions};
 
 const REMEDY: &str = "Use list entries such as `{ from = \"2027-12-24\", until = \"2027-12-26\" }` or \
                       `{ schedule = \"0 22 * * FRI\", lasts = \"58h\" }`.";
@@ -27,7 +27,7 @@ impl RawBlackout {
         }
     }
 
-    pub(super) fn resolve(&self, reading: &Reading<'_>) -> Validated<Blackout> {
+    pub(super) fn resolve(&self, reading: &ParseOptions<'_>) -> Validated<Blackout> {
         match self {
             Self::Recurring(expression, lasts) => {
                 Blackout::recurring(&expression.value, lasts.value, reading).map_err(|error| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono_tz::Tz;
 
-use crate::job::schedule::{FoldRule, GapRule, InvalidSchedule, Reading, Schedule};
+use crate::job::schedule::{FoldRule, GapRule, InvalidSchedule, ParseOptions, Schedule};
 
 #[derive(Debug, Default)]
 pub struct ScheduleCache {
@@ -23,22 +23,22 @@ impl ScheduleCache {
     pub fn read<'a>(
         &self,
         texts: impl Iterator<Item = &'a str> + Clone,
-        reading: &Reading<'_>,
+        reading: &ParseOptions<'_>,
     ) -> Result<Schedule, InvalidSchedule> {
         if texts.clone().any(may_depend_on_job_name) {
-            return Schedule::read(texts, reading);
+            return Schedule::parse_with(texts, reading);
         }
         let key = (texts.clone().map(str::to_owned).collect(), reading.zone, reading.gap, reading.fold);
         if let Some(known) = self.schedules.borrow().get(&key) {
             return Ok(known.clone());
         }
-        let schedule = Schedule::read(texts, reading)?;
+        let schedule = Schedule::parse_with(texts, reading)?;
         self.schedules.borrow_mut().insert(key, schedule.clone());
         Ok(schedule)
     }
 
     pub fn max_age(&self, schedule: &Schedule, compute: impl FnOnce() -> Duration) -> Duration {
-        let canon = schedule.canon();
+        let canon = schedule.canonical_form();
         if canon.iter().any(|(name, text)| *name != "timezone" && may_depend_on_job_name(text)) {
             return compute();
         }
@@ -61,15 +61,17 @@ mod tests {
     fn different_schedules_are_cached_separately() {
         let cache = ScheduleCache::default();
         let names = ["backup", "import"].map(|name| JobName::new(name).expect("a name"));
-        let [one, other] = names.each_ref().map(|job| Reading { job: Some(job), ..Reading::in_zone(Tz::UTC) });
-        let berlin = Reading { zone: Tz::Europe__Berlin, ..one };
-        let both = Reading { fold: Some(FoldRule::Both), ..berlin };
-        let read =
-            |text: &str, reading: &Reading<'_>| cache.read([text].into_iter(), reading).expect("a valid expression");
+        let [one, other] =
+            names.each_ref().map(|job| ParseOptions { job: Some(job), ..ParseOptions::in_zone(Tz::UTC) });
+        let berlin = ParseOptions { zone: Tz::Europe__Berlin, ..one };
+        let both = ParseOptions { fold: Some(FoldRule::Both), ..berlin };
+        let read = |text: &str, reading: &ParseOptions<'_>| {
+            cache.read([text].into_iter(), reading).expect("a valid expression")
+        };
         assert_ne!(read("H H * * *", &one), read("H H * * *", &other));
         for text in ["30 2 * * *", "30 2 * * THU", "30 2 * * *"] {
             for reading in [one, other, berlin, both] {
-                assert_eq!(read(text, &reading), Schedule::read([text], &reading).expect("a valid expression"));
+                assert_eq!(read(text, &reading), Schedule::parse_with([text], &reading).expect("a valid expression"));
             }
         }
         assert!(cache.read(["61 * * * *"].into_iter(), &one).is_err());

@@ -42,8 +42,8 @@ impl ScheduleSummary {
 }
 
 fn describe(job: &Job, keys: &RawSchedule) -> String {
-    let mut text = job.ticks_in_words();
-    let splay = keys.splay.value().filter(|splay| !splay.is_zero() && !job.schedule.is_by_hand());
+    let mut text = job.describe_schedule();
+    let splay = keys.splay.value().filter(|splay| !splay.is_zero() && !job.schedule.is_manual());
     if let Some(splay) = splay {
         let start = match job.start_delay {
             Duration::ZERO => "immediately".to_owned(),
@@ -51,7 +51,7 @@ fn describe(job: &Job, keys: &RawSchedule) -> String {
         };
         text.push_str(&format!(" + up to {} splay: starts {start}", human(splay)));
     }
-    if let Some(hosts) = job.placement.words() {
+    if let Some(hosts) = job.placement.describe() {
         text.push_str(&format!("; {hosts}"));
     }
     if !job.enabled {

@@ -10,7 +10,7 @@ use super::raw::{RawSchedule, TriggerKey};
 use crate::config::document::{InvalidValue, Located, all};
 use crate::config::problem::Problem;
 use crate::job::JobName;
-use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, Reading, Schedule};
+use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule};
 
 /// How many periods are sampled. With just one, hosts that load an uneven schedule (`0 9,10 * * *`) at different times
 /// of day would disagree about its shortest period.
@@ -38,11 +38,11 @@ impl ScheduleBuilder<'_> {
         let problems = self.ineffective_keys(has_scheduled_times);
         let effective = if problems.is_empty() { Ok(()) } else { Err(problems) };
         let Some(trigger) = self.keys.trigger.located().filter(|_| has_scheduled_times) else {
-            return effective.map(|()| Schedule::by_hand(self.zone));
+            return effective.map(|()| Schedule::manual(self.zone));
         };
         let (((), schedule), ((from, until), blackouts)) =
             both(both(effective, self.unbounded(trigger)), both(self.bounds(), self.blackouts()))?;
-        let schedule = self.apply_blackouts(schedule.within(from, until), blackouts)?;
+        let schedule = self.apply_blackouts(schedule.with_active_period(from, until), blackouts)?;
         Ok(schedule.with_local_times(self.local_times(&trigger.value)))
     }
 
@@ -58,7 +58,7 @@ impl ScheduleBuilder<'_> {
 
     fn apply_blackouts(&self, schedule: Schedule, blackouts: Vec<Blackout>) -> Validated<Schedule> {
         let Some(key) = self.keys.blackouts.located().filter(|key| !key.value.is_empty()) else { return Ok(schedule) };
-        locate_error(key, schedule.without(blackouts))
+        locate_error(key, schedule.with_blackouts(blackouts))
     }
 
     /// Rejects the job's own keys that have no effect with its kind of trigger.
@@ -89,7 +89,7 @@ impl ScheduleBuilder<'_> {
             TriggerKey::Expressions(expressions) => self.crontab(expressions),
             TriggerKey::Every(period) => self.every(trigger, *period),
             TriggerKey::At(moment) => Ok(Schedule::at(locate_error(trigger, moment.start_in(self.zone))?, self.zone)),
-            TriggerKey::After(_) => Ok(Schedule::by_hand(self.zone)),
+            TriggerKey::After(_) => Ok(Schedule::manual(self.zone)),
         }
     }
 
@@ -103,7 +103,7 @@ impl ScheduleBuilder<'_> {
             Err(error) => error,
         };
         let each = expressions.iter().filter_map(|expression| {
-            let error = Schedule::read([expression.value.as_str()], &reading).err()?;
+            let error = Schedule::parse_with([expression.value.as_str()], &reading).err()?;
             Some(expression.location.problem_from(error))
         });
         let mut problems: Vec<Problem> = each.collect();
@@ -146,13 +146,13 @@ impl ScheduleBuilder<'_> {
     fn blackouts(&self) -> Validated<Vec<Blackout>> {
         let Some(key) = self.keys.blackouts.located() else { return Ok(Vec::new()) };
         // `dst_gap` and `dst_fold` apply to triggers, not to blackouts.
-        let reading = Reading { job: Some(self.job), ..Reading::in_zone(self.zone) };
+        let reading = ParseOptions { job: Some(self.job), ..ParseOptions::in_zone(self.zone) };
         all(key.value.iter().map(|blackout| blackout.value.resolve(&reading).map_err(InvalidValue)))
             .map_err(|invalid| invalid.0)
     }
 
-    fn reading(&self) -> Reading<'_> {
-        Reading {
+    fn reading(&self) -> ParseOptions<'_> {
+        ParseOptions {
             zone: self.zone,
             job: Some(self.job),
             gap: self.keys.dst_gap.value(),

@@ -11,7 +11,7 @@ use crate::lock::{Resource, Ttl};
 
 pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
     let unfenced = keys.outcome.on_lease_lost.located().filter(|lost| lost.value == OnLeaseLost::Continue);
-    let unfenced = unfenced.filter(|_| !job.runs_alone()).map(|lost| {
+    let unfenced = unfenced.filter(|_| !job.may_run_offline()).map(|lost| {
         let message = "If the lease is lost, another host can start the job while this run continues.";
         lost.location
             .problem(message, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")

@@ -10,7 +10,7 @@ use crate::config::duration::{DAY, HOUR};
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
 use crate::config::schedule_keys::{RawSchedule, TriggerKey, periods};
-use crate::job::schedule::Caution;
+use crate::job::schedule::ScheduleWarning;
 use crate::job::{CatchUp, Job};
 
 /// `location` is that of the job's table.
@@ -20,7 +20,7 @@ pub fn warnings(job: &Job, location: &Location, keys: &RawJob, now: DateTime<Utc
         let message = "The job has no `schedule`, `every`, `at` or `after`, so it runs only when triggered manually.";
         return vec![location.problem(message, "Set `schedule = []` if this is intended.").cross_key()];
     };
-    if job.schedule.is_by_hand() {
+    if job.schedule.is_manual() {
         return Vec::new();
     }
     let mut warnings: Vec<Problem> = expression_warnings(job, &trigger.value, now);
@@ -39,17 +39,17 @@ pub fn warnings(job: &Job, location: &Location, keys: &RawJob, now: DateTime<Utc
 
 fn expression_warnings(job: &Job, trigger: &TriggerKey, now: DateTime<Utc>) -> Vec<Problem> {
     let TriggerKey::Expressions(expressions) = trigger else { return Vec::new() };
-    let to_problem = |caution: Caution| {
+    let to_problem = |caution: ScheduleWarning| {
         let expression = expressions.get(caution.expression)?;
         Some(expression.location.problem_from(caution))
     };
-    job.schedule.cautions(now).into_iter().filter_map(to_problem).collect()
+    job.schedule.warnings(now).into_iter().filter_map(to_problem).collect()
 }
 
 /// Warns about expressions that match no future time while others still do.
 fn expired_expressions(job: &Job, trigger: &TriggerKey, now: DateTime<Utc>) -> Vec<Problem> {
     let TriggerKey::Expressions(expressions) = trigger else { return Vec::new() };
-    let expired = job.schedule.spent(now).into_iter().filter_map(|index| expressions.get(index));
+    let expired = job.schedule.expired_expressions(now).into_iter().filter_map(|index| expressions.get(index));
     expired
         .map(|expression| expression.location.problem("This expression matches no future time.", "Remove it."))
         .collect()

@@ -19,7 +19,7 @@ use super::token_record::TokenRecord;
 use crate::clock::DatabaseClock;
 use crate::events;
 use crate::lock::{FencingToken, Owner};
-use crate::store::{Counter, Receipt, SharedStore, StoreError};
+use crate::store::{Receipt, SharedStore, StoreError, TokenCounter};
 
 /// The reason for requeueing a run that a database with lost commits has granted.
 const BEHIND: &str = "database_behind";
@@ -106,7 +106,7 @@ impl RestoreGuard {
     /// read. After a repair, `on_restored` is awaited before claims resume. Cancel safe: the next heartbeat checks again.
     pub(crate) async fn check_counter(
         &self,
-        counter: &Counter,
+        counter: &TokenCounter,
         floor: FencingToken,
         on_restored: impl Future<Output = Result<(), StoreError>>,
     ) -> Result<(), StoreError> {
@@ -114,7 +114,7 @@ impl RestoreGuard {
         self.raise(floor);
         let audit = self.auditor.audit_if_changed(counter.last != floor).await?;
         // A record written by an older daemon may hold a token that never committed, so compare it with the sequence.
-        let drawn = Counter { last: audit.map_or(counter.last, |audit| audit.drawn), ..counter.clone() };
+        let drawn = TokenCounter { last: audit.map_or(counter.last, |audit| audit.drawn), ..counter.clone() };
         let has_lost = audit.is_some_and(|audit| audit.has_lost);
         let was_behind = self.is_behind();
         let was_restored = self.restored_at.lock().is_some_and(|known| known != counter.restored_at);

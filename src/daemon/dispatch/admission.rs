@@ -92,7 +92,7 @@ impl Admission {
 
     async fn slot(&self, due: &DueTrigger) -> Option<Slot> {
         let slot = async {
-            self.spawn_backoff.over().await;
+            self.spawn_backoff.wait().await;
             self.slots.acquire().await
         };
         tokio::select! {

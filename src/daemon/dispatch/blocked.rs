@@ -88,9 +88,9 @@ impl BlockedRun {
             RunState::Missed if reason == MissedReason::Paused.as_str() => events::run_missed(label, reason),
             // A row with a host was skipped, and logged, by that host.
             RunState::Skipped if reason == SkipReason::Superseded.as_str() && row.host.is_none() => {
-                events::run_skipped_as_said(label, SkipReason::Superseded);
+                events::run_skipped_after_contention(label, SkipReason::Superseded);
             }
-            RunState::Cancelled if row.claimed_at.is_none() => events::run_withdrawn(label, reason),
+            RunState::Cancelled if row.claimed_at.is_none() => events::run_cancelled_while_waiting(label, reason),
             _ => {}
         }
     }
@@ -112,7 +112,7 @@ pub(super) fn log_blocked(label: RunLabel<'_>, holder: Option<&Holder>, outcome:
         events::lock_contended(label, contention);
     }
     if let BlockedOutcome::Skipped(reason) = outcome {
-        let log = if holder.is_some() { events::run_skipped_as_said } else { events::run_skipped };
+        let log = if holder.is_some() { events::run_skipped_after_contention } else { events::run_skipped };
         log(label, reason);
     }
 }

@@ -73,7 +73,7 @@ impl Claimer {
 
     pub(super) fn begin_scheduled(&self, due: &DueTrigger) -> PendingClaim {
         PendingClaim {
-            may_run_offline: due.job.runs_alone(),
+            may_run_offline: due.job.may_run_offline(),
             late_from: BootInstant::now() + due.time_until_due(self.ctx.clock.now()),
             ..self.begin(self.scheduled_claim(due))
         }
@@ -147,7 +147,7 @@ impl Claimer {
         }
         let added_splay = current.job.start_delay.saturating_sub(due.job.start_delay);
         pending.claim = self.scheduled_claim(&current);
-        pending.may_run_offline &= current.job.runs_alone();
+        pending.may_run_offline &= current.job.may_run_offline();
         pending.late_from = pending.late_from + added_splay;
         *due = current;
         let by = due.time_until_due(self.ctx.clock.now());
@@ -197,7 +197,7 @@ impl Claimer {
         pending.claim.claimant.expected_now = self.ctx.clock.expected();
         let sent = BootInstant::now();
         let answer = self.runs.claim(&pending.claim).await;
-        if answer.as_ref().is_err_and(|error| error.is_unknown()) {
+        if answer.as_ref().is_err_and(|error| error.may_have_committed()) {
             pending.in_doubt_since = Some(sent);
         }
         self.db.health.observe(answer)

@@ -160,7 +160,7 @@ impl Dispatcher {
     }
 
     fn has_run_offline(&self, due: &DueTrigger) -> bool {
-        due.job.runs_alone() && self.executor.has_run_offline(&self.ctx.host.trigger(&due.job, due.scheduled_at))
+        due.job.may_run_offline() && self.executor.has_run_offline(&self.ctx.host.trigger(&due.job, due.scheduled_at))
     }
 
     /// Runs a trigger without a claim, while a starting daemon has not reached the database yet.
@@ -168,7 +168,7 @@ impl Dispatcher {
         let this = self.clone();
         self.ctx.tasks.spawn(async move {
             let Some(admitted) = this.admission.admit(&due).await else { return };
-            let Some(due) = this.claimer.revalidate(&due).filter(|due| due.job.runs_alone()) else { return };
+            let Some(due) = this.claimer.revalidate(&due).filter(|due| due.job.may_run_offline()) else { return };
             if !this.executor.run_offline(&due, &this.claimer.begin_scheduled(&due).claim, admitted).await {
                 this.ctx.wakeups.catch_up.request(&due.job.name);
             }

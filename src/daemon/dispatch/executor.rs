@@ -14,7 +14,7 @@ use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::events::{self, RunLabel, Takeover};
 use crate::lock::FencingToken;
-use crate::run::{Assignment, DetachedRun, NO_ROOM, OfflineStart, Runner, StopLevel, Supervised};
+use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, Runner, StopLevel, SupervisionOutcome};
 use crate::store::{Claim, Grant};
 use crate::trigger::Trigger;
 
@@ -65,7 +65,7 @@ impl Execute for RunExecutor {
             Admitted::LockHeld => self.slots.try_acquire(),
         };
         if slot.is_none() {
-            return self.runner.decline(&assignment, &grant, NO_ROOM).await;
+            return self.runner.decline(&assignment, &grant, NO_FREE_SLOT).await;
         }
         if !self.jobs.is_current(&assignment.job) {
             // The requeued run is taken under the new definition, if there is one.
@@ -83,7 +83,7 @@ impl Execute for RunExecutor {
             return false;
         }
         let assignment = Arc::new(assignment(&self.ctx, &self.jobs, &due.job, claim));
-        let host_lock = match self.runner.begin_alone(&assignment, claim).await {
+        let host_lock = match self.runner.begin_offline(&assignment, claim).await {
             Ok(OfflineStart::Yes(host_lock)) => host_lock,
             Ok(OfflineStart::HeldOff | OfflineStart::RanBefore) => return true,
             // The holder is a run that the database knows.
@@ -93,12 +93,12 @@ impl Execute for RunExecutor {
                 return false;
             }
         };
-        let run = self.runner.see_out_alone(&assignment, host_lock);
-        if self.hold_slot(&assignment, Some(slot), run).await == Supervised::GivenBack {
+        let run = self.runner.supervise_offline(&assignment, host_lock);
+        if self.hold_slot(&assignment, Some(slot), run).await == SupervisionOutcome::GivenBack {
             self.ctx.wakeups.catch_up.request(&due.job.name);
         }
         tokio::select! {
-            () = self.runner.alone.is_recorded(assignment.run) => {}
+            () = self.runner.alone.wait_until_recorded(assignment.run) => {}
             () = self.db.health.until_unreachable() => {}
             () = tokio::time::sleep(RECORD_TIMEOUT) => {}
             () = self.ctx.stop_level_reached(|level| level == StopLevel::Kill) => {}
@@ -126,13 +126,13 @@ impl RunExecutor {
         &self,
         assignment: &Assignment,
         slot: Option<Slot>,
-        run: impl Future<Output = Supervised>,
-    ) -> Supervised {
+        run: impl Future<Output = SupervisionOutcome>,
+    ) -> SupervisionOutcome {
         let active = self.slots.track(&assignment.job);
         let outcome = run.await;
         drop((active, slot));
         // After a requeue, polling at once would only take the same run again.
-        if outcome == Supervised::Ended {
+        if outcome == SupervisionOutcome::Ended {
             self.ctx.wakeups.waiting_runs.notify_one();
         }
         outcome

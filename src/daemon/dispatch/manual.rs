@@ -161,7 +161,7 @@ impl ManualTriggers {
         if let Some(job) = self.jobs.current().enabled(name) {
             let reason = Some(reason.as_str().to_owned());
             let event = NotificationEvent::Ended { trigger: trigger.clone(), state: RunState::Missed, reason };
-            self.notifier.take_found(job, &trigger.target, event);
+            self.notifier.notify_detected_failure(job, &trigger.target, event);
         }
     }
 }

@@ -171,7 +171,7 @@ impl WaitingRuns {
                 self.start(attempt, grant);
                 return Ok(());
             }
-            Err(error) if attempt.is_in_doubt || error.is_unknown() => {
+            Err(error) if attempt.is_in_doubt || error.may_have_committed() => {
                 in_doubt.push(Attempt { is_in_doubt: true, ..attempt });
                 return Err(error);
             }

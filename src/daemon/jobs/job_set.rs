@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::daemon::host::Host;
 use crate::job::{Job, JobName, OnCrash};
-use crate::store::{DownstreamJob, JobRegistration, Watched};
+use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::RunId;
 
 /// The jobs of one reading of the configuration.
@@ -86,8 +86,8 @@ impl JobSet {
     }
 
     /// Moves the jobs to the cluster's time zone rules, and returns the names of those that it changed.
-    pub(crate) fn follow_shared_rules(set: &mut Arc<Self>) -> Vec<JobName> {
-        let moved = |job: &Arc<Job>| Some(Job { schedule: job.schedule.by_shared_rules()?, ..Job::clone(job) });
+    pub(crate) fn follow_cluster_rules(set: &mut Arc<Self>) -> Vec<JobName> {
+        let moved = |job: &Arc<Job>| Some(Job { schedule: job.schedule.with_cluster_rules()?, ..Job::clone(job) });
         let mut changed = Vec::new();
         for job in set.jobs().filter_map(moved).collect::<Vec<_>>() {
             changed.push(job.name.clone());
@@ -126,8 +126,8 @@ impl JobSet {
     }
 
     /// Returns each job's `alert_if_no_success`, if this host accounts for the job.
-    pub(crate) fn watched(&self, host: &Host) -> Vec<Watched> {
-        let watched = |Entry { job, .. }: &Entry| Watched {
+    pub(crate) fn watched(&self, host: &Host) -> Vec<WatchedJob> {
+        let watched = |Entry { job, .. }: &Entry| WatchedJob {
             job: job.name.clone(),
             target: host.target(job),
             alert_after: job.alert_if_no_success.filter(|_| job.enabled && host.accounts_for(job)),

@@ -49,8 +49,8 @@ impl Registrar {
             while let Some(mut new) = reloads.recv().await {
                 // An upgrade waits for this guard, so it cannot start before the reload is registered.
                 let work = self.ctx.handover.begin_work().await;
-                JobSet::follow_shared_rules(&mut new);
-                events::count_jobs(new.names());
+                JobSet::follow_cluster_rules(&mut new);
+                events::set_metric_jobs(new.names());
                 events::daemon_reloaded(new.len(), &new.digest);
                 let old = self.jobs.replace(&new);
                 on_applied();

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::definitions::{DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
-use crate::job::{Job, JobName, OnCrash, judge_parameters};
+use crate::job::{Job, JobName, OnCrash, validate_parameters};
 use crate::store::{PausedJob, WaitingRun};
 use crate::trigger::{ManualDetails, Origin, TriggerKind};
 
@@ -55,10 +55,10 @@ impl JobRegistry {
     }
 
     /// Moves the current jobs to the cluster's time zone rules, and returns the names of those that it changed.
-    pub(super) fn follow_shared_rules(&self) -> Vec<JobName> {
+    pub(super) fn follow_cluster_rules(&self) -> Vec<JobName> {
         let mut changed = Vec::new();
         self.current.send_if_modified(|jobs| {
-            changed = JobSet::follow_shared_rules(jobs);
+            changed = JobSet::follow_cluster_rules(jobs);
             !changed.is_empty()
         });
         changed
@@ -67,7 +67,7 @@ impl JobRegistry {
     /// Returns the registered jobs, moved to the time zone rules that were read last.
     pub(crate) fn registered(&self) -> Arc<JobSet> {
         let mut jobs = self.registered.lock();
-        JobSet::follow_shared_rules(&mut jobs);
+        JobSet::follow_cluster_rules(&mut jobs);
         jobs.clone()
     }
 
@@ -143,7 +143,7 @@ impl JobRegistry {
 
 /// Whether this definition accepts the parameters of a manual trigger. Another host may have a newer one that does.
 pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
-    judge_parameters(&job.parameters, &details.parameters).is_ok()
+    validate_parameters(&job.parameters, &details.parameters).is_ok()
 }
 
 /// Whether the configuration files were valid when they were last read. Clones share the flag.

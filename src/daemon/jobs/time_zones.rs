@@ -92,15 +92,15 @@ impl ZoneRules {
         };
         self.settle(scheduled_at).await?;
         // A reload may have added a zone that is about to be recorded.
-        tzdata::shared(zone)?;
-        let current = job.schedule.by_shared_rules();
+        tzdata::cluster_history(zone)?;
+        let current = job.schedule.with_cluster_rules();
         Some(current.as_ref().unwrap_or(&job.schedule).has_trigger_at(scheduled_at))
     }
 
     /// Whether the triggers of `job` up to `through` are certain to be those of the cluster.
     pub(crate) async fn has_final_triggers(&self, job: &Job, through: DateTime<Utc>) -> bool {
         job.schedule.rules_zone().is_none()
-            || self.settle(through).await.is_some() && job.schedule.by_shared_rules().is_none()
+            || self.settle(through).await.is_some() && job.schedule.with_cluster_rules().is_none()
     }
 
     async fn settle(&self, through: DateTime<Utc>) -> Option<()> {
@@ -123,11 +123,11 @@ impl ZoneRules {
         if stamp != known.stamp {
             let histories = zone_histories(store).await?;
             histories.iter().for_each(|history| log_change(history, now));
-            tzdata::share(histories);
+            tzdata::set_cluster_histories(histories);
             known.stamp = stamp;
         }
         // A host that learns of a revision late has not dispatched the triggers that moved earlier.
-        self.ctx.wakeups.catch_up.request_all(&self.jobs.follow_shared_rules());
+        self.ctx.wakeups.catch_up.request_all(&self.jobs.follow_cluster_rules());
         known.settled_through = Some(now + MIN_DELAY);
         Ok(())
     }
@@ -140,7 +140,7 @@ impl ZoneRules {
         others: &[HostTzdata],
         own: &mut Vec<Rules>,
     ) -> Result<bool, StoreError> {
-        let (history, installed) = (tzdata::shared(zone), tzdata::installed(zone));
+        let (history, installed) = (tzdata::cluster_history(zone), tzdata::installed(zone));
         let latest = history.as_ref().map(|history| &history.latest().rules);
         if latest == Some(&installed) {
             *own = vec![installed];
@@ -213,7 +213,7 @@ impl ZoneRules {
 /// Logs a revision that moves local times, unless it was known or had taken effect before this daemon read the zone.
 fn log_change(history: &History, now: DateTime<Utc>) {
     let [.., old, new] = history.revisions() else { return };
-    let is_news = tzdata::shared(history.zone()).map_or(new.switch_from > now, |known| known.latest() != new);
+    let is_news = tzdata::cluster_history(history.zone()).map_or(new.switch_from > now, |known| known.latest() != new);
     if is_news && old.rules.offsets.differs_from(&new.rules.offsets, now.timestamp()) {
         let versions = [old, new].map(|revision| revision.rules.version.to_string());
         events::tzdata_changed(history.zone().name(), &versions[0], &versions[1], new.switch_from);

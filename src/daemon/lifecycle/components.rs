@@ -54,10 +54,10 @@ impl Components {
         renewer: RenewerHandle,
         blocked: BlockedRuns,
     ) -> Self {
-        events::identify(&ctx.host.name, ctx.instance);
-        events::count_jobs(jobs.names());
+        events::set_identity(&ctx.host.name, ctx.instance);
+        events::set_metric_jobs(jobs.names());
         let (scheduler, heartbeat) = (LoopWatchdog::new(), LoopWatchdog::new());
-        let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.pulse().clone() };
+        let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.watchdog().clone() };
         let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
 
         let ctx = Arc::new(ctx);

@@ -21,7 +21,7 @@ use crate::daemon::options::Options;
 use crate::events;
 use crate::fleet::InstanceId;
 use crate::lease::LeaseRenewer;
-use crate::run::Outputs;
+use crate::run::LiveOutputs;
 use crate::shim::{Executable, InheritedState, Spawner};
 use crate::store::{SharedStore, StoreError};
 
@@ -77,8 +77,7 @@ impl Daemon {
         inherited: InheritedState<HandoverState>,
     ) -> Result<Self, DaemonError> {
         let InheritedState { told: state, mut descriptors } = inherited;
-        let spawner =
-            Spawner::start_again(executable, &state.spawner, &mut descriptors).map_err(DaemonError::Spawner)?;
+        let spawner = Spawner::resume(executable, &state.spawner, &mut descriptors).map_err(DaemonError::Spawner)?;
         let ctx = Context::new(options, state.instance, DatabaseClock::from_snapshot(state.clock));
         let renewer = LeaseRenewer::start(store.clone());
         let blocked = BlockedRuns::from_snapshot(state.blocked);
@@ -104,7 +103,7 @@ impl Daemon {
     }
 
     /// Returns the live output of this daemon's runs.
-    pub fn outputs(&self) -> Outputs {
+    pub fn outputs(&self) -> LiveOutputs {
         self.parts.runner.outputs.clone()
     }
 
@@ -155,7 +154,7 @@ impl Daemon {
         };
         leave_cluster(&parts, exit_by).await;
         shutdown.flush_notifications(&parts.runner.notices, exit_by).await;
-        events::last_folded_failures();
+        events::flush_repeated_failures();
         events::daemon_stopped(parts.slots.in_use());
         drop(renewer);
         result
@@ -172,7 +171,7 @@ async fn leave_cluster(Components { ctx, db, jobs, runner, .. }: &Components, de
 /// Completes if a task that every job needs has panicked. Continuing would claim jobs only to have them killed.
 async fn essential_task_exited(parts: &Components, renewer: &mut LeaseRenewer) -> DaemonError {
     DaemonError::Spawner(io::Error::other(tokio::select! {
-        () = renewer.gone() => "the lease renewal task has exited; this is a bug",
-        () = parts.runner.spawner.gone() => "the task that starts fork servers has exited; this is a bug",
+        () = renewer.exited() => "the lease renewal task has exited; this is a bug",
+        () = parts.runner.spawner.exited() => "the task that starts fork servers has exited; this is a bug",
     }))
 }

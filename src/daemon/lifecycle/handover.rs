@@ -99,8 +99,13 @@ impl PreparedUpgrade {
     pub(super) fn new(parts: &Components, successor: Successor, started_at: BootInstant) -> io::Result<Self> {
         let (ctx, jobs, mut descriptors) = (&parts.ctx, parts.jobs.current(), Descriptors::default());
         // This is the only step that can fail, so it comes before anything is taken from the components.
-        let spawner = parts.runner.spawner.leave(&mut descriptors)?;
-        let runs = ctx.handover.take().into_iter().filter_map(|run| snapshot_run(run, &mut descriptors)).collect();
+        let spawner = parts.runner.spawner.snapshot(&mut descriptors)?;
+        let runs = ctx
+            .handover
+            .take_detached_runs()
+            .into_iter()
+            .filter_map(|run| snapshot_run(run, &mut descriptors))
+            .collect();
         let deferred = |DueTrigger { job, scheduled_at }| {
             Some(DeferredTrigger { digest: jobs.digest_of(&job.name)?.clone(), job: job.name.clone(), scheduled_at })
         };
@@ -145,7 +150,7 @@ impl InheritedState<HandoverState> {
 
 fn snapshot_run(run: DetachedRun, descriptors: &mut Descriptors) -> Option<RunSnapshot> {
     let (id, trigger) = (run.assignment().run, run.assignment().trigger.clone());
-    match run.leave(descriptors) {
+    match run.into_snapshot(descriptors) {
         Ok(Some(run)) => return Some(run),
         Ok(None) => tracing::error!(
             run = %id,
@@ -162,7 +167,7 @@ fn snapshot_run(run: DetachedRun, descriptors: &mut Descriptors) -> Option<RunSn
 pub(super) fn adopt_runs(parts: &Components, runs: Vec<RunSnapshot>, mut descriptors: Descriptors) {
     for run in runs {
         let (id, trigger) = (run.assignment().run, run.assignment().trigger.clone());
-        match parts.runner.take_on(run, &mut descriptors) {
+        match parts.runner.restore(run, &mut descriptors) {
             Ok(run) => parts.executor.resume(run),
             Err(error) => tracing::error!(
                 run = %id,

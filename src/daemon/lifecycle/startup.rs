@@ -46,7 +46,7 @@ pub(super) async fn connect(parts: &Components) -> Result<Connected, StoreError>
 
 async fn connect_with_retries(parts: &Components) -> Result<Connected, StoreError> {
     let (status, systemd) = (&parts.status, &parts.status.systemd);
-    parts.runner.alone.take_on().await;
+    parts.runner.alone.load_run_files().await;
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
     let mut registered_at = None;
     loop {

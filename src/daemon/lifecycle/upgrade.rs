@@ -35,11 +35,11 @@ pub(super) async fn prepare(parts: &Components) -> Result<PreparedUpgrade, Strin
     check(parts, &successor).await.map_err(|why| format!("{path} failed the handover check: {why}"))?;
 
     ctx.handover.set_phase(HandoverPhase::Quiet);
-    wait_until_idle(parts, QUIESCE_TIMEOUT, || ctx.handover.places().calm).await?;
+    wait_until_idle(parts, QUIESCE_TIMEOUT, || ctx.handover.counts().calm).await?;
     // Outages are not part of the handover state.
     parts.db.record_outages().await.map_err(|error| format!("cannot record a database outage: {error}"))?;
     ctx.handover.set_phase(HandoverPhase::Rest);
-    wait_until_idle(parts, DETACH_TIMEOUT, || ctx.handover.places().resting).await?;
+    wait_until_idle(parts, DETACH_TIMEOUT, || ctx.handover.counts().resting).await?;
     ctx.handover.set_phase(HandoverPhase::LetGo);
     wait_until_idle(parts, DETACH_TIMEOUT, || 0).await?;
 
@@ -71,8 +71,12 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
     let (started_at, notifier) = (Instant::now(), &parts.runner.notices);
     let obstacle = loop {
         let busy_tasks = parts.ctx.tasks.len().saturating_sub(parked());
-        let awaits_ping = notifier.is_pinging() && started_at.elapsed() < PING_TIMEOUT.min(timeout / 2);
-        if busy_tasks == 0 && parts.ctx.handover.places().rounds == 0 && !notifier.is_telling() && !awaits_ping {
+        let awaits_ping = notifier.has_pending_pings() && started_at.elapsed() < PING_TIMEOUT.min(timeout / 2);
+        if busy_tasks == 0
+            && parts.ctx.handover.counts().rounds == 0
+            && !notifier.has_pending_notifications()
+            && !awaits_ping
+        {
             return Ok(());
         }
         if started_at.elapsed() < timeout {
@@ -81,7 +85,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
             break "the database is unreachable".to_owned();
         } else if busy_tasks > 0 {
             break format!("{} still starting, stopping or being recorded", counted(busy_tasks, "run"));
-        } else if notifier.is_telling() {
+        } else if notifier.has_pending_notifications() {
             break "an `on_failure` or `on_recovery` command is running".to_owned();
         } else {
             break "a database query is still running".to_owned();
@@ -95,7 +99,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
 
 /// Resumes normal work from any phase of an upgrade.
 pub(super) fn abort(parts: &Components) {
-    let (runs, ended_pollers) = parts.ctx.handover.withdraw();
+    let (runs, ended_pollers) = parts.ctx.handover.abort();
     runs.into_iter().for_each(|run| parts.executor.resume(run));
     for _ in 0..ended_pollers {
         parts.ctx.tasks.spawn(parts.waiting.clone().run());

@@ -37,7 +37,7 @@ pub(crate) async fn alert_overdue_jobs(ctx: &Context, db: &Database, jobs: &JobR
                 && job.alert_if_no_success.is_some()
                 && ctx.host.target(job) == silence.target
             {
-                notifier.take_silence(job, silence, alert);
+                notifier.notify_overdue(job, silence, alert);
             }
         }
     }

@@ -16,7 +16,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, Registrar};
 use crate::daemon::slots::RunSlots;
 use crate::job::tzdata;
-use crate::store::{HostBeat, StoreError};
+use crate::store::{HostHeartbeat, StoreError};
 use crate::{events, telemetry};
 
 /// How long a heartbeat may take: two calls of at most five seconds.
@@ -54,7 +54,7 @@ impl Heartbeat {
             let is_normal = self.db.health.on_error(self.beat().await).is_some() && !self.db.restore.is_behind();
             // Notice soon when the database is reachable again or has been repaired.
             let delay = if is_normal { interval } else { (interval / 4).min(Duration::from_secs(2)) };
-            events::folded_failures();
+            events::log_repeated_failures();
             let dropped = telemetry::dropped_lines();
             if dropped > std::mem::replace(&mut dropped_lines, dropped) {
                 events::log_dropped(dropped);
@@ -73,7 +73,7 @@ impl Heartbeat {
         let Self { ctx, db, membership, .. } = self;
         let mut warnings = self.warnings.lock().await;
         let (jobs, token_floor) = (self.jobs.current(), db.restore.highest_token());
-        let beat = HostBeat {
+        let beat = HostHeartbeat {
             instance: ctx.instance,
             name: ctx.host.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -98,7 +98,7 @@ impl Heartbeat {
         }
         db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
         db.record_outages().await?;
-        if self.jobs.current().jobs().any(|job| job.runs_alone() && ctx.host.may_run(job)) {
+        if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
             self.jobs.set_pauses(db.store.paused_jobs().await?);
         }
         membership.set_live(&fleet.live);

@@ -47,13 +47,13 @@ pub(crate) async fn send_health_pings(ctx: &Context, status: &StatusReporter) {
 fn update_streak(streak: Option<Streak>, result: Result<(), NoPing>, url: &PingUrl) -> Option<Streak> {
     let Err(latest) = result else {
         let ended = streak?;
-        events::daemon_ping_recovered(&url.shown(), BootInstant::now().since(ended.since), ended.count);
+        events::daemon_ping_recovered(&url.host(), BootInstant::now().since(ended.since), ended.count);
         return None;
     };
     match &latest {
         _ if streak.as_ref().is_some_and(|streak| discriminant(&streak.latest) == discriminant(&latest)) => {}
-        NoPing::Withheld(why) => events::daemon_ping_withheld(&url.shown(), why),
-        NoPing::Failed(why) => events::daemon_ping_failed(&url.shown(), why),
+        NoPing::Withheld(why) => events::daemon_ping_withheld(&url.host(), why),
+        NoPing::Failed(why) => events::daemon_ping_failed(&url.host(), why),
     }
     let (since, count) = streak.map_or((BootInstant::now(), 0), |streak| (streak.since, streak.count));
     Some(Streak { since, latest, count: count + 1 })

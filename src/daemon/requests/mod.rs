@@ -81,8 +81,8 @@ impl RequestPoller<'_> {
     /// Signals all runs before answering any request, so that a slow answer delays no cancellation.
     async fn cancel_runs(&self, mut requests: Vec<OpenCancel>) {
         // A run that is not registered here is left to the next poll.
-        requests.retain(|request| self.cancellations.ask(request.run, request.asked.clone()));
-        requests.iter().for_each(|request| events::run_stop_asked(request.run, &request.asked.in_words()));
+        requests.retain(|request| self.cancellations.cancel(request.run, request.asked.clone()));
+        requests.iter().for_each(|request| events::run_stop_requested(request.run, &request.asked.describe()));
         for OpenCancel { request, .. } in requests {
             if let Err(error) = self.db.store.answer_request(request, self.ctx.instance, RequestOutcome::Told).await {
                 return self.db.health.record_failure(&error);

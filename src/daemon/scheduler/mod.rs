@@ -111,7 +111,7 @@ impl Scheduler {
     /// Schedules only the jobs that may run offline, while a starting daemon cannot reach the database. Cancel safe.
     pub(crate) async fn run_offline(&self, dispatch: impl Fn(DueTrigger)) -> Infallible {
         let mut jobs = self.jobs.borrow().runnable_on(&self.ctx.host);
-        jobs.retain(|job| job.runs_alone());
+        jobs.retain(|job| job.may_run_offline());
         let mut ticker = Ticker::new(jobs, self.ctx.clock.now());
         loop {
             ticker.advance(self.ctx.clock.now()).due.into_iter().for_each(&dispatch);
@@ -128,7 +128,7 @@ impl Scheduler {
         let ran_offline = (now - offline_through).abs() <= MAX_DISPATCH_DELAY;
         let from = if ran_offline { offline_through } else { now };
         let mut jobs = self.jobs.borrow().runnable_on(&self.ctx.host);
-        jobs.retain(|job| !(ran_offline && job.runs_alone()));
+        jobs.retain(|job| !(ran_offline && job.may_run_offline()));
         (Queue::new(jobs, now - BootInstant::now().since(registered_at)).take_due(from).due, from)
     }
 }

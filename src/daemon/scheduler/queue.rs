@@ -80,7 +80,7 @@ impl Queue {
     /// newest of them is due at once.
     pub(super) fn push_reloaded(&mut self, job: &Arc<Job>, old_delay: TimeDelta, after: DateTime<Utc>) {
         let delay = start_delay(job);
-        match (delay < old_delay).then(|| job.schedule.passed(after - old_delay, after - delay).live).flatten() {
+        match (delay < old_delay).then(|| job.schedule.count_between(after - old_delay, after - delay).live).flatten() {
             Some(overtaken) => {
                 self.0.insert((after, job.name.clone()), DueTrigger { job: job.clone(), scheduled_at: overtaken.last });
             }

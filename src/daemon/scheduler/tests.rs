@@ -107,7 +107,7 @@ async fn run_with_upgrade_until(fixture: &Fixture, resume_at: i64) -> Vec<(i64, 
         fixture.ctx.handover.set_phase(HandoverPhase::Quiet);
         fixture.until(resume_at).await;
         assert!(fixture.scheduler.dispatched_through() < at_ms(2_000));
-        fixture.ctx.handover.withdraw();
+        fixture.ctx.handover.abort();
         fixture.until(resume_at + 100).await;
     };
     fixture.run(script).await

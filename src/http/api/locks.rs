@@ -18,7 +18,7 @@ use crate::http::auth::HTTP_USER;
 use crate::http::body;
 use crate::http::problem::Problem;
 use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
-use crate::store::{Acquire, Acquired, Holding, Loss, Released, Renewal, Renewed};
+use crate::store::{Acquire, Acquired, CommandHolder, Loss, Released, Renewal, Renewed};
 
 /// The prefix of the jobs' default lock names.
 const JOB_LOCK_PREFIX: &str = "job:";
@@ -49,7 +49,7 @@ pub async fn acquire(
     let (owner, ttl) = parse_acquire(request).await?;
     let public_owner = owner.public().to_string();
     let holding =
-        Holding { host: api.host.clone(), user: HTTP_USER.to_owned(), command: public_owner.clone(), pid: None };
+        CommandHolder { host: api.host.clone(), user: HTTP_USER.to_owned(), command: public_owner.clone(), pid: None };
     let expected_now = api.clock.expected();
     let acquire = Acquire { resource, owner, ttl, expected_now };
     match api.store.hold(&acquire, &holding).await? {

@@ -21,13 +21,13 @@ use super::viewer::Viewer;
 use crate::fleet::HostName;
 use crate::http::problem::Problem;
 use crate::job::JobName;
-use crate::job::instant::{self, Side};
+use crate::job::instant::{self, TimeDirection};
 use crate::lock::Resource;
-use crate::operator::history::run_of;
-use crate::operator::starting::{AskedStart, InFile, Start};
-use crate::operator::{Refusal, pausing, reason, releasing, stopping, when};
-use crate::store::{Cancel, Forced, Freed, Paused, Pausing, Resumed, StoreError};
-use crate::trigger::{Particulars, RunId};
+use crate::operator::history::run_by_id;
+use crate::operator::manual_run::{LocalJob, RunRequest, SubmittedTrigger};
+use crate::operator::{Refusal, cancel, held_locks, parse_reason, pause, timestamp};
+use crate::store::{Cancel, Forced, ForcedReleaseMode, PauseRequest, Paused, Resumed, StoreError};
+use crate::trigger::{ManualDetails, RunId};
 
 /// How long to wait for a host to claim a manual trigger. Hosts poll once per second.
 const CLAIM_WAIT: Duration = Duration::from_millis(2_500);
@@ -45,7 +45,7 @@ impl From<Refusal> for ActionError {
 
 impl From<StoreError> for ActionError {
     fn from(error: StoreError) -> Self {
-        if error.is_unknown() {
+        if error.may_have_committed() {
             return Self(format!("The action was interrupted and may have taken effect: {error}"));
         }
         Self(format!("Nothing was changed: {error}"))
@@ -114,9 +114,8 @@ fn with_flash_id(path: &str, flash: Uuid) -> String {
 impl Submission<'_> {
     /// Parses a required field.
     fn required<T>(&self, field: &str, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, Refusal> {
-        let input =
-            self.fields.get(field).ok_or_else(|| Refusal::senseless(format!("the {field} field is required")))?;
-        parse(input).map_err(|error| Refusal::senseless(format!("the {field} field is invalid: {error}")))
+        let input = self.fields.get(field).ok_or_else(|| Refusal::invalid(format!("the {field} field is required")))?;
+        parse(input).map_err(|error| Refusal::invalid(format!("the {field} field is invalid: {error}")))
     }
 
     fn optional<T>(&self, field: &str, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<Option<T>, Refusal> {
@@ -132,7 +131,7 @@ impl Submission<'_> {
     }
 
     fn reason(&self) -> Result<Option<String>, Refusal> {
-        self.optional("reason", reason)
+        self.optional("reason", parse_reason)
     }
 
     async fn trigger(&self) -> Result<Success, ActionError> {
@@ -140,19 +139,19 @@ impl Submission<'_> {
         let host = |name: &str| HostName::new(name).map_err(|error| error.to_string());
         let parameters = self.fields.with_prefix("param.").filter(|(_, value)| !value.is_empty());
         let parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let start = Start {
+        let start = RunRequest {
             job: name.clone(),
             host: self.optional("host", host)?,
             by: self.by.clone(),
             reason: self.reason()?,
             even_if_paused: self.fields.get("even_if_paused").is_some(),
             at: None,
-            particulars: Particulars { parameters, ..Particulars::default() },
+            particulars: ManualDetails { parameters, ..ManualDetails::default() },
         };
         let row = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
         let (plan, file) = (self.ui.data.plan(), format!("the configuration of {}", self.ui.host));
-        let in_file = plan.find(&name).map(|job| InFile { job, file: &file });
-        let requests = start.ask(store, &row, in_file).await??;
+        let in_file = plan.find(&name).map(|job| LocalJob { job, file: &file });
+        let requests = start.submit(store, &row, in_file).await??;
         let redirect_to = match requests.as_slice() {
             [one] => self.wait_for_claim(&name, *one).await.map(run_path),
             _ => None,
@@ -163,7 +162,7 @@ impl Submission<'_> {
     }
 
     /// Waits briefly for a host to claim the trigger and returns the resulting run.
-    async fn wait_for_claim(&self, job: &JobName, request: AskedStart) -> Option<RunId> {
+    async fn wait_for_claim(&self, job: &JobName, request: SubmittedTrigger) -> Option<RunId> {
         let until = Instant::now() + CLAIM_WAIT;
         while Instant::now() < until {
             // Errors can be ignored, because the run appears in the history later anyway.
@@ -181,19 +180,19 @@ impl Submission<'_> {
 
     async fn cancel_run(&self, run: RunId) -> Result<Success, ActionError> {
         let store = &self.ui.store;
-        let row = run_of(store, run).await?;
-        let row = row.ok_or_else(|| Refusal::needless(format!("run {run} is no longer in the history")))?;
+        let row = run_by_id(store, run).await?;
+        let row = row.ok_or_else(|| Refusal::not_applicable(format!("run {run} is no longer in the history")))?;
         let outcome = store.request_cancel(run, &Cancel { by: self.by.clone(), reason: self.reason()? }).await?;
-        Ok(stopping::cancel_in_words(&row, outcome)?.into())
+        Ok(cancel::describe_outcome(&row, outcome)?.into())
     }
 
     async fn cancel_request(&self) -> Result<Success, ActionError> {
         let (request, store): (Uuid, _) = (self.id("request")?, &self.ui.store);
         let open = store.open_starts().await?.into_iter().find(|open| open.request == request);
-        let open = open.ok_or_else(|| Refusal::needless("the request has already been claimed or cancelled"))?;
-        let name = JobName::new(open.job.as_str()).map_err(|error| Refusal::senseless(error.to_string()))?;
+        let open = open.ok_or_else(|| Refusal::not_applicable("the request has already been claimed or cancelled"))?;
+        let name = JobName::new(open.job.as_str()).map_err(|error| Refusal::invalid(error.to_string()))?;
         let (plan, cancel) = (self.ui.data.plan(), Cancel { by: self.by.clone(), reason: self.reason()? });
-        match stopping::take_back(store, &open, &name, plan.find(&name).map(AsRef::as_ref), cancel).await? {
+        match cancel::cancel_pending(store, &open, &name, plan.find(&name).map(AsRef::as_ref), cancel).await? {
             Some(run) => self.cancel_run(run).await,
             None => Ok(format!("Cancelled the request for job {name} before any host claimed it.").into()),
         }
@@ -203,15 +202,15 @@ impl Submission<'_> {
         let (name, store) = (self.job()?, &self.ui.store);
         let row = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
         let until = self.until(row.now)?;
-        let request = Pausing { by: self.by.clone(), reason: self.reason()?, until };
+        let request = PauseRequest { by: self.by.clone(), reason: self.reason()?, until };
         match store.pause(&name, &request).await? {
             Paused::Paused { from, closed } => {
-                let paused = pausing::paused(&name, from, until, row.now, "it is resumed");
-                Ok([paused, pausing::goes_on(row.under_way), pausing::closed(closed)].concat().into())
+                let paused = pause::paused(&name, from, until, row.now, "it is resumed");
+                Ok([paused, pause::still_running(row.under_way), pause::recorded_as_missed(closed)].concat().into())
             }
             Paused::Over => {
-                let now = when::people(row.now);
-                Err(Refusal::senseless(format!("the pause would end in the past; the database time is {now}")).into())
+                let now = timestamp::utc(row.now);
+                Err(Refusal::invalid(format!("the pause would end in the past; the database time is {now}")).into())
             }
             Paused::Unknown => Err(unknown_job(&name).into()),
         }
@@ -219,7 +218,7 @@ impl Submission<'_> {
 
     /// Parses the optional end of a pause, in the same formats as the command line.
     fn until(&self, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Refusal> {
-        let parse = |text: &str| instant::typed(text)?.at(self.ui.timezone, now, Side::Future);
+        let parse = |text: &str| instant::parse(text)?.at(self.ui.timezone, now, TimeDirection::Future);
         self.optional("until", parse)
     }
 
@@ -227,7 +226,7 @@ impl Submission<'_> {
         let name = self.job()?;
         match self.ui.store.resume(&name).await? {
             Resumed::Resumed { from, closed } => {
-                Ok([pausing::resumed(&name, from), pausing::closed(closed)].concat().into())
+                Ok([pause::resumed(&name, from), pause::recorded_as_missed(closed)].concat().into())
             }
             Resumed::NotPaused => Ok(format!("Job {name} is not paused.").into()),
             Resumed::Unknown => Err(unknown_job(&name).into()),
@@ -236,14 +235,18 @@ impl Submission<'_> {
 
     async fn release(&self) -> Result<Success, ActionError> {
         let resource = self.required("lock", |name| Resource::new(name).map_err(|error| error.to_string()))?;
-        let release =
-            releasing::release(resource, self.by.clone(), self.required("reason", reason)?, Freed::AfterItsHolder);
+        let release = held_locks::release_request(
+            resource,
+            self.by.clone(),
+            self.required("reason", parse_reason)?,
+            ForcedReleaseMode::AfterItsHolder,
+        );
         let name = &release.resource;
-        match releasing::take_away(&self.ui.store, &release).await? {
-            Forced::Forced(from) => Ok(releasing::evicted(&release, &from).into()),
-            Forced::Free => Err(Refusal::needless(format!("lock {name} is not held")).into()),
+        match held_locks::force_release(&self.ui.store, &release).await? {
+            Forced::Forced(from) => Ok(held_locks::describe_eviction(&release, &from).into()),
+            Forced::Free => Err(Refusal::not_applicable(format!("lock {name} is not held")).into()),
             Forced::Before { owner, free_at } => {
-                let (by, at) = (owner.forced_by().unwrap_or(owner.as_str()), when::people(free_at));
+                let (by, at) = (owner.forced_by().unwrap_or(owner.as_str()), timestamp::utc(free_at));
                 Ok(format!("Lock {name} was already force-released by {by}. It will be free by {at}.").into())
             }
         }
@@ -251,7 +254,7 @@ impl Submission<'_> {
 }
 
 fn unknown_job(job: &JobName) -> Refusal {
-    Refusal::senseless(format!("no daemon has registered a job named {:?}", job.as_str()))
+    Refusal::invalid(format!("no daemon has registered a job named {:?}", job.as_str()))
 }
 
 #[cfg(test)]

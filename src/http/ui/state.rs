@@ -15,11 +15,11 @@ use super::data::timeline::model::TimelineModel;
 use super::data::timeline::query::TimelineParams;
 use super::flash::FlashStore;
 use crate::clock::DatabaseClock;
-use crate::daemon::{Daemon, FilesFit, Plan};
+use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::operator::entry::Entry;
-use crate::run::Outputs;
+use crate::operator::history::Entry;
+use crate::run::LiveOutputs;
 use crate::store::{RunRow, SharedStore};
 
 /// Further pages are served without live updates.
@@ -40,10 +40,10 @@ pub struct UiState {
 /// The data behind the web UI: handles to the daemon and caches of database queries.
 #[derive(Debug)]
 pub struct PageData {
-    schedule: watch::Receiver<Arc<Plan>>,
+    schedule: watch::Receiver<Arc<JobSet>>,
     /// The output of the runs that are active on this host.
-    pub(super) outputs: Outputs,
-    pub(super) config_is_valid: FilesFit,
+    pub(super) outputs: LiveOutputs,
+    pub(super) config_is_valid: ConfigValidity,
     pub(in crate::http) poller: Arc<SnapshotPoller>,
     /// The newest runs of each job on one page of the job list.
     pub(super) recent_runs: QueryCache<Vec<JobName>, Vec<RunRow>>,
@@ -63,7 +63,7 @@ impl PageData {
         Self {
             schedule: daemon.schedule(),
             outputs: daemon.outputs(),
-            config_is_valid: daemon.files_fit(),
+            config_is_valid: daemon.config_validity(),
             poller: Arc::default(),
             recent_runs: QueryCache::cheap(),
             run_lists: QueryCache::cheap(),
@@ -76,7 +76,7 @@ impl PageData {
     }
 
     /// Returns the jobs that this host currently has loaded.
-    pub(super) fn plan(&self) -> Arc<Plan> {
+    pub(super) fn plan(&self) -> Arc<JobSet> {
         self.schedule.borrow().clone()
     }
 }

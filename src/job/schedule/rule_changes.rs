@@ -53,8 +53,8 @@ impl Schedule {
 
     /// Returns the schedule under the cluster's rules; `None` if it already follows them or the cluster has none for
     /// it.
-    pub(crate) fn by_shared_rules(&self) -> Option<Self> {
-        let history = tzdata::shared(self.rules_zone()?)?;
+    pub(crate) fn with_cluster_rules(&self) -> Option<Self> {
+        let history = tzdata::cluster_history(self.rules_zone()?)?;
         let is_current = self.past.as_ref().is_some_and(|past| Arc::ptr_eq(&past.history, &history));
         (!is_current).then(|| self.following(history))
     }

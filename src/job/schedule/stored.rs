@@ -51,7 +51,7 @@ impl Schedule {
             let zone = Zone::current(zone.parse().ok()?);
             schedule = Self { zone: zone.clone(), ..schedule }.with_local_times(times).with_rules(&zone);
         }
-        Some(schedule.by_shared_rules().unwrap_or(schedule))
+        Some(schedule.with_cluster_rules().unwrap_or(schedule))
     }
 
     fn from_canonical_form(pairs: &Pairs, job: &JobName) -> Option<Self> {

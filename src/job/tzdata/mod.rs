@@ -87,17 +87,17 @@ pub(crate) fn refresh() {
 }
 
 /// The cluster's history of a zone, if it has one and this process has read it.
-pub(crate) fn shared(zone: Tz) -> Option<Arc<History>> {
+pub(crate) fn cluster_history(zone: Tz) -> Option<Arc<History>> {
     cache().shared.get(zone.name()).cloned()
 }
 
 /// All histories that this process has read, ordered by zone name.
-pub(crate) fn all_shared() -> Vec<Arc<History>> {
+pub(crate) fn cluster_histories() -> Vec<Arc<History>> {
     cache().shared.values().cloned().collect()
 }
 
 /// Replaces the cluster's histories with those just read from the database.
-pub(crate) fn share(histories: Vec<History>) {
+pub(crate) fn set_cluster_histories(histories: Vec<History>) {
     let mut cache = cache();
     let known = std::mem::take(&mut cache.shared);
     for history in histories {
@@ -110,7 +110,7 @@ pub(crate) fn share(histories: Vec<History>) {
 /// The newer of the installed and the cluster's rules.
 pub(crate) fn newest(zone: Tz) -> Rules {
     let installed = installed(zone);
-    let shared = shared(zone).map(|history| history.latest().rules.clone());
+    let shared = cluster_history(zone).map(|history| history.latest().rules.clone());
     shared.filter(|shared| shared.version >= installed.version).unwrap_or(installed)
 }
 

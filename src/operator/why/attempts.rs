@@ -131,7 +131,7 @@ fn describe_rank(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> O
     let may_run = |host: &HostRow| job.is_none_or(|job| job.placement.admits(&host.name, &host.labels));
     // A host counts as live if the trigger falls between its start and the expiry of its last heartbeat.
     let live: Vec<_> =
-        evidence.hosts.iter().filter(|host| host.lived_at(row.scheduled_at)).filter(|host| may_run(host)).collect();
+        evidence.hosts.iter().filter(|host| host.was_alive_at(row.scheduled_at)).filter(|host| may_run(host)).collect();
     live.iter().find(|host| host.instance == instance)?;
     let trigger = Trigger::scheduled(job.map(|job| job.name.clone())?, row.scheduled_at);
     let ids: Vec<_> = live.iter().map(|host| host.instance).collect();

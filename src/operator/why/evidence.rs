@@ -6,14 +6,14 @@ use super::{Finding, attempts, unclaimed};
 use crate::fleet::HostRow;
 use crate::job::{Job, JobName, RunOn};
 use crate::operator::timestamp;
-use crate::store::{Attempt, HostDrain, JobStanding, Outage, RangeAt, SharedStore, Silence, StoreError};
+use crate::store::{Attempt, HostDrain, Outage, RangeAt, SharedStore, Silence, StoreError, StoredJobState};
 use crate::trigger::{RangeKind, RunState, TriggerKind};
 
 /// The state of a job and the hosts that could have run it.
 #[derive(Clone, Debug)]
 pub struct JobContext {
     /// The job's stored state, or `None` if no host has ever registered it.
-    pub job: Option<JobStanding>,
+    pub job: Option<StoredJobState>,
     /// All daemons on record, live or dead.
     pub hosts: Vec<HostRow>,
     /// The targets for which the job is overdue.
@@ -44,7 +44,7 @@ pub struct Evidence {
     /// The missed, paused or blacked-out ranges that contain the trigger.
     pub ranges: Vec<RangeAt>,
     /// The job's stored state.
-    pub standing: Option<JobStanding>,
+    pub standing: Option<StoredJobState>,
     /// All daemons on record, live or dead.
     pub hosts: Vec<HostRow>,
     /// Database outages that hosts reported for that time.
@@ -141,7 +141,7 @@ fn drain_findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
 fn drain_finding(drain: &HostDrain) -> Finding {
     let (host, since) = (&drain.host, timestamp::utc(drain.from));
     let until = drain.to.map(|to| format!(" until {}", timestamp::utc(to))).unwrap_or_default();
-    Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.in_words()))
+    Finding::new("drained", format!("Host {host} was not available from {since}{until}: it was {}.", drain.describe()))
         .with("host", host.as_str())
         .with("drained_by", drain.by.clone())
         .with("drained_reason", drain.reason.clone())

@@ -135,7 +135,7 @@ fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Op
     if !job.enabled {
         return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
     }
-    if schedule.is_by_hand() {
+    if schedule.is_manual() {
         let sentence = match job.after.as_slice() {
             [] => "The job has no schedule. It runs only on request.".to_owned(),
             after => upstream::explain(after, upstream.iter().map(|attempt| &attempt.row)),
@@ -143,7 +143,7 @@ fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Op
         return Some(Finding::new("not_an_instant", sentence));
     }
     let second = TimeDelta::seconds(1);
-    let passed = schedule.passed(at - second, at);
+    let passed = schedule.count_between(at - second, at);
     if passed.blacked_out.is_some_and(|span| span.last == at) {
         return Some(Finding::new("blackout", "This time falls in a blackout period, so the job does not run."));
     }
@@ -158,7 +158,7 @@ fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Op
         [one] => format!("The nearest is {one}."),
         [previous, next, ..] => format!("The previous one is {previous}. The next is {next}."),
     };
-    let sentence = format!("This is not a scheduled time of the job ({}). {nearest}", schedule.words());
+    let sentence = format!("This is not a scheduled time of the job ({}). {nearest}", schedule.describe());
     Some(
         Finding::new("not_an_instant", sentence)
             .with("before", before.map(timestamp::json))
@@ -170,7 +170,7 @@ fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Op
 fn previous_time(schedule: &Schedule, at: DateTime<Utc>) -> Option<DateTime<Utc>> {
     const DAYS: [i64; 5] = [1, 31, 366, 1_464, 36_525];
     let through = at - TimeDelta::seconds(1);
-    DAYS.iter().find_map(|days| Some(schedule.passed(through - TimeDelta::days(*days), through).live?.last))
+    DAYS.iter().find_map(|days| Some(schedule.count_between(through - TimeDelta::days(*days), through).live?.last))
 }
 
 /// Returns a finding if the trigger falls in the job's current or latest pause. Such triggers are only recorded when

@@ -8,11 +8,13 @@ use tokio::sync::mpsc;
 use super::{CommandEvent, CommandOutcome};
 use crate::clock::BootInstant;
 use crate::job::{OnLeaseLost, ProcessSetup, Umask};
-use crate::lease::{KeeperHandle, Lease, StoppedLease, Terms};
+use crate::lease::{Lease, LeaseTerms, RenewerHandle, StoppedLease};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
 use crate::run::environment::START_TIMEOUT;
 use crate::run::supervisor::{LeasedTree, ORPHAN_CLEANUP_TIME, StopCause, TreeEvent, limit_to_lease, sleep_until};
-use crate::shim::{Called, CallersStreams, Child, ChildEvent, OwnStop, Program, SpawnError, SpawnRequest, Spawner};
+use crate::shim::{
+    CallersStreams, Child, ChildEvent, Program, ShimStopCause, SpawnError, SpawnRequest, Spawner, VerbatimCommand,
+};
 use crate::store::{Grant, Released, SharedStore, StoreError};
 
 /// How long a failed release is retried. Short, because the caller is waiting.
@@ -25,7 +27,7 @@ pub struct LockedCommand<'a> {
     /// The database.
     pub store: &'a SharedStore,
     /// Renews the lease.
-    pub keeper: &'a KeeperHandle,
+    pub keeper: &'a RenewerHandle,
     /// Starts the command.
     pub spawner: &'a Spawner,
     /// The name of the lock.
@@ -55,7 +57,7 @@ pub enum CommandProgram {
     /// Executed as the caller itself would execute it.
     Called {
         /// The verbatim arguments and environment.
-        called: Called,
+        called: VerbatimCommand,
         /// The working directory.
         directory: PathBuf,
         /// The file mode creation mask.
@@ -89,8 +91,8 @@ impl LockedCommand<'_> {
         mut on_event: impl FnMut(CommandEvent),
     ) -> (CommandOutcome, LockRelease) {
         let (resource, owner) = (self.resource.clone(), self.owner.clone());
-        let terms = Terms { resource, owner, timing: self.timing, on_lost: self.on_lease_lost };
-        let lease = self.keeper.hold(grant.token, grant.valid_until, terms).await;
+        let terms = LeaseTerms { resource, owner, timing: self.timing, on_lost: self.on_lease_lost };
+        let lease = self.keeper.start_renewing(grant.token, grant.valid_until, terms).await;
         let outcome = match self.spawn(&lease, command).await {
             Ok(child) => self.monitor(&lease, child, signals, &mut on_event).await,
             Err(SpawnError::Vanished) => CommandOutcome::Vanished,
@@ -110,7 +112,7 @@ impl LockedCommand<'_> {
     async fn spawn(&self, lease: &Lease, CommandSpec { what, streams }: CommandSpec) -> Result<Child, SpawnError> {
         let deadline = lease.watch().borrow().deadline();
         let request = limit_to_lease(self.spawn_request(what, lease.token()), deadline, self.on_lease_lost);
-        self.spawner.spawn_on(&request, Some(&streams), deadline.kill_at.reached()).await
+        self.spawner.spawn_with_streams(&request, Some(&streams), deadline.kill_at.reached()).await
     }
 
     async fn monitor(
@@ -134,7 +136,7 @@ impl LockedCommand<'_> {
                     }
                     TreeEvent::Child(ChildEvent::Ended(ended)) => {
                         // The shim may have enforced the deadline before this task noticed it.
-                        if ended.by_itself == Some(OwnStop::Deadline) && stop_outcome.is_none() {
+                        if ended.by_itself == Some(ShimStopCause::Deadline) && stop_outcome.is_none() {
                             stop_outcome = Some(CommandOutcome::Stopped);
                             on_event(CommandEvent::LeaseOver(StopCause::LeaseNotRenewed.reason().into_owned()));
                         }

@@ -20,7 +20,7 @@ pub async fn run_unlocked(
     signals: &mut mpsc::Receiver<i32>,
     mut on_event: impl FnMut(CommandEvent),
 ) -> CommandOutcome {
-    let mut child = match spawner.spawn_on(request, Some(&streams), pending()).await {
+    let mut child = match spawner.spawn_with_streams(request, Some(&streams), pending()).await {
         Ok(child) => child,
         Err(error) => return CommandOutcome::NotStarted(error),
     };

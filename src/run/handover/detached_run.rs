@@ -11,7 +11,7 @@ use crate::lock::FencingToken;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
 use crate::run::{Assignment, HostLockGuard, Runner, SupervisionOutcome};
-use crate::shim::{CarriedChild, Descriptors, Number};
+use crate::shim::{ChildSnapshot, DescriptorNumber, Descriptors};
 
 /// A running job that no task supervises. Its lease is not renewed and its output is not read, but its shim still
 /// enforces the deadline. Dropping it kills the job.
@@ -41,7 +41,7 @@ pub struct RunSnapshot {
     #[serde(rename = "is_start_said")]
     start_ping_sent: bool,
     began: BootInstant,
-    child: CarriedChild,
+    child: ChildSnapshot,
     /// `None` if there is no output left to read.
     reader: Option<ReaderSnapshot>,
     started_at: DateTime<Utc>,
@@ -50,7 +50,7 @@ pub struct RunSnapshot {
     start_recorded: bool,
     writer: Option<WriterSnapshot>,
     #[serde(default, rename = "hold")]
-    host_lock: Option<Number>,
+    host_lock: Option<DescriptorNumber>,
 }
 
 impl DetachedRun {
@@ -66,7 +66,7 @@ impl DetachedRun {
     /// Fails if a descriptor cannot be deregistered from the runtime.
     pub fn into_snapshot(self, to: &mut Descriptors) -> io::Result<Option<RunSnapshot>> {
         let JobProcess { child, pump, started_at, started, start_recorded } = self.process;
-        let Some(child) = child.leave(to) else { return Ok(None) };
+        let Some(child) = child.into_snapshot(to) else { return Ok(None) };
         Ok(Some(RunSnapshot {
             assignment: Arc::unwrap_or_clone(self.assignment),
             token: self.token,
@@ -151,7 +151,7 @@ impl Runner {
     pub async fn resume(&self, run: DetachedRun) -> SupervisionOutcome {
         let DetachedRun { assignment, token, held_since, start_ping_sent, process, mut writer, host_lock, .. } = run;
         let cancel = self.stops.register(assignment.run);
-        let lease = self.keeper.hold(token, run.valid_until, assignment.lease_terms()).await;
+        let lease = self.keeper.start_renewing(token, run.valid_until, assignment.lease_terms()).await;
         if let Some(writer) = &mut writer {
             writer.resume();
         }

@@ -1,6 +1,6 @@
 //! Decides from a job's history whether a result requires a notification.
 
-use crate::store::{Standing, Told};
+use crate::store::{NotifiedState, TriggerOutcome};
 use crate::trigger::RunState;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,15 +22,15 @@ pub(super) enum Decision {
 
 impl Notification {
     /// Returns the state to record after a successful delivery.
-    pub(super) fn delivered(self, history: &Standing) -> Told {
-        Told { through: Some(history.ended_at), recovery_due: matches!(self, Self::Failure { .. }) }
+    pub(super) fn delivered(self, history: &TriggerOutcome) -> NotifiedState {
+        NotifiedState { through: Some(history.ended_at), recovery_due: matches!(self, Self::Failure { .. }) }
     }
 }
 
 /// A series of failures is reported once, by the first failure that finds it unreported and at least `threshold` long.
 /// A success is reported only after a series that was reported.
-pub(super) fn decide(history: &Standing, threshold: u32) -> Decision {
-    let Standing { failures, last_success, told: delivered, .. } = *history;
+pub(super) fn decide(history: &TriggerOutcome, threshold: u32) -> Decision {
+    let TriggerOutcome { failures, last_success, told: delivered, .. } = *history;
     if history.state == RunState::Succeeded {
         return match delivered.recovery_due && delivered.through < Some(history.ended_at) {
             true => Decision::Send(Notification::Recovery { after: failures }),
@@ -55,7 +55,7 @@ mod tests {
 
     use super::*;
 
-    fn notification(history: &Standing, threshold: u32) -> Option<Notification> {
+    fn notification(history: &TriggerOutcome, threshold: u32) -> Option<Notification> {
         match decide(history, threshold) {
             Decision::Send(notification) => Some(notification),
             Decision::CheckAgain | Decision::Nothing => None,
@@ -70,14 +70,14 @@ mod tests {
     /// the minutes listed in `failing`.
     fn simulate(results: &str, threshold: u32, failing: &[usize]) -> String {
         let failing: BTreeSet<_> = failing.iter().copied().collect();
-        let mut told = Told::default();
+        let mut told = NotifiedState::default();
         let (mut failures, mut since_reported) = (0, 0);
         let mut last_success = None;
         let mut at = |(number, end): (usize, char)| {
             let succeeded = end == 'S';
             (failures, since_reported) =
                 if succeeded { (failures, since_reported) } else { (failures + 1, since_reported + 1) };
-            let history = Standing {
+            let history = TriggerOutcome {
                 run: None,
                 state: if succeeded { RunState::Succeeded } else { RunState::Failed },
                 ended_at: minute(number),
@@ -118,9 +118,14 @@ mod tests {
         assert_eq!(simulate("FSFS", 1, &[1]), "F1R1F1R2", "a new series is reported separately");
     }
 
-    fn history(state: RunState, ended: usize, last_success: Option<usize>, told: Option<(usize, bool)>) -> Standing {
-        let told = told.map(|(through, recovery_due)| Told { through: Some(minute(through)), recovery_due });
-        Standing {
+    fn history(
+        state: RunState,
+        ended: usize,
+        last_success: Option<usize>,
+        told: Option<(usize, bool)>,
+    ) -> TriggerOutcome {
+        let told = told.map(|(through, recovery_due)| NotifiedState { through: Some(minute(through)), recovery_due });
+        TriggerOutcome {
             run: None,
             state,
             ended_at: minute(ended),
@@ -150,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_success_waits_for_a_delivery_in_progress() {
-        let in_delivery = |state| Standing { is_being_told: true, ..history(state, 3, Some(1), None) };
+        let in_delivery = |state| TriggerOutcome { is_being_told: true, ..history(state, 3, Some(1), None) };
         assert_eq!(decide(&in_delivery(RunState::Succeeded), 1), Decision::CheckAgain);
         assert_eq!(decide(&in_delivery(RunState::Failed), 5), Decision::Nothing);
         // A failure waits for the other host when it takes the lease.

@@ -12,11 +12,11 @@ use super::decision::{Decision, Notification, decide};
 use super::job_queues::QueueWorker;
 use super::ping::{PingKind, Pings};
 use super::{NotificationEvent, payload};
-use crate::events::{self, SilenceLabel};
+use crate::events::{self, OverdueLabel};
 use crate::fleet::HostName;
-use crate::job::{Job, Notices};
+use crate::job::{Job, JobNotifications};
 use crate::shim::Spawner;
-use crate::store::{Due, EndOf, SharedStore, Silence, Standing, StoreError, Telling};
+use crate::store::{NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError, TriggerOutcome};
 use crate::trigger::{RunState, Target};
 
 const MAX_CONCURRENT_COMMANDS: usize = 8;
@@ -39,7 +39,7 @@ pub(super) enum Subject {
     /// A run has ended, or triggers were missed.
     Event { target: Target, event: NotificationEvent },
     /// The job is overdue, or has succeeded again after being overdue.
-    Overdue { silence: Box<Silence>, due: Due },
+    Overdue { silence: Box<Silence>, due: SilenceAlert },
 }
 
 #[derive(Clone, Debug)]
@@ -54,8 +54,8 @@ pub(super) struct DeliveryWorker {
 
 /// A notification that is due, with the lease and the command slot for sending it.
 struct Reservation<'a> {
-    lease: Telling,
-    history: Standing,
+    lease: NotificationLease,
+    history: TriggerOutcome,
     notification: Notification,
     _slot: SemaphorePermit<'a>,
 }
@@ -107,9 +107,9 @@ impl DeliveryWorker {
     async fn deliver_event(&self, job: &Job, target: &Target, event: &NotificationEvent) -> Result<(), StoreError> {
         let Some(notices) = &job.notices else { return Ok(()) };
         let end = match event {
-            NotificationEvent::Ended { trigger, .. } => EndOf::Trigger(trigger.clone()),
+            NotificationEvent::Ended { trigger, .. } => OutcomeSubject::Trigger(trigger.clone()),
             NotificationEvent::Missed { from, to, .. } => {
-                EndOf::Range { job: job.name.clone(), target: target.clone(), from: *from, to: *to }
+                OutcomeSubject::Range { job: job.name.clone(), target: target.clone(), from: *from, to: *to }
             }
         };
         let reservation = self.reserve(job, notices, &end).await.unwrap_or_else(|error| {
@@ -128,8 +128,13 @@ impl DeliveryWorker {
     }
 
     /// Waits for the notification lease. Returns `None` if no notification is due any more, or if the wait times out.
-    async fn reserve(&self, job: &Job, notices: &Notices, end: &EndOf) -> Result<Option<Reservation<'_>>, StoreError> {
-        let lease = Telling { job: job.name.clone(), target: end.target().clone(), teller: Uuid::now_v7() };
+    async fn reserve(
+        &self,
+        job: &Job,
+        notices: &JobNotifications,
+        end: &OutcomeSubject,
+    ) -> Result<Option<Reservation<'_>>, StoreError> {
+        let lease = NotificationLease { job: job.name.clone(), target: end.target().clone(), teller: Uuid::now_v7() };
         let give_up_at = Instant::now() + LEASE_WAIT_TIMEOUT;
         loop {
             let Some(history) = with_retries(|| self.store.standing(end)).await? else { return Ok(None) };
@@ -153,8 +158,8 @@ impl DeliveryWorker {
 
     /// Returns an error only if the delivery cannot be recorded. If the command fails, the lease is left to expire,
     /// after which any host tries again.
-    async fn deliver_overdue(&self, job: &Job, silence: &Silence, due: Due) -> Result<(), StoreError> {
-        let lease = Telling { job: job.name.clone(), target: silence.target.clone(), teller: Uuid::now_v7() };
+    async fn deliver_overdue(&self, job: &Job, silence: &Silence, due: SilenceAlert) -> Result<(), StoreError> {
+        let lease = NotificationLease { job: job.name.clone(), target: silence.target.clone(), teller: Uuid::now_v7() };
         let _slot = self.command_slots.acquire().await.expect("the semaphore is never closed");
         // After an error, the daemon's next check for overdue jobs queues the alert again.
         let has_lease = self.store.start_alert(&lease, silence, LEASE_TTL).await.unwrap_or_else(|error| {
@@ -162,24 +167,24 @@ impl DeliveryWorker {
             false
         });
         if has_lease && self.send_overdue(job, silence, due).await {
-            let alerted_since = (due == Due::Alert).then_some(silence.since);
+            let alerted_since = (due == SilenceAlert::Alert).then_some(silence.since);
             with_retries(|| self.store.stop_alert(&lease, alerted_since)).await?;
         }
         Ok(())
     }
 
     /// Logs the alert, pings and runs the job's command. Returns false if the command failed.
-    async fn send_overdue(&self, job: &Job, silence: &Silence, due: Due) -> bool {
+    async fn send_overdue(&self, job: &Job, silence: &Silence, due: SilenceAlert) -> bool {
         let Silence { last_success, quiet, alert_after, .. } = *silence;
-        let label = SilenceLabel { job: &job.name, target: &silence.target, last_success, quiet, alert_after };
+        let label = OverdueLabel { job: &job.name, target: &silence.target, last_success, quiet, alert_after };
         let hook = match due {
-            Due::Alert => {
+            SilenceAlert::Alert => {
                 events::job_overdue(label);
                 self.pings.enqueue(job, PingKind::Failure, &payload::overdue_reason(silence, due));
                 Hook::OnFailure
             }
             // The successful run has sent its own ping.
-            Due::End => {
+            SilenceAlert::End => {
                 events::job_recovered(label);
                 if silence.recovery_was_told {
                     return true;

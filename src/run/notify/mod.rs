@@ -30,7 +30,7 @@ use crate::events;
 use crate::fleet::HostName;
 use crate::job::Job;
 use crate::shim::Spawner;
-use crate::store::{Due, Ending, SharedStore, Silence};
+use crate::store::{RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
 use delivery::{DeliveryWorker, Subject};
 use job_queues::{Enqueued, JobQueues};
@@ -98,11 +98,11 @@ impl Notifier {
 
     /// Queues the alert that a job is overdue or has succeeded again. The alert is also logged, so this applies to jobs
     /// without commands too. If several hosts queue the same alert, only one sends it.
-    pub fn notify_overdue(&self, job: &Arc<Job>, silence: Silence, due: Due) {
+    pub fn notify_overdue(&self, job: &Arc<Job>, silence: Silence, due: SilenceAlert) {
         self.enqueue(job, Subject::Overdue { silence: Box::new(silence), due });
     }
 
-    pub(super) fn notify_result(&self, job: &Arc<Job>, trigger: &Trigger, result: &Ending) {
+    pub(super) fn notify_result(&self, job: &Arc<Job>, trigger: &Trigger, result: &RunResult) {
         let (state, reason) = (result.state, result.reason.clone());
         self.notify(job, &trigger.target, NotificationEvent::Ended { trigger: trigger.clone(), state, reason });
     }
@@ -114,7 +114,7 @@ impl Notifier {
     }
 
     /// A cancelled run pings as a failure, because it has not done its work either.
-    pub(super) fn ping_result(&self, job: &Job, result: &Ending) {
+    pub(super) fn ping_result(&self, job: &Job, result: &RunResult) {
         let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
         let body = [&result.output_tail, &result.reason].map(|text| text.as_deref().unwrap_or_default()).concat();
         self.pings.enqueue(job, kind, &body);

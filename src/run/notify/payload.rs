@@ -8,7 +8,7 @@ use super::decision::Notification;
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::Job;
-use crate::store::{Due, RunRow, Silence};
+use crate::store::{RunRow, Silence, SilenceAlert};
 
 /// `run` is the attempt that determined the trigger's result, if there is one.
 pub(super) fn for_event(
@@ -70,10 +70,10 @@ fn timestamp(at: DateTime<Utc>) -> String {
     at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
 }
 
-pub(super) fn for_overdue(host: &HostName, silence: &Silence, due: Due) -> Value {
+pub(super) fn for_overdue(host: &HostName, silence: &Silence, due: SilenceAlert) -> Value {
     let (event, state) = match due {
-        Due::Alert => ("overdue", "overdue"),
-        Due::End => ("recovery", "succeeded"),
+        SilenceAlert::Alert => ("overdue", "overdue"),
+        SilenceAlert::End => ("recovery", "succeeded"),
     };
     json!({
         "event": event,
@@ -82,15 +82,15 @@ pub(super) fn for_overdue(host: &HostName, silence: &Silence, due: Due) -> Value
         "state": state,
         "reason": overdue_reason(silence, due),
         "last_success_at": silence.last_success.map(timestamp),
-        "silent_since": timestamp(silence.told_for.filter(|_| due == Due::End).unwrap_or(silence.since)),
+        "silent_since": timestamp(silence.told_for.filter(|_| due == SilenceAlert::End).unwrap_or(silence.since)),
         "told_by": host.as_str(),
     })
 }
 
-pub(super) fn overdue_reason(silence: &Silence, due: Due) -> String {
+pub(super) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
     let limit = format!("alert_if_no_success is {}", human(silence.alert_after));
     match due {
-        Due::Alert => format!("no success for {}; {limit}", human(silence.quiet)),
-        Due::End => format!("the job has succeeded again; {limit}"),
+        SilenceAlert::Alert => format!("no success for {}; {limit}", human(silence.quiet)),
+        SilenceAlert::End => format!("the job has succeeded again; {limit}"),
     }
 }

@@ -83,7 +83,7 @@ impl Pings {
             Some(Enqueued::Closed) => "the daemon is shutting down",
             Some(Enqueued::DroppedOldest) | None => "too many pings are queued",
         };
-        events::ping_failed(&job.name, &url.shown(), error);
+        events::ping_failed(&job.name, &url.host(), error);
     }
 
     fn limits(&self, url: &PingUrl) -> ServiceLimits {
@@ -91,7 +91,7 @@ impl Pings {
             requests: Arc::new(Semaphore::new(MAX_CONCURRENT_REQUESTS)),
             pending: Arc::new(Semaphore::new(MAX_PENDING_PINGS)),
         };
-        self.services.lock().entry(url.shown()).or_insert_with(new).clone()
+        self.services.lock().entry(url.host()).or_insert_with(new).clone()
     }
 }
 
@@ -122,7 +122,7 @@ impl QueueWorker for PingWorker {
             // The request has its own timeout. A panic has already been logged by the panic hook.
             let Ok(Err(error)) = tokio::task::spawn_blocking(move || post(&address, &body)).await else { return };
             if error.is_permanent || attempt == TRIES {
-                return events::ping_failed(&ping.job, &ping.url.shown(), &error.message);
+                return events::ping_failed(&ping.job, &ping.url.host(), &error.message);
             }
         }
     }
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn only_the_host_of_a_url_is_shown() {
         let url = PingUrl::from_checked("https://hc.example.org:8443/ping/secret-key".to_owned());
-        assert_eq!(url.shown(), "hc.example.org:8443");
+        assert_eq!(url.host(), "hc.example.org:8443");
     }
 
     #[test]

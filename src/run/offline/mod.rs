@@ -32,7 +32,7 @@ use crate::events;
 use crate::job::JobName;
 use crate::lease::Lease;
 use crate::lock::FencingToken;
-use crate::store::{Claim, Ending, WhenHeld};
+use crate::store::{Claim, RunResult, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 pub use host_lock::{HostLockGuard, HostLockOutcome, HostLocks};
 use run_file::{RunFile, StartRecord};
@@ -64,7 +64,7 @@ struct Entry {
     file: Arc<RunFile>,
     /// The triggers that were skipped because this run held the host lock.
     skipped: Vec<Claim>,
-    result: Option<Ending>,
+    result: Option<RunResult>,
     adoption: Adoption,
 }
 
@@ -142,14 +142,20 @@ impl OfflineRuns {
     }
 
     /// Stores the result of a run whose processes have all exited.
-    async fn save_result(&self, run: RunId, result: Ending) {
+    async fn save_result(&self, run: RunId, result: RunResult) {
         if let Some(file) = self.read(run, |entry| entry.file.clone()) {
             file.append_result(&result).await;
         }
         self.update(run, |entry| entry.result = Some(result));
     }
 
-    fn insert(&self, start: StartRecord, assignment: Option<Arc<Assignment>>, file: RunFile, result: Option<Ending>) {
+    fn insert(
+        &self,
+        start: StartRecord,
+        assignment: Option<Arc<Assignment>>,
+        file: RunFile,
+        result: Option<RunResult>,
+    ) {
         let (run, file) = (start.claim.run, Arc::new(file));
         let entry = Entry { start, assignment, file, skipped: Vec::new(), result, adoption: Adoption::Pending };
         self.entries.lock().insert(run, entry);

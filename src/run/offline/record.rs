@@ -8,7 +8,7 @@ use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
 use crate::run::supervisor::result_without_process;
 use crate::run::{HostLockOutcome, Runner};
-use crate::store::{Claim, Claimant, Ending, Recorded, RunKey, StoreError, Taken};
+use crate::store::{Claim, Claimant, Recorded, RunKey, RunResult, StoreError, Taken};
 use crate::trigger::{RunId, RunState};
 
 /// The next step in recording an offline run.
@@ -16,7 +16,7 @@ enum Step {
     /// An earlier daemon started the run and left no result. Its processes may still be running.
     MarkLost,
     Adopt,
-    Finish(FencingToken, Ending),
+    Finish(FencingToken, RunResult),
     /// The run is adopted and still running, or has been recorded meanwhile.
     Done,
 }
@@ -84,9 +84,9 @@ impl Runner {
             self.store.claim(&claim).await?;
         }
         let adoption = match self.alone.read(run, |entry| entry.assignment.clone()).flatten() {
-            Some(assignment) => {
-                Adoption::Renewing(self.keeper.hold(grant.token, grant.valid_until, assignment.lease_terms()).await)
-            }
+            Some(assignment) => Adoption::Renewing(
+                self.keeper.start_renewing(grant.token, grant.valid_until, assignment.lease_terms()).await,
+            ),
             None => Adoption::Finishing(grant.token),
         };
         self.alone.update(run, |entry| entry.adoption = adoption);
@@ -97,7 +97,7 @@ impl Runner {
         &self,
         start: &StartRecord,
         token: FencingToken,
-        result: &Ending,
+        result: &RunResult,
         job: Option<Arc<Job>>,
     ) -> Result<(), StoreError> {
         let Claim { run, trigger, claimant, .. } = &start.claim;

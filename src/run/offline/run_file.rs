@@ -14,14 +14,14 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
 use super::with_disk_timeout;
-use crate::store::{Claim, Ending, Follower};
+use crate::store::{Claim, DownstreamJob, RunResult};
 
 /// The first line of a run file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct StartRecord {
     pub(super) claim: Claim,
     pub(super) since: DateTime<Utc>,
-    pub(super) followers: Vec<Follower>,
+    pub(super) followers: Vec<DownstreamJob>,
 }
 
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl RunFile {
     }
 
     /// Appends the result. If that fails, the result exists only in this daemon's memory.
-    pub(super) async fn append_result(self: &Arc<Self>, result: &Ending) {
+    pub(super) async fn append_result(self: &Arc<Self>, result: &RunResult) {
         let Ok(line) = json_line(result) else { return };
         let this = self.clone();
         if let Err(error) = with_disk_timeout(move || this.append(&line)).await {
@@ -80,12 +80,12 @@ impl RunFile {
     }
 
     /// Locks and reads the run files that no other daemon has locked.
-    pub(super) fn read_unowned(directory: &Path) -> Vec<(Self, StartRecord, Option<Ending>)> {
+    pub(super) fn read_unowned(directory: &Path) -> Vec<(Self, StartRecord, Option<RunResult>)> {
         let Ok(entries) = std::fs::read_dir(directory) else { return Vec::new() };
         entries.filter_map(|entry| Self::read(entry.ok()?.path())).collect()
     }
 
-    fn read(path: PathBuf) -> Option<(Self, StartRecord, Option<Ending>)> {
+    fn read(path: PathBuf) -> Option<(Self, StartRecord, Option<RunResult>)> {
         let file = OpenOptions::new().read(true).append(true).open(&path).ok()?;
         flock(&file, FlockOperation::NonBlockingLockExclusive).ok()?;
         let mut lines = BufReader::new(&file).lines();

@@ -58,10 +58,10 @@ impl Runner {
     /// Runs the job once, without retries, and saves the result for [`Self::record_offline_runs`]. Not cancel safe; see
     /// [`Self::supervise`].
     pub async fn supervise_offline(&self, assignment: &Arc<Assignment>, guard: HostLockGuard) -> SupervisionOutcome {
-        let token = FencingToken::undrawn(self.clock.now().timestamp_millis());
+        let token = FencingToken::offline(self.clock.now().timestamp_millis());
         let mut cancel = self.stops.register(assignment.run);
         // The host lock protects the run, so this lease never expires.
-        let lease = self.keeper.lend(token, assignment.resource.clone(), assignment.owner.clone());
+        let lease = self.keeper.unexpiring_lease(token, assignment.resource.clone(), assignment.owner.clone());
         let (held_since, host_lock) = (self.earliest_start(assignment), Some(guard));
         let mut context = RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock };
         let mut outcome =

@@ -14,7 +14,7 @@ use super::dropped::{Amount, DropCounter};
 use super::lines::Block;
 use super::{OutputSource, STDERR, STDOUT};
 use crate::events::OutputDropped;
-use crate::shim::{Descriptors, Number};
+use crate::shim::{DescriptorNumber, Descriptors};
 
 /// Long enough for a busy disk to recover.
 const STUCK_AFTER: Duration = if cfg!(test) { Duration::from_millis(300) } else { Duration::from_secs(10) };
@@ -34,7 +34,7 @@ pub(super) struct FileSink {
 /// The handover state of a [`FileSink`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct FileSinkSnapshot {
-    stdin: Option<Number>,
+    stdin: Option<DescriptorNumber>,
     is_stuck: bool,
     #[serde(rename = "in_line_of")]
     partial_line_of: Option<String>,

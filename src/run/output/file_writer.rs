@@ -12,7 +12,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::{OutputTo, ProcessSetup};
-use crate::shim::{CarriedChild, Child, ChildEvent, Descriptors, Program, SpawnRequest, Spawner};
+use crate::shim::{Child, ChildEvent, ChildSnapshot, Descriptors, Program, SpawnRequest, Spawner};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -38,7 +38,7 @@ pub(in crate::run) struct FileOutput {
 /// The handover state of a [`FileWriter`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(in crate::run) struct WriterSnapshot {
-    child: CarriedChild,
+    child: ChildSnapshot,
     #[serde(rename = "complaints")]
     errors: Option<ReaderSnapshot>,
 }
@@ -86,7 +86,7 @@ impl FileWriter {
 
     /// Returns `None` if the writer's shim is gone.
     pub(in crate::run) fn into_snapshot(self, to: &mut Descriptors) -> io::Result<Option<WriterSnapshot>> {
-        let Some(child) = self.child.leave(to) else { return Ok(None) };
+        let Some(child) = self.child.into_snapshot(to) else { return Ok(None) };
         let errors = self.errors.map(|pump| pump.into_snapshot(to)).transpose()?.flatten();
         Ok(Some(WriterSnapshot { child, errors }))
     }

@@ -41,7 +41,7 @@ impl LogSink {
     }
 
     pub(super) async fn write(&mut self, stream: &'static str, block: Block<'_>) {
-        if !events::run_output_is_wanted() {
+        if !events::run_output_enabled() {
             return;
         }
         if self.dropped.is_report_due() {

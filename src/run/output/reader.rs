@@ -13,7 +13,7 @@ use super::lines::LineBuffer;
 use super::sink::{Sink, SinkSnapshot};
 use super::tail::{SharedTail, Tail};
 use super::{OutputSource, STDERR, STDOUT};
-use crate::shim::{Descriptors, Number};
+use crate::shim::{DescriptorNumber, Descriptors};
 
 /// How long reading continues after the process has exited. End of file normally comes at once, unless another process
 /// holds a pipe open or the sink is slow.
@@ -66,7 +66,7 @@ pub(in crate::run) struct ReaderSnapshot {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct StreamSnapshot {
-    pipe: Option<Number>,
+    pipe: Option<DescriptorNumber>,
     buffer: LineBuffer,
 }
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::store::Asked;
+use crate::store::CancelCause;
 use crate::trigger::RunId;
 
 /// A registry through which active runs can be cancelled. Clones share the registry.
 #[derive(Clone, Debug, Default)]
 pub struct Cancellations {
-    runs: Arc<Mutex<HashMap<RunId, watch::Sender<Option<Asked>>>>>,
+    runs: Arc<Mutex<HashMap<RunId, watch::Sender<Option<CancelCause>>>>>,
 }
 
 impl std::panic::UnwindSafe for Cancellations {}
@@ -22,7 +22,7 @@ impl std::panic::RefUnwindSafe for Cancellations {}
 #[derive(Debug)]
 pub struct CancelListener {
     run: RunId,
-    cause: watch::Receiver<Option<Asked>>,
+    cause: watch::Receiver<Option<CancelCause>>,
     registry: Cancellations,
 }
 
@@ -35,7 +35,7 @@ impl Cancellations {
     }
 
     /// Cancels a run, keeping the first cause if there are several. Returns false if the run is not active here.
-    pub fn cancel(&self, run: RunId, cause: Asked) -> bool {
+    pub fn cancel(&self, run: RunId, cause: CancelCause) -> bool {
         let runs = self.runs.lock();
         let Some(sender) = runs.get(&run) else { return false };
         sender.send_if_modified(|current| {
@@ -49,7 +49,7 @@ impl Cancellations {
 
 impl CancelListener {
     /// Waits until the run is cancelled, or returns at once if it already is. Cancel safe.
-    pub async fn cancelled(&mut self) -> Asked {
+    pub async fn cancelled(&mut self) -> CancelCause {
         loop {
             if let Some(cause) = self.cause() {
                 return cause;
@@ -61,7 +61,7 @@ impl CancelListener {
         }
     }
 
-    pub(super) fn cause(&mut self) -> Option<Asked> {
+    pub(super) fn cause(&mut self) -> Option<CancelCause> {
         self.cause.borrow_and_update().clone()
     }
 }
@@ -81,8 +81,8 @@ mod tests {
     use super::*;
     use crate::store::Cancel;
 
-    fn cancelled(by: &str) -> Asked {
-        Asked::Cancelled(Cancel { by: by.to_owned(), reason: None })
+    fn cancelled(by: &str) -> CancelCause {
+        CancelCause::Cancelled(Cancel { by: by.to_owned(), reason: None })
     }
 
     #[tokio::test]
@@ -92,7 +92,7 @@ mod tests {
         let mut listener = registry.register(run);
         assert!(!registry.cancel(RunId::generate(), cancelled("anna")));
         assert!(registry.cancel(run, cancelled("anna")));
-        assert!(registry.cancel(run, Asked::Replaced { by: RunId::generate() }));
+        assert!(registry.cancel(run, CancelCause::Replaced { by: RunId::generate() }));
         assert_eq!(listener.cancelled().await, cancelled("anna"));
         assert_eq!(listener.cancelled().await, cancelled("anna"), "the cause is kept");
         drop(listener);

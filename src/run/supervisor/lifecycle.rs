@@ -15,7 +15,7 @@ use crate::events;
 use crate::lease::Deadline;
 use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
-use crate::store::{Ending, Grant, Recorded};
+use crate::store::{Grant, Recorded, RunResult};
 use crate::trigger::RunState;
 
 impl Runner {
@@ -39,14 +39,14 @@ impl Runner {
         };
         let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
-        let lease = self.keeper.hold(token, grant.valid_until, assignment.lease_terms()).await;
+        let lease = self.keeper.start_renewing(token, grant.valid_until, assignment.lease_terms()).await;
         let context = RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock };
         self.run_attempts(assignment.clone(), context, cancel, None).await
     }
 
     /// Takes the host lock if the job may run offline. On an error, the run relies on the database lock only.
     async fn take_host_lock(&self, assignment: &Assignment) -> Option<HostLockOutcome> {
-        if !assignment.job.runs_alone() {
+        if !assignment.job.may_run_offline() {
             return None;
         }
         let outcome = self.host_locks.take(&assignment.resource, &assignment.trigger, true).await;
@@ -130,7 +130,7 @@ impl Runner {
         &self,
         assignment: &Assignment,
         context: RunContext,
-        result: &Ending,
+        result: &RunResult,
         began: BootInstant,
     ) -> SupervisionOutcome {
         let duration = BootInstant::now().since(began);

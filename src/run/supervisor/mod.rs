@@ -18,10 +18,10 @@ use super::output::FileWriter;
 use super::{Handover, HostLockGuard, HostLocks, LiveOutputs, Notifier, OfflineRuns};
 use crate::clock::{BootInstant, DatabaseClock};
 use crate::fleet::{HostName, InstanceId};
-use crate::lease::{KeeperHandle, Lease};
+use crate::lease::{Lease, RenewerHandle};
 use crate::lock::FencingToken;
 use crate::shim::Spawner;
-use crate::store::{Ending, SharedStore};
+use crate::store::{RunResult, SharedStore};
 pub use cancellation::{CancelListener, Cancellations};
 pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
 pub(super) use monitor::JobProcess;
@@ -42,7 +42,7 @@ pub struct Runner {
     /// The database.
     pub store: SharedStore,
     /// Renews leases.
-    pub keeper: KeeperHandle,
+    pub keeper: RenewerHandle,
     /// Starts processes.
     pub spawner: Arc<Spawner>,
     /// Sends notifications and pings.
@@ -106,7 +106,7 @@ pub(super) struct RunContext {
 
 pub(super) enum AttemptOutcome {
     /// The attempt has a result, and none of its processes remain.
-    Ended(Ending),
+    Ended(RunResult),
     /// Certainly nothing was executed, so the run can be requeued with this reason.
     NotStarted(String),
     /// The shim exited without reporting a result, or the supervising code panicked. Processes may remain.

@@ -16,8 +16,8 @@ use crate::clock::BootInstant;
 use crate::events::{self, RunLabel};
 use crate::run::output::Pump;
 use crate::run::{Assignment, HandoverPhase};
-use crate::shim::{Child, ChildEvent, Ended, Exit, OwnStop};
-use crate::store::{Ending, RunKey};
+use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
+use crate::store::{RunKey, RunResult};
 
 /// The start is recorded only if the job runs this long, which saves short runs a database write.
 const RECORD_START_AFTER: Duration = Duration::from_secs(1);
@@ -190,10 +190,10 @@ impl Monitor<'_> {
         }
     }
 
-    fn result(&mut self, ended: &Ended, finished_at: DateTime<Utc>, output_tail: Option<String>) -> Ending {
+    fn result(&mut self, ended: &Ended, finished_at: DateTime<Utc>, output_tail: Option<String>) -> RunResult {
         if self.tree.exited_before_stop() {
             self.stop_cause = None;
-        } else if ended.by_itself == Some(OwnStop::Deadline) {
+        } else if ended.by_itself == Some(ShimStopCause::Deadline) {
             self.stop_cause.get_or_insert(StopCause::LeaseNotRenewed);
         }
         let (state, reason) = classify_exit(ended.exit, self.stop_cause.as_ref(), &self.assignment.job.success_codes);
@@ -202,7 +202,7 @@ impl Monitor<'_> {
             Exit::Signal(signal) => (None, Some(signal)),
         };
         let (started_at, cpu, memory_peak_kib) = (Some(self.started_at), Some(ended.cpu), Some(ended.memory_peak_kib));
-        Ending { state, exit_code, signal, reason, started_at, finished_at, output_tail, cpu, memory_peak_kib }
+        RunResult { state, exit_code, signal, reason, started_at, finished_at, output_tail, cpu, memory_peak_kib }
     }
 
     fn label(&self) -> RunLabel<'_> {

@@ -7,7 +7,7 @@ use crate::clock::{Backoff, BootInstant};
 use crate::events::{self, Evicted, RunLabel};
 use crate::lock::FencingToken;
 use crate::run::Assignment;
-use crate::store::{Ending, Finished, Follower, Grant, LockAtEnd, Recorded, StoreError};
+use crate::store::{DownstreamJob, Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
 use crate::trigger::{RunId, RunState, SkipReason};
 
 const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
@@ -58,12 +58,12 @@ impl Runner {
         &self,
         assignment: &Assignment,
         token: FencingToken,
-        result: &Ending,
+        result: &RunResult,
         held_since: BootInstant,
     ) -> Recorded {
         let (key, label) = (assignment.key(token), assignment.label(Some(token)));
         // Generate the run IDs now, because they sort by time, and only once, because the write may be repeated.
-        let with_id = |job: &Follower| Follower { run: RunId::generate(), ..job.clone() };
+        let with_id = |job: &DownstreamJob| DownstreamJob { run: RunId::generate(), ..job.clone() };
         let downstream: Vec<_> = assignment.followers.iter().map(with_id).collect();
         let written = self.write_with_retries(label, || self.store.finish(&key, result, &downstream)).await;
         let Some((finished, maybe_repeated)) = written else { return Recorded::No };
@@ -113,7 +113,7 @@ impl WriteRetries {
 
     /// Counts a failed try and returns whether to try again.
     pub(super) fn should_retry(&mut self, error: &StoreError, level: StopLevel) -> bool {
-        self.maybe_committed |= error.is_unknown();
+        self.maybe_committed |= error.may_have_committed();
         self.shutdown_tries_left -= u32::from(level >= StopLevel::Terminate);
         let refused_for = match error {
             StoreError::Refused { .. } => {
@@ -131,7 +131,7 @@ impl WriteRetries {
 
 /// Logs the queued downstream runs and the state in which the lock was found. With `maybe_repeated`, that state may be
 /// the effect of an earlier try of the same write.
-fn log_release(label: RunLabel<'_>, result: &Ending, finished: &Finished, maybe_repeated: bool, held: Duration) {
+fn log_release(label: RunLabel<'_>, result: &RunResult, finished: &Finished, maybe_repeated: bool, held: Duration) {
     let Finished { recorded, lock, followed } = finished;
     for (job, run) in followed {
         events::run_followed(label, job, *run);

@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 use crate::events::{self, AfterLoss, RunEnded, RunLabel};
 use crate::job::SuccessCodes;
 use crate::shim::Exit;
-use crate::store::{Asked, Ending, Loss};
+use crate::store::{CancelCause, Loss, RunResult};
 use crate::trigger::RunState;
 
 /// Why a job was stopped before it exited by itself.
@@ -20,7 +20,7 @@ pub(in crate::run) enum StopCause {
     LeaseLost(Loss),
     Shutdown,
     /// An operator cancelled the run, or a newer trigger replaced it.
-    Cancelled(Asked),
+    Cancelled(CancelCause),
     /// The supervising code panicked with this message.
     Panicked(String),
 }
@@ -44,8 +44,8 @@ impl StopCause {
             },
             Self::LeaseLost(Loss::Gone) => "lease_gone",
             Self::Shutdown => "drained",
-            Self::Cancelled(Asked::Replaced { .. }) => "replaced",
-            Self::Cancelled(cause) => return Cow::Owned(cause.in_words()),
+            Self::Cancelled(CancelCause::Replaced { .. }) => "replaced",
+            Self::Cancelled(cause) => return Cow::Owned(cause.describe()),
             Self::Panicked(message) => return Cow::Owned(format!("the daemon panicked, which is a bug: {message}")),
         })
     }
@@ -76,8 +76,8 @@ pub(super) fn classify_exit(
 }
 
 /// Builds the result of a run that has no exit status, because its job never started or its exit was not observed.
-pub(in crate::run) fn result_without_process(state: RunState, reason: String, finished_at: DateTime<Utc>) -> Ending {
-    Ending {
+pub(in crate::run) fn result_without_process(state: RunState, reason: String, finished_at: DateTime<Utc>) -> RunResult {
+    RunResult {
         state,
         exit_code: None,
         signal: None,
@@ -90,7 +90,7 @@ pub(in crate::run) fn result_without_process(state: RunState, reason: String, fi
     }
 }
 
-pub(in crate::run) fn log_result(label: RunLabel<'_>, host: &str, result: &Ending, duration: Duration) {
+pub(in crate::run) fn log_result(label: RunLabel<'_>, host: &str, result: &RunResult, duration: Duration) {
     let ended =
         RunEnded { duration, exit_code: result.exit_code, signal: result.signal, reason: result.reason.as_deref() };
     let reason = result.reason.as_deref().unwrap_or_default();
@@ -118,7 +118,7 @@ mod tests {
             (RunState::Cancelled, reason("drained"))
         );
         let cancel = Cancel { by: "anna".to_owned(), reason: reason("it hangs") };
-        let cancelled = StopCause::Cancelled(Asked::Cancelled(cancel));
+        let cancelled = StopCause::Cancelled(CancelCause::Cancelled(cancel));
         let expected = reason("cancelled by anna: it hangs");
         assert_eq!(classify_exit(Exit::Signal(15), Some(&cancelled), &zero), (RunState::Cancelled, expected));
         assert_eq!(classify_exit(Exit::Signal(9), None, &zero), (RunState::Failed, None));

@@ -9,7 +9,7 @@ use crate::events;
 use crate::job::Retries;
 use crate::lease::LeaseState;
 use crate::run::Assignment;
-use crate::store::{Ending, Retried};
+use crate::store::{Retried, RunResult};
 use crate::trigger::{RunId, RunState};
 
 pub(super) enum RetryDecision {
@@ -27,7 +27,7 @@ impl Runner {
     pub(super) async fn claim_retry(
         &self,
         current: &Assignment,
-        result: &Ending,
+        result: &RunResult,
         context: &RunContext,
     ) -> RetryDecision {
         if result.state != RunState::Failed

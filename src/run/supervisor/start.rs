@@ -19,7 +19,7 @@ use crate::lease::{Deadline, LeaseState};
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
 use crate::run::{Alarm, Assignment, spawn_request};
 use crate::shim::SpawnError;
-use crate::store::Asked;
+use crate::store::CancelCause;
 use crate::trigger::RunState;
 
 /// The database refuses a claim that arrives more than this long before the scheduled time.
@@ -169,7 +169,7 @@ impl Runner {
         }
     }
 
-    fn spawn_failed(&self, error: &SpawnError, cancelled: Option<Asked>) -> AttemptOutcome {
+    fn spawn_failed(&self, error: &SpawnError, cancelled: Option<CancelCause>) -> AttemptOutcome {
         match (error, cancelled) {
             (SpawnError::Vanished, _) => AttemptOutcome::Vanished,
             (_, Some(cause)) => self.stopped_before_start(&StopCause::Cancelled(cause)),

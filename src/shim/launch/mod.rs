@@ -32,7 +32,7 @@ use super::sys::signals;
 use super::wire::setup::{EXECUTING, GO, NOT_EXECUTED, READY};
 use super::wire::{self, Cause, NotStarted, Program, SpawnMessage, SpawnRequest, encode};
 use super::writer::write_files;
-use crate::job::{OutputKeep, Stdin};
+use crate::job::{OutputRetention, Stdin};
 use account::Account;
 pub use environment::{Variable, VariableSource};
 pub(super) use fast::fast_plan;
@@ -92,7 +92,7 @@ fn launch<'a>(
     streams: &Streams,
     setup_socket: &OwnedFd,
     channel: Option<&OwnedFd>,
-) -> Result<(&'a Path, &'a OutputKeep), NotStarted> {
+) -> Result<(&'a Path, &'a OutputRetention), NotStarted> {
     let request = &spawn.request;
     let (argv, env) = prepare(spawn, streams).map_err(|error| classify(request, &error))?;
     let is_quiet = channel.is_some_and(|channel| !has_pending_message(channel));
@@ -113,7 +113,7 @@ fn launch<'a>(
     }
 }
 
-fn run_writer(path: &Path, keep: &OutputKeep) -> i32 {
+fn run_writer(path: &Path, keep: &OutputRetention) -> i32 {
     match write_files(io::stdin().lock(), path, keep) {
         Ok(_) => 0,
         Err(error) => {

@@ -18,7 +18,7 @@ mod rotation;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use crate::job::OutputKeep;
+use crate::job::OutputRetention;
 use output_file::OutputFile;
 
 /// The longest line that is guaranteed to be written in one piece.
@@ -44,12 +44,12 @@ struct Writer<'a, W> {
 ///
 /// # Errors
 /// Fails only if the input cannot be read. Bytes that cannot be written are counted as lost.
-pub(super) fn write_files(input: impl Read, path: &Path, keep: &OutputKeep) -> io::Result<Written> {
+pub(super) fn write_files(input: impl Read, path: &Path, keep: &OutputRetention) -> io::Result<Written> {
     Writer::new(path, keep, io::stderr()).drain(input)
 }
 
 impl<'a, W: Write> Writer<'a, W> {
-    fn new(path: &'a Path, keep: &'a OutputKeep, stderr: W) -> Self {
+    fn new(path: &'a Path, keep: &'a OutputRetention, stderr: W) -> Self {
         Self {
             file: OutputFile::new(path, keep),
             written: Written::default(),

@@ -10,7 +10,7 @@ use rustix::fs::OFlags;
 
 use super::lock::{FileLock, LockMode};
 use super::rotation::{prune, rotate_files, writable_len};
-use crate::job::OutputKeep;
+use crate::job::OutputRetention;
 
 /// The wait before retrying a failed open or rotation.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -21,7 +21,7 @@ const MAX_REOPENS: u32 = 8;
 #[derive(Debug)]
 pub(super) struct OutputFile<'a> {
     pub(super) path: &'a Path,
-    keep: &'a OutputKeep,
+    keep: &'a OutputRetention,
     file: Option<File>,
     is_mid_line: bool,
     /// Whether the file ends with an incomplete line that the next write does not continue.
@@ -35,7 +35,7 @@ pub(super) struct OutputFile<'a> {
 }
 
 impl<'a> OutputFile<'a> {
-    pub(super) fn new(path: &'a Path, keep: &'a OutputKeep) -> Self {
+    pub(super) fn new(path: &'a Path, keep: &'a OutputRetention) -> Self {
         Self {
             path,
             keep,
@@ -206,7 +206,7 @@ mod tests {
     fn a_concurrent_rotation_is_not_repeated() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("job.log");
-        let keep = OutputKeep { size: 10, files: 3, age: None };
+        let keep = OutputRetention { size: 10, files: 3, age: None };
         let mut first = OutputFile::new(&path, &keep);
         first.append(b"123456789\n").unwrap();
         let mut second = OutputFile::new(&path, &keep);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
 
-use crate::job::OutputKeep;
+use crate::job::OutputRetention;
 
 /// Files with a higher suffix, such as `log.2027` or `log.20270131`, were not created by rotation.
 const MAX_SUFFIX: u32 = 999;
@@ -42,7 +42,7 @@ pub(super) fn rotate_files(path: &Path, files: u32) -> io::Result<()> {
 
 /// Removes the rotated files that exceed the count or age limit. If one cannot be removed, the others still are, and
 /// the first error is returned.
-pub(super) fn prune(path: &Path, keep: &OutputKeep, now: SystemTime) -> io::Result<()> {
+pub(super) fn prune(path: &Path, keep: &OutputRetention, now: SystemTime) -> io::Result<()> {
     let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
     let mut result = Ok(());
     for entry in fs::read_dir(directory)? {
@@ -58,7 +58,7 @@ pub(super) fn prune(path: &Path, keep: &OutputKeep, now: SystemTime) -> io::Resu
     result
 }
 
-fn is_expired(entry: &fs::DirEntry, keep: &OutputKeep, now: SystemTime) -> bool {
+fn is_expired(entry: &fs::DirEntry, keep: &OutputRetention, now: SystemTime) -> bool {
     let written = entry.metadata().and_then(|metadata| metadata.modified());
     let age = written.ok().and_then(|written| now.duration_since(written).ok());
     keep.age.zip(age).is_some_and(|(limit, age)| age > limit)

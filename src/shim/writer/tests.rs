@@ -10,14 +10,14 @@ use std::time::{Duration, Instant, SystemTime};
 use super::rotation::numbered;
 use super::*;
 
-const KEEP: OutputKeep = OutputKeep { size: 1_000, files: 3, age: None };
+const KEEP: OutputRetention = OutputRetention { size: 1_000, files: 3, age: None };
 
-fn keep(size: u64, files: u32) -> OutputKeep {
-    OutputKeep { size, files, age: None }
+fn keep(size: u64, files: u32) -> OutputRetention {
+    OutputRetention { size, files, age: None }
 }
 
 /// Writes the input. Also returns what the writer reported on standard error.
-fn write(input: impl Read, path: &Path, keep: &OutputKeep) -> (Written, String) {
+fn write(input: impl Read, path: &Path, keep: &OutputRetention) -> (Written, String) {
     let mut stderr = Vec::new();
     let written = Writer::new(path, keep, &mut stderr).drain(input).unwrap();
     (written, String::from_utf8(stderr).unwrap())
@@ -94,7 +94,7 @@ fn only_rotated_files_are_pruned_by_count_and_age() {
     }
     let old = SystemTime::now() - Duration::from_secs(7_200);
     File::options().append(true).open(numbered(&path, 2)).unwrap().set_modified(old).unwrap();
-    let keep = OutputKeep { age: Some(Duration::from_secs(3_600)), ..KEEP };
+    let keep = OutputRetention { age: Some(Duration::from_secs(3_600)), ..KEEP };
     write(b"line\n".as_slice(), &path, &keep);
     let mut left: Vec<_> = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     left.sort();
@@ -207,7 +207,7 @@ fn limited_to_64_kib(path: &Path) -> Child {
 #[ignore = "subprocess of another test"]
 fn as_a_process() {
     let path = PathBuf::from(std::env::var_os("WRITER_TEST_PATH").expect("`limited_to_64_kib` starts this process"));
-    write_files(io::stdin(), &path, &OutputKeep::default()).unwrap();
+    write_files(io::stdin(), &path, &OutputRetention::default()).unwrap();
 }
 
 #[test]

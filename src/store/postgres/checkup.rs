@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use sqlx::{Executor, PgConnection};
 
 use super::{PostgresStore, sql};
-use crate::store::connections::Call;
+use crate::store::pool::Call;
 use crate::store::rows::column;
-use crate::store::{Checkup, Examined, PostgresFacts, StoreError};
+use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
 const PRIVILEGES: [(&str, &str); 24] = [
@@ -38,7 +38,7 @@ const PRIVILEGES: [(&str, &str); 24] = [
 
 #[async_trait]
 impl Checkup for PostgresStore {
-    async fn examine(&self) -> Result<Examined, StoreError> {
+    async fn examine(&self) -> Result<DatabaseFacts, StoreError> {
         const OPERATION: &str = "inspect the database server";
         let keeps_sessions = self.pooler || self.keeps_sessions().await?;
         // Unnamed statements: behind an undeclared pooler, the next statement may run in another session.
@@ -47,7 +47,7 @@ impl Checkup for PostgresStore {
             self.query(sql::MISSING_PRIVILEGES).persistent(false).bind(PRIVILEGES.map(|(table, _)| table).to_vec());
         let privileges = privileges.bind(PRIVILEGES.map(|(_, verbs)| verbs).to_vec());
         let privileges = self.fetch_all(OPERATION, privileges).await?;
-        Ok(Examined::Postgres(PostgresFacts {
+        Ok(DatabaseFacts::Postgres(PostgresFacts {
             version: column(&row, "version")?,
             version_number: column(&row, "version_number")?,
             is_standby: column(&row, "is_standby")?,

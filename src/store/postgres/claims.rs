@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::decode::claimed;
 use super::{PostgresStore, Statement, Timing, sql};
-use crate::store::connections::Call;
+use crate::store::pool::Call;
 use crate::store::rows::{self, column, millis};
 use crate::store::{Claim, Claimed, StoreError, WhenHeld};
 
@@ -153,7 +153,7 @@ impl PostgresStore {
                     }
                 }
             }
-            Err(error) if error.is_unknown() => {
+            Err(error) if error.may_have_committed() => {
                 replies.iter_mut().skip(1).for_each(|reply| *reply = Reply::Done(Err(copy_error(&error))));
                 replies[0] = Reply::Done(Err(error));
             }

@@ -9,7 +9,7 @@ use crate::clock::BootInstant;
 use crate::job::JobName;
 use crate::store::rows::{self, Row, between, column, malformed, try_get};
 use crate::store::{
-    Acquired, Became, Claimed, Grant, Holder, LockAtEnd, LockUse, PreviousOwner, Retried, StoreError, Taken,
+    Acquired, BlockedOutcome, Claimed, Grant, Holder, LockAtEnd, LockUse, PreviousOwner, Retried, StoreError, Taken,
 };
 use crate::trigger::{RunId, RunState, SkipReason};
 
@@ -121,12 +121,12 @@ pub(super) fn retried(row: &PgRow) -> Result<Retried, StoreError> {
     })
 }
 
-fn became(row: &PgRow) -> Result<Became, StoreError> {
+fn became(row: &PgRow) -> Result<BlockedOutcome, StoreError> {
     let replacing = column::<Option<String>>(row, "reason")?.as_deref() == Some("replacing");
     Ok(match column::<RunState>(row, "state")? {
-        RunState::Waiting if replacing => Became::Replacing { until: column(row, "wait_until")? },
-        RunState::Waiting => Became::Waiting { until: column(row, "wait_until")? },
-        _ => Became::Skipped(column(row, "reason")?),
+        RunState::Waiting if replacing => BlockedOutcome::Replacing { until: column(row, "wait_until")? },
+        RunState::Waiting => BlockedOutcome::Waiting { until: column(row, "wait_until")? },
+        _ => BlockedOutcome::Skipped(column(row, "reason")?),
     })
 }
 

@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use super::{PostgresStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
-use crate::store::{Acquire, Acquired, Holding, Holds, Locks, Released, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, StoreError};
 
 #[async_trait]
 impl Holds for PostgresStore {
-    async fn hold(&self, acquire: &Acquire, holding: &Holding) -> Result<Acquired, StoreError> {
+    async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let public = acquire.owner.public();
         self.acquire_in_time(acquire.expected_now, |timing| {
             self.query(sql::HOLD)
@@ -52,7 +52,7 @@ impl Holds for PostgresStore {
         Ok(rows::release_refusal(self.lock(resource).await?))
     }
 
-    async fn holdings(&self) -> Result<BTreeMap<FencingToken, Holding>, StoreError> {
+    async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", self.query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
     }
 }

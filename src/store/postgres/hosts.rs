@@ -11,13 +11,13 @@ use crate::clock::{BootInstant, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::store::rows::{self, column, millis};
 use crate::store::{
-    Drained, Draining, Drains, Fleet, HostBeat, HostDrain, HostTzdata, Hosts, RulesRow, RulesStamp, StoreError,
-    StoredRules, TimeZones,
+    DrainRequest, Drained, Drains, Fleet, HostDrain, HostHeartbeat, HostTzdata, Hosts, RulesRow, RulesStamp,
+    StoreError, StoredRules, TimeZones,
 };
 
 #[async_trait]
 impl Hosts for PostgresStore {
-    async fn beat(&self, beat: &HostBeat) -> Result<Fleet, StoreError> {
+    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError> {
         self.beat_with_tzdata(beat, None).await
     }
 
@@ -40,7 +40,7 @@ impl Hosts for PostgresStore {
 
 #[async_trait]
 impl TimeZones for PostgresStore {
-    async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError> {
+    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError> {
         let mut call = self.work.call("record this host's heartbeat").await?;
         let labels = serde_json::to_string(&beat.labels).expect("strings serialize to JSON");
         let query = self
@@ -100,7 +100,7 @@ impl TimeZones for PostgresStore {
 
 #[async_trait]
 impl Drains for PostgresStore {
-    async fn drain(&self, draining: &Draining) -> Result<Drained, StoreError> {
+    async fn drain(&self, draining: &DrainRequest) -> Result<Drained, StoreError> {
         let query =
             self.query(sql::DRAIN).bind(draining.host.as_str()).bind(&draining.by).bind(draining.reason.as_deref());
         let rows = self.fetch_and_notify("drain a host", query).await?;

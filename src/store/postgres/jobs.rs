@@ -10,20 +10,25 @@ use crate::fleet::InstanceId;
 use crate::job::JobName;
 use crate::store::rows::{self, column, millis};
 use crate::store::{
-    CatchUpPlan, Disagreement, JobProgress, JobRow, JobSeen, Jobs, Paused, PausedJob, Pausing, ProgressQuery, Resumed,
-    StoreError,
+    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
+    ProgressQuery, Resumed, StoreError,
 };
 
 #[async_trait]
 impl Jobs for PostgresStore {
-    async fn register(&self, instance: InstanceId, jobs: &[JobSeen], known_for: Duration) -> Result<(), StoreError> {
+    async fn register(
+        &self,
+        instance: InstanceId,
+        jobs: &[JobRegistration],
+        known_for: Duration,
+    ) -> Result<(), StoreError> {
         let query = self
             .query(sql::REGISTER)
             .bind(instance.as_uuid())
             .bind(jobs.iter().map(|seen| seen.job.as_str()).collect::<Vec<_>>())
             .bind(jobs.iter().map(|seen| seen.digest.as_str()).collect::<Vec<_>>())
             .bind(jobs.iter().map(|seen| seen.target.as_str()).collect::<Vec<_>>())
-            .bind(jobs.iter().map(JobSeen::has_watermark).collect::<Vec<_>>())
+            .bind(jobs.iter().map(JobRegistration::has_watermark).collect::<Vec<_>>())
             .bind(jobs.iter().map(|seen| millis(seen.start_delay)).collect::<Vec<_>>())
             .bind(jobs.iter().map(|seen| seen.schedule.as_deref()).collect::<Vec<_>>())
             .bind(millis(known_for));
@@ -34,7 +39,7 @@ impl Jobs for PostgresStore {
         rows::disagreements(&self.fetch_all("compare jobs across hosts", self.query(sql::DISAGREEMENTS)).await?)
     }
 
-    async fn pause(&self, job: &JobName, pausing: &Pausing) -> Result<Paused, StoreError> {
+    async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
         let query =
             self.query(sql::PAUSE).bind(job.as_str()).bind(&pausing.by).bind(&pausing.reason).bind(pausing.until);
         let row = self.fetch_one("pause a job", query).await?;

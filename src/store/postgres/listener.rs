@@ -18,8 +18,8 @@ use uuid::Uuid;
 
 use super::{Endpoint, PostgresStore, Statement, sql};
 use crate::fleet::InstanceId;
-use crate::store::connections::{Call, classify};
-use crate::store::{AskedFor, Listener, Notified, StoreError, rows};
+use crate::store::pool::{Call, classify};
+use crate::store::{Listener, Notified, PendingRequests, StoreError, rows};
 
 const OPERATION: &str = "listen for requests";
 
@@ -185,7 +185,7 @@ impl Listener for PostgresListener {
         }
     }
 
-    async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
+    async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
         let query = sqlx::query::<Postgres>(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
         let rows = timeout(self.timeout, query.fetch_all(&mut self.listener)).await;
         let rows = rows.map_err(|_| StoreError::TimedOut { operation: OPERATION, after: self.timeout })?;

@@ -11,8 +11,8 @@ use crate::clock::{BootInstant, Expected};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
-    Acquire, Acquired, BetweenWrites, Evicted, Forced, ForcedRelease, Forcing, Freed, LockRow, Locks, Loss, Released,
-    Renewal, Renewed, StoreError,
+    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, LockRow, Locks, Loss, Released,
+    Renewal, Renewed, StoreError, WriteBarrier,
 };
 use crate::trigger::RunId;
 
@@ -78,8 +78,8 @@ impl Locks for PostgresStore {
         self.fetch_map("list locks", self.query(sql::LOCKS), rows::lock_row).await
     }
 
-    async fn between_writes(&self) -> BetweenWrites<'_> {
-        BetweenWrites::at_any_time()
+    async fn between_writes(&self) -> WriteBarrier<'_> {
+        WriteBarrier::noop()
     }
 }
 
@@ -93,7 +93,7 @@ impl Forcing for PostgresStore {
             .bind(&release.by)
             .bind(&release.reason)
             .bind(release.tombstone.reveal())
-            .bind(release.when == Freed::Now);
+            .bind(release.when == ForcedReleaseMode::Now);
         let rows = self.fetch_and_notify("force-release a lock", query).await?;
         let row = rows::first(&rows)?;
         let outcome: String = column(row, "outcome")?;

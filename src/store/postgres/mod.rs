@@ -40,7 +40,7 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt;
 
 pub(super) use self::endpoint::Endpoint;
-use super::connections::{Call, Connections};
+use super::pool::{Call, Connections};
 use super::{Location, OpenOptions, StoreError, rows};
 use crate::clock::{BootInstant, Expected};
 use crate::fleet::ClusterName;

@@ -7,15 +7,18 @@ use chrono::{DateTime, Utc};
 
 use super::{PostgresStore, sql};
 use crate::store::rows::{self, millis};
-use crate::store::{EndOf, Notices, Silence, Silences, Standing, StoreError, Telling, Told, Watched};
+use crate::store::{
+    Notices, NotificationLease, NotifiedState, OutcomeSubject, Silence, Silences, StoreError, TriggerOutcome,
+    WatchedJob,
+};
 use crate::trigger::MissedReason;
 
 #[async_trait]
 impl Notices for PostgresStore {
-    async fn standing(&self, end: &EndOf) -> Result<Option<Standing>, StoreError> {
+    async fn standing(&self, end: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
         let (at, origin, from) = match end {
-            EndOf::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
-            EndOf::Range { from, to, .. } => (*to, None, Some(*from)),
+            OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
+            OutcomeSubject::Range { from, to, .. } => (*to, None, Some(*from)),
         };
         let query = self
             .query(sql::NOTIFICATION_STATE)
@@ -29,7 +32,12 @@ impl Notices for PostgresStore {
         rows.first().map(rows::notification_state).transpose()
     }
 
-    async fn start_telling(&self, telling: &Telling, told: Told, lasts: Duration) -> Result<bool, StoreError> {
+    async fn start_telling(
+        &self,
+        telling: &NotificationLease,
+        told: NotifiedState,
+        lasts: Duration,
+    ) -> Result<bool, StoreError> {
         let query = self
             .query(sql::CLAIM_NOTIFICATION)
             .bind(telling.job.as_str())
@@ -40,7 +48,7 @@ impl Notices for PostgresStore {
         Ok(!self.fetch_all("claim a notification", query).await?.is_empty())
     }
 
-    async fn stop_telling(&self, telling: &Telling, told: Option<Told>) -> Result<bool, StoreError> {
+    async fn stop_telling(&self, telling: &NotificationLease, told: Option<NotifiedState>) -> Result<bool, StoreError> {
         let query = self
             .query(sql::RELEASE_NOTIFICATION)
             .bind(telling.job.as_str())
@@ -54,7 +62,7 @@ impl Notices for PostgresStore {
 
 #[async_trait]
 impl Silences for PostgresStore {
-    async fn watch(&self, watched: &[Watched]) -> Result<(), StoreError> {
+    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError> {
         let mut call = self.work.call("register overdue-job alerts").await?;
         // Most schedules have no overdue-job alerts. Avoid sending thousands of job names in that case.
         if watched.iter().all(|watched| watched.alert_after.is_none()) {
@@ -78,7 +86,12 @@ impl Silences for PostgresStore {
         self.fetch_map("check for overdue jobs", self.query(sql::ALERT_STATES), rows::alert_state).await
     }
 
-    async fn start_alert(&self, telling: &Telling, seen: &Silence, lasts: Duration) -> Result<bool, StoreError> {
+    async fn start_alert(
+        &self,
+        telling: &NotificationLease,
+        seen: &Silence,
+        lasts: Duration,
+    ) -> Result<bool, StoreError> {
         let query = self
             .query(sql::CLAIM_ALERT)
             .bind(telling.job.as_str())
@@ -90,7 +103,11 @@ impl Silences for PostgresStore {
         Ok(!self.fetch_all("claim an overdue-job alert", query).await?.is_empty())
     }
 
-    async fn stop_alert(&self, telling: &Telling, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
+    async fn stop_alert(
+        &self,
+        telling: &NotificationLease,
+        told_for: Option<DateTime<Utc>>,
+    ) -> Result<bool, StoreError> {
         let query = self
             .query(sql::RELEASE_ALERT)
             .bind(telling.job.as_str())

@@ -10,11 +10,11 @@ use super::{PostgresStore, Statement, sql};
 use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
 use crate::lock::Resource;
-use crate::store::reports::earlier;
+use crate::store::reports::scan_start;
 use crate::store::rows::{self, column};
-use crate::store::timeline::Reach;
+use crate::store::timeline::TimelineParams;
 use crate::store::{
-    Attempt, HoldRow, JobStanding, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, Timeline,
+    Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState, Timeline,
     TimelineQuery, Timelines,
 };
 use crate::trigger::MissedReason;
@@ -22,13 +22,17 @@ use crate::trigger::MissedReason;
 #[async_trait]
 impl Reports for PostgresStore {
     async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError> {
-        let query =
-            self.unprepared_query(sql::LOCK_USES).bind(earlier(since)).bind(since).bind(resource.map(Resource::as_str));
+        let query = self
+            .unprepared_query(sql::LOCK_USES)
+            .bind(scan_start(since))
+            .bind(since)
+            .bind(resource.map(Resource::as_str));
         self.stream_map("read the lock history of runs", query, lock_use).await
     }
 
     async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError> {
-        let query = self.query(sql::LOCK_HOLDS).bind(earlier(since)).bind(since).bind(resource.map(Resource::as_str));
+        let query =
+            self.query(sql::LOCK_HOLDS).bind(scan_start(since)).bind(since).bind(resource.map(Resource::as_str));
         self.stream_map("read the lock history of commands and API clients", query, rows::hold).await
     }
 
@@ -47,7 +51,7 @@ impl Reports for PostgresStore {
         self.fetch_map("read why a trigger has no run", query, rows::range_at).await
     }
 
-    async fn job_standing(&self, job: &JobName) -> Result<Option<JobStanding>, StoreError> {
+    async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError> {
         rows::job_status(&self.fetch_all("read a job's status", self.query(sql::JOB_STATUS).bind(job.as_str())).await?)
     }
 
@@ -88,19 +92,19 @@ impl Timelines for PostgresStore {
             .query(sql::TIMELINE_REACH)
             .bind(query.earliest())
             .bind(query.within.end)
-            .bind(TimelineQuery::MOST_READ);
+            .bind(TimelineQuery::MAX_SCANNED);
         let row = self.fetch_one(OPERATION, lookup).await?;
-        let reach = query.reach(column(&row, "reach")?);
+        let params = query.params(column(&row, "reach")?);
         let lock_name = query.lock.as_ref().map(|lock| lock.as_str().to_owned());
-        let counts = self.windowed(sql::TIMELINE_LOCKS, reach).bind(lock_name).bind(i64::from(query.most));
+        let counts = self.windowed(sql::TIMELINE_LOCKS, params).bind(lock_name).bind(i64::from(query.most));
         let rows = self.fetch_all(OPERATION, counts).await?;
         let known = rows.first().map(|row| column(row, "known")).transpose()?.unwrap_or_default();
         let locks = rows.iter().map(rows::lock_count).collect::<Result<Vec<_>, _>>()?;
         let names: Vec<String> = locks.iter().map(|count| count.lock.clone()).collect();
-        let with_locks = |sql| self.windowed(sql, reach).bind(names.clone()).bind(reach.brief_ms);
-        let brief = with_locks(sql::TIMELINE_BRIEF).bind(reach.part_ms);
-        let uses = with_locks(sql::TIMELINE_USES).bind(TimelineQuery::MOST_TOLD);
-        let holds = with_locks(sql::TIMELINE_HOLDS).bind(TimelineQuery::MOST_TOLD);
+        let with_locks = |sql| self.windowed(sql, params).bind(names.clone()).bind(params.brief_ms);
+        let brief = with_locks(sql::TIMELINE_BRIEF).bind(params.part_ms);
+        let uses = with_locks(sql::TIMELINE_USES).bind(TimelineQuery::MAX_RETURNED);
+        let holds = with_locks(sql::TIMELINE_HOLDS).bind(TimelineQuery::MAX_RETURNED);
         let timeline = Timeline {
             known,
             brief: self.stream_map(OPERATION, brief, rows::brief_holds).await?,
@@ -109,13 +113,13 @@ impl Timelines for PostgresStore {
             locks,
             cut_off: None,
         };
-        Ok(timeline.cut_off(query, reach))
+        Ok(timeline.cut_off(query, params))
     }
 }
 
 impl PostgresStore {
     /// Builds a statement and binds the three parameters that the timeline queries share.
-    fn windowed(&self, sql: &'static str, reach: Reach) -> Statement<'_> {
-        self.unprepared_query(sql).bind(reach.earliest).bind(reach.from).bind(reach.until)
+    fn windowed(&self, sql: &'static str, params: TimelineParams) -> Statement<'_> {
+        self.unprepared_query(sql).bind(params.earliest).bind(params.from).bind(params.until)
     }
 }

@@ -7,36 +7,36 @@ use uuid::Uuid;
 use super::{PostgresStore, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
+use crate::store::manual::parameters_json;
 use crate::store::rows::{self, column, millis};
-use crate::store::starts::parameters_json;
 use crate::store::{
-    AskedFor, Cancel, CancelAsked, CancelledStart, Listener, MissedStart, Notified, OpenCancel, OpenStart, Requests,
-    StartWish, StartedBy, Starts, StoreError,
+    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, Notified, OpenCancel, OpenStart,
+    PendingRequests, Requests, StartedBy, Starts, StoreError,
 };
 use crate::trigger::{Origin, RequestOutcome, RunId};
 
 #[async_trait]
 impl Requests for PostgresStore {
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
+    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
         let query = self
             .query(sql::REQUEST_CANCEL)
             .bind(*run.as_uuid())
             .bind(Uuid::now_v7())
             .bind(&cancel.by)
             .bind(&cancel.reason)
-            .bind(cancel.in_words());
+            .bind(cancel.describe());
         let rows = self.fetch_and_notify("request cancellation of a run", query).await?;
         let row = rows::first(&rows)?;
         Ok(match column(row, "outcome")? {
-            "asked" => CancelAsked::Asked,
-            "cancelled" => CancelAsked::Cancelled,
-            "over" => CancelAsked::Over(column(row, "state")?),
-            "unknown" => CancelAsked::Unknown,
+            "asked" => CancelOutcome::Asked,
+            "cancelled" => CancelOutcome::Cancelled,
+            "over" => CancelOutcome::Over(column(row, "state")?),
+            "unknown" => CancelOutcome::Unknown,
             other => return Err(rows::unexpected("outcome", other)),
         })
     }
 
-    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
+    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
         let query = self.query(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
         rows::pending_requests(&self.fetch_all("check for requests", query).await?)
     }
@@ -67,7 +67,7 @@ impl Requests for PostgresStore {
 
 #[async_trait]
 impl Starts for PostgresStore {
-    async fn request_start(&self, start: &StartWish) -> Result<DateTime<Utc>, StoreError> {
+    async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let query = self
             .query(sql::REQUEST_START)
             .bind(start.request)
@@ -107,7 +107,7 @@ impl Starts for PostgresStore {
             .bind(cancelled.request)
             .bind(*cancelled.run.as_uuid())
             .bind(cancelled.target.as_str())
-            .bind(cancelled.cancel.in_words())
+            .bind(cancelled.cancel.describe())
             .bind(cancelled.resource.as_str());
         Ok(!self.fetch_all("cancel a manual trigger", query).await?.is_empty())
     }

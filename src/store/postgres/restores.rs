@@ -10,9 +10,9 @@ use tokio::time::Instant;
 
 use super::{PostgresStore, Statement, sql};
 use crate::lock::FencingToken;
-use crate::store::connections::Call;
+use crate::store::pool::Call;
 use crate::store::rows::{self, column};
-use crate::store::{Audit, Counter, Receipt, Restore, Restored, Restores, StoreError, Unknown};
+use crate::store::{Audit, Receipt, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
 use crate::trigger::Target;
 
 /// Long enough to wait for other sessions to release their table locks.
@@ -23,7 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[async_trait]
 impl Restores for PostgresStore {
-    async fn counter(&self) -> Result<Counter, StoreError> {
+    async fn counter(&self) -> Result<TokenCounter, StoreError> {
         rows::counter(&self.fetch_one("read the fencing token counter", self.query(sql::COUNTER)).await?)
     }
 
@@ -79,7 +79,7 @@ impl RestoreTransaction<'_> {
         let mut restored = Restored {
             at,
             newest_run: column(&lookup, "newest_run")?,
-            tokens: (counter.last.get(), self.restore.jump(&counter)),
+            tokens: (counter.last.get(), self.restore.next_token(&counter)),
             held_until: self.restore.held_until(at, column(&lookup, "longest_ttl_ms")?),
             ..Restored::default()
         };
@@ -99,7 +99,8 @@ impl RestoreTransaction<'_> {
             let rows = query(sql::RESTORE_ROWS).bind(job.clone()).bind(target.clone()).bind(after).bind(restored.at);
             let with_row =
                 self.all(rows).await?.iter().map(|row| column(row, "scheduled_at")).collect::<Result<_, _>>()?;
-            let unknown = Unknown { job, target: Target::from_column(target), after, through: restored.at, with_row };
+            let unknown =
+                RestoreGap { job, target: Target::from_column(target), after, through: restored.at, with_row };
             let Some(range) = (self.restore.judge)(&unknown) else { continue };
             let query = query(sql::RESTORE_RANGE)
                 .bind(unknown.job.clone())

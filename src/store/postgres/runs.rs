@@ -11,12 +11,12 @@ use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::store::endings::followers_json;
-use crate::store::history::By;
+use crate::store::history::HistoryIndex;
+use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    Claim, Claimant, Claimed, Ending, Finished, Follower, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
-    RunFilter, RunKey, RunRow, Runs, StoreError, Taken, WaitingRun,
+    Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
+    RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
 };
 use crate::trigger::{RunId, RunState, Trigger};
 
@@ -51,13 +51,18 @@ impl Runs for PostgresStore {
         column(&self.fetch_one("mark a run as started", query).await?, "started")
     }
 
-    async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError> {
+    async fn finish(
+        &self,
+        key: &RunKey,
+        ending: &RunResult,
+        followers: &[DownstreamJob],
+    ) -> Result<Finished, StoreError> {
         let _wake = self.wake_on_drop();
         let row = with_fallback(|text| async move {
             let query = self
                 .result_query(sql::FINISH, key, ending, text)
                 .bind(*RunId::generate().as_uuid())
-                .bind(followers_json(ending, followers, |lock| text.encode(lock)));
+                .bind(downstream_json(ending, followers, |lock| text.encode(lock)));
             self.fetch_one("record a run's result", query).await
         })
         .await?;
@@ -71,7 +76,13 @@ impl Runs for PostgresStore {
         Ok(Finished { recorded, lock, followed: downstream_runs(&row)? })
     }
 
-    async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError> {
+    async fn retry(
+        &self,
+        key: &RunKey,
+        ending: &RunResult,
+        next: RunId,
+        pause: Duration,
+    ) -> Result<Retried, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
             let query = self.result_query(sql::RETRY, key, ending, text).bind(*next.as_uuid()).bind(millis(pause));
@@ -174,13 +185,13 @@ impl Runs for PostgresStore {
 
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
         let query = self
-            .unprepared_query(match filter.by() {
-                By::Newest => sql::HISTORY,
-                By::Since => sql::HISTORY_SINCE,
-                By::OfJob => sql::HISTORY_OF_JOB,
-                By::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
-                By::Open => sql::HISTORY_OPEN,
-                By::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
+            .unprepared_query(match filter.index() {
+                HistoryIndex::Newest => sql::HISTORY,
+                HistoryIndex::Since => sql::HISTORY_SINCE,
+                HistoryIndex::OfJob => sql::HISTORY_OF_JOB,
+                HistoryIndex::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
+                HistoryIndex::Open => sql::HISTORY_OPEN,
+                HistoryIndex::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
             })
             .bind(filter.job.as_ref().map(JobName::as_str))
             .bind(filter.state.map(RunState::as_str))
@@ -203,7 +214,7 @@ impl PostgresStore {
     }
 
     /// Like `key_query`, followed by the run's result.
-    fn result_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &Ending, text: Text) -> Statement<'q> {
+    fn result_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &RunResult, text: Text) -> Statement<'q> {
         self.key_query(sql, key)
             .bind(ending.state.as_str())
             .bind(ending.exit_code)

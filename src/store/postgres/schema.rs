@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::sql::HistoryIndex;
 use super::{PostgresStore, sql};
 use crate::store::rows::{self, column};
-use crate::store::schema::{Migration, SchemaRow, WORK, judge};
+use crate::store::schema::{MIGRATION_WORK_TIMEOUT, Migration, SchemaRow, check_compatible};
 use crate::store::{Migrated, Schema, SchemaError, StoreError};
 
 /// Long enough to wait for another host's migration and for other sessions' table locks.
@@ -72,7 +72,7 @@ impl Schema for PostgresStore {
         if column(&self.fetch_one("check the history indexes", self.query(sql::IS_INDEXING)).await?, "is_indexing")? {
             return Ok(false);
         }
-        let mut call = self.direct.call_within("index the history", WORK).await?;
+        let mut call = self.direct.call_within("index the history", MIGRATION_WORK_TIMEOUT).await?;
         for (index, _) in indexes.iter().filter(|(_, state)| *state == Some(false)) {
             call.run(|connection| connection.execute(index.remove)).await?;
         }
@@ -87,7 +87,7 @@ impl Schema for PostgresStore {
     }
 
     async fn check_schema(&self) -> Result<(), StoreError> {
-        judge(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
+        check_compatible(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
         Ok(())
     }
 
@@ -120,7 +120,7 @@ impl PostgresStore {
         call.run(|connection| connection.execute(sqlx::raw_sql(sql::SCHEMA_TABLE))).await?;
         call.run(|connection| connection.execute(sql::BEGIN_MIGRATION)).await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_LOCK)).await?;
-        call.extend(WORK);
+        call.extend(MIGRATION_WORK_TIMEOUT);
         let row = rows::schema_row(&row)?;
         row.require_cluster(self.cluster.as_ref())?;
         row.require_known()?;

@@ -4,10 +4,10 @@ use chrono::{DateTime, Utc};
 
 use super::{Row, column, run_row};
 use crate::store::catch_up::{add_pause, add_row, sort};
-use crate::store::jobs::gather;
+use crate::store::jobs::group_disagreements;
 use crate::store::{
-    Disagreement, FormerSchedule, JobHost, JobProgress, JobRow, JobStanding, LastSuccess, Pause, PauseTold, PausedJob,
-    Silence, Standing, StoreError, Told,
+    Disagreement, FormerSchedule, JobHost, JobProgress, JobRow, LastSuccess, NotifiedState, Pause, PauseDetails,
+    PausedJob, Silence, StoreError, StoredJobState, TriggerOutcome,
 };
 use crate::trigger::RunId;
 
@@ -41,7 +41,7 @@ fn job_host(row: &impl Row) -> Result<JobHost, StoreError> {
 
 pub fn disagreements(rows: &[impl Row]) -> Result<Vec<Disagreement>, StoreError> {
     let digests = rows.iter().map(|row| Ok((column(row, "job")?, column(row, "digest")?, column(row, "name")?)));
-    Ok(gather(digests.collect::<Result<Vec<_>, StoreError>>()?))
+    Ok(group_disagreements(digests.collect::<Result<Vec<_>, StoreError>>()?))
 }
 
 /// Combines the rows of `PROGRESS_JOBS`, `PROGRESS_ROWS` and `PROGRESS_PAUSES`.
@@ -75,7 +75,7 @@ fn job_progress(row: &impl Row) -> Result<JobProgress, StoreError> {
 }
 
 /// Decodes the rows of `JOB_STATUS`, one per target.
-pub fn job_status(rows: &[impl Row]) -> Result<Option<JobStanding>, StoreError> {
+pub fn job_status(rows: &[impl Row]) -> Result<Option<StoredJobState>, StoreError> {
     let Some(first) = rows.first() else { return Ok(None) };
     let mut caught_up_through = Vec::new();
     for row in rows {
@@ -83,7 +83,7 @@ pub fn job_status(rows: &[impl Row]) -> Result<Option<JobStanding>, StoreError> 
             caught_up_through.push((target, column(row, "caught_up_through")?));
         }
     }
-    Ok(Some(JobStanding {
+    Ok(Some(StoredJobState {
         is_paused: column(first, "paused")?,
         pause: pause(first)?,
         pruned_through: column(first, "pruned_through")?,
@@ -92,8 +92,8 @@ pub fn job_status(rows: &[impl Row]) -> Result<Option<JobStanding>, StoreError> 
     }))
 }
 
-fn pause(row: &impl Row) -> Result<Option<PauseTold>, StoreError> {
-    let pause = PauseTold {
+fn pause(row: &impl Row) -> Result<Option<PauseDetails>, StoreError> {
+    let pause = PauseDetails {
         by: column(row, "paused_by")?,
         reason: column(row, "paused_reason")?,
         from: column(row, "paused_at")?,
@@ -106,14 +106,14 @@ pub fn last_success(row: &impl Row) -> Result<LastSuccess, StoreError> {
     Ok(LastSuccess { job: column(row, "job")?, at: column(row, "succeeded_at")? })
 }
 
-pub fn notification_state(row: &impl Row) -> Result<Standing, StoreError> {
-    Ok(Standing {
+pub fn notification_state(row: &impl Row) -> Result<TriggerOutcome, StoreError> {
+    Ok(TriggerOutcome {
         run: column::<Option<RunId>>(row, "id")?.map(|_| run_row(row)).transpose()?,
         state: column(row, "own_state")?,
         ended_at: column(row, "own_ended")?,
         failures: column(row, "failures")?,
         last_success: column(row, "last_success")?,
-        told: Told { through: column(row, "through")?, recovery_due: column(row, "recovery_due")? },
+        told: NotifiedState { through: column(row, "through")?, recovery_due: column(row, "recovery_due")? },
         is_being_told: column(row, "is_being_told")?,
     })
 }

@@ -4,7 +4,7 @@ use super::{Row, between, column};
 use crate::lock::FencingToken;
 use crate::store::reports::held_by;
 use crate::store::{
-    BriefHolds, Counter, HeldBy, HoldRow, Holder, Holding, LockCount, LockRow, Released, StoreError, starts,
+    BriefHolds, CommandHolder, HeldBy, HoldRow, Holder, LockCount, LockRow, Released, StoreError, TokenCounter, manual,
 };
 
 pub fn holder(row: &impl Row) -> Result<Holder, StoreError> {
@@ -36,8 +36,8 @@ pub fn release_refusal(lock: Option<LockRow>) -> Released {
     lock.map_or(Released::NotFound, |lock| Released::Forbidden(lock.holder))
 }
 
-pub fn counter(row: &impl Row) -> Result<Counter, StoreError> {
-    Ok(Counter {
+pub fn counter(row: &impl Row) -> Result<TokenCounter, StoreError> {
+    Ok(TokenCounter {
         identity: column(row, "identity")?,
         last: column(row, "last")?,
         told: column(row, "told")?,
@@ -47,9 +47,9 @@ pub fn counter(row: &impl Row) -> Result<Counter, StoreError> {
     })
 }
 
-pub fn open_hold(row: &impl Row) -> Result<(FencingToken, Holding), StoreError> {
+pub fn open_hold(row: &impl Row) -> Result<(FencingToken, CommandHolder), StoreError> {
     let (user, command, pid) = (column(row, "made_by")?, column(row, "command")?, column(row, "pid")?);
-    Ok((column(row, "token")?, Holding { host: column(row, "name")?, user, command, pid }))
+    Ok((column(row, "token")?, CommandHolder { host: column(row, "name")?, user, command, pid }))
 }
 
 pub fn hold(row: &impl Row) -> Result<HoldRow, StoreError> {
@@ -66,9 +66,9 @@ pub fn hold(row: &impl Row) -> Result<HoldRow, StoreError> {
 }
 
 /// Decodes the command that held a lock, if any.
-pub fn holding(row: &impl Row) -> Result<Option<Holding>, StoreError> {
-    let Some(host) = starts::host(column(row, "hold_host")?)? else { return Ok(None) };
-    Ok(Some(Holding {
+pub fn holding(row: &impl Row) -> Result<Option<CommandHolder>, StoreError> {
+    let Some(host) = manual::host(column(row, "hold_host")?)? else { return Ok(None) };
+    Ok(Some(CommandHolder {
         host,
         user: column(row, "hold_user")?,
         command: column(row, "hold_command")?,

@@ -3,10 +3,10 @@
 use super::{Row, between, blocker, column, holding, host_drain, invalid};
 use crate::store::requests::{Kind, add, asked};
 use crate::store::{
-    AskedFor, Attempt, HeldBy, LostRun, MissedRow, OpenCancel, OpenStart, OverdueRun, RangeAt, RunRow, StartedBy,
-    StoreError, WaitingRun, starts,
+    Attempt, HeldBy, LostRun, MissedRow, OpenCancel, OpenStart, OverdueRun, PendingRequests, RangeAt, RunRow,
+    StartedBy, StoreError, WaitingRun, manual,
 };
-use crate::trigger::{Particulars, Trigger};
+use crate::trigger::{ManualDetails, Trigger};
 
 pub fn trigger(row: &impl Row) -> Result<Trigger, StoreError> {
     Ok(Trigger {
@@ -119,8 +119,8 @@ pub fn range_at(row: &impl Row) -> Result<RangeAt, StoreError> {
 }
 
 /// Decodes the rows of `PENDING_REQUESTS`, skipping unreadable requests.
-pub fn pending_requests(rows: &[impl Row]) -> Result<AskedFor, StoreError> {
-    let mut pending = AskedFor::default();
+pub fn pending_requests(rows: &[impl Row]) -> Result<PendingRequests, StoreError> {
+    let mut pending = PendingRequests::default();
     for row in rows {
         match column::<Kind>(row, "what")? {
             Kind::Cancel => add(&mut pending.cancels, open_cancel(row)),
@@ -151,7 +151,7 @@ pub fn open_start(row: &impl Row) -> Result<OpenStart, StoreError> {
     Ok(OpenStart {
         request: column(row, "id")?,
         job: column(row, "job")?,
-        host: starts::host(column(row, "host")?)?,
+        host: manual::host(column(row, "host")?)?,
         made_at: column(row, "made_at")?,
         at: column(row, "at")?,
         by,
@@ -166,7 +166,7 @@ pub fn started_by(row: &impl Row) -> Result<StartedBy, StoreError> {
 }
 
 /// Decodes the details of a manual trigger. The columns are null for other triggers.
-fn particulars(row: &impl Row) -> Result<Particulars, StoreError> {
+fn particulars(row: &impl Row) -> Result<ManualDetails, StoreError> {
     let parameters = column::<Option<String>>(row, "parameters")?;
-    starts::particulars(parameters.as_deref(), column(row, "rerun_of")?, column(row, "rerun_at")?)
+    manual::particulars(parameters.as_deref(), column(row, "rerun_of")?, column(row, "rerun_at")?)
 }

@@ -9,7 +9,7 @@ use super::transaction::Transaction;
 use super::{Statement, sql};
 use crate::fleet::HostName;
 use crate::store::rows::{column, millis};
-use crate::store::{Became, Claim, Holder, StoreError, WhenHeld};
+use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 
 impl Transaction<'_> {
@@ -19,7 +19,7 @@ impl Transaction<'_> {
         claim: &Claim,
         held: Option<&Holder>,
         now: DateTime<Utc>,
-    ) -> Result<Became, StoreError> {
+    ) -> Result<BlockedOutcome, StoreError> {
         let Some(holder) = held else {
             let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
             return self.wait(claim.run, "clock_stepped", None, until).await;
@@ -41,7 +41,7 @@ impl Transaction<'_> {
                 self.supersede(claim.run, &claim.trigger).await?;
                 let until = saturating_add(now, wait);
                 self.wait(claim.run, "replacing", Some(holder), until).await?;
-                Ok(Became::Replacing { until })
+                Ok(BlockedOutcome::Replacing { until })
             }
         }
     }
@@ -98,14 +98,14 @@ impl Transaction<'_> {
         reason: &'static str,
         held: Option<&Holder>,
         until: DateTime<Utc>,
-    ) -> Result<Became, StoreError> {
+    ) -> Result<BlockedOutcome, StoreError> {
         let query = sqlx::query(sql::CLAIM_WAITING)
             .bind(run.to_string())
             .bind(reason)
             .bind(held.and_then(|holder| holder.run).map(|run| run.to_string()))
             .bind(timestamp(until));
         self.all(bind_holder(query, held)).await?;
-        Ok(Became::Waiting { until })
+        Ok(BlockedOutcome::Waiting { until })
     }
 
     pub(super) async fn skip(
@@ -114,14 +114,14 @@ impl Transaction<'_> {
         reason: SkipReason,
         holder: &Holder,
         now: DateTime<Utc>,
-    ) -> Result<Became, StoreError> {
+    ) -> Result<BlockedOutcome, StoreError> {
         let query = sqlx::query(sql::CLAIM_SKIPPED)
             .bind(run.to_string())
             .bind(reason.as_str())
             .bind(holder.run.map(|run| run.to_string()))
             .bind(timestamp(now));
         self.all(bind_holder(query, Some(holder))).await?;
-        Ok(Became::Skipped(reason))
+        Ok(BlockedOutcome::Skipped(reason))
     }
 }
 

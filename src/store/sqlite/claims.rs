@@ -11,7 +11,9 @@ use super::{Statement, sql};
 use crate::job::JobName;
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, Row, between, column, millis};
-use crate::store::{Acquire, Acquired, Became, Claim, Claimant, Claimed, Grant, Holder, StoreError, Taken, WhenHeld};
+use crate::store::{
+    Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, Holder, StoreError, Taken, WhenHeld,
+};
 use crate::trigger::{Origin, RunId, RunState, SkipReason, Target, Trigger, TriggerKind};
 
 impl Transaction<'_> {
@@ -110,12 +112,13 @@ impl Transaction<'_> {
                 RunState::Waiting => {
                     let until = row.time("wait_until")?;
                     let replacing = column::<Option<&str>>(&row, "reason")? == Some("replacing");
-                    let became = if replacing { Became::Replacing { until } } else { Became::Waiting { until } };
+                    let became =
+                        if replacing { BlockedOutcome::Replacing { until } } else { BlockedOutcome::Waiting { until } };
                     return Ok(Claimed::Held { holder: None, became });
                 }
                 RunState::Skipped => {
                     let reason = column::<SkipReason>(&row, "reason")?;
-                    return Ok(Claimed::Held { holder: None, became: Became::Skipped(reason) });
+                    return Ok(Claimed::Held { holder: None, became: BlockedOutcome::Skipped(reason) });
                 }
                 RunState::Claimed | RunState::Running => {
                     let token = column(&row, "token")?;

@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::access;
-use crate::store::{BetweenWrites, StoreError};
+use crate::store::{StoreError, WriteBarrier};
 
 /// Appended to the path of the database.
 pub(super) const SUFFIX: &str = "-gate";
@@ -99,8 +99,8 @@ impl Gate {
 
     /// Waits for this process's current write and blocks new ones until the guard is dropped. Other processes can still
     /// write.
-    pub(super) async fn pause_writes(&self) -> BetweenWrites<'_> {
-        BetweenWrites::while_held(self.queue.lock().await)
+    pub(super) async fn pause_writes(&self) -> WriteBarrier<'_> {
+        WriteBarrier::while_held(self.queue.lock().await)
     }
 
     /// Names the process that holds the gate, so that an operator can find one that is suspended.

@@ -8,11 +8,11 @@ use super::encoding::{raw_token, timestamp};
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
-use crate::store::{Acquire, Acquired, Holding, Holds, Released, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Holds, Released, StoreError};
 
 #[async_trait]
 impl Holds for SqliteStore {
-    async fn hold(&self, acquire: &Acquire, holding: &Holding) -> Result<Acquired, StoreError> {
+    async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
         let outcome = match restore_blocker {
             Some(holder) => Acquired::Held(holder),
@@ -77,7 +77,7 @@ impl Holds for SqliteStore {
         transaction.commit_and_return(outcome).await
     }
 
-    async fn holdings(&self) -> Result<BTreeMap<FencingToken, Holding>, StoreError> {
+    async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", sqlx::query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
     }
 }

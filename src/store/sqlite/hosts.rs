@@ -13,13 +13,13 @@ use crate::clock::{BootInstant, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    Drained, Draining, Drains, Fleet, HostBeat, HostDrain, HostTzdata, Hosts, RulesRow, RulesStamp, StoreError,
-    StoredRules, TimeZones,
+    DrainRequest, Drained, Drains, Fleet, HostDrain, HostHeartbeat, HostTzdata, Hosts, RulesRow, RulesStamp,
+    StoreError, StoredRules, TimeZones,
 };
 
 #[async_trait]
 impl Hosts for SqliteStore {
-    async fn beat(&self, beat: &HostBeat) -> Result<Fleet, StoreError> {
+    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError> {
         self.beat_with_tzdata(beat, None).await
     }
 
@@ -39,7 +39,7 @@ impl Hosts for SqliteStore {
 
 #[async_trait]
 impl TimeZones for SqliteStore {
-    async fn beat_with_tzdata(&self, beat: &HostBeat, version: Option<&str>) -> Result<Fleet, StoreError> {
+    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError> {
         let mut transaction = self.begin("record this host's heartbeat").await?;
         let query = sqlx::query(sql::HEARTBEAT)
             .bind(beat.instance.to_string())
@@ -99,7 +99,7 @@ impl TimeZones for SqliteStore {
 
 #[async_trait]
 impl Drains for SqliteStore {
-    async fn drain(&self, draining: &Draining) -> Result<Drained, StoreError> {
+    async fn drain(&self, draining: &DrainRequest) -> Result<Drained, StoreError> {
         let mut transaction = self.begin("drain a host").await?;
         let bound = |sql: &'static str| -> Statement<'_> {
             sqlx::query(sql).bind(draining.host.as_str()).bind(draining.by.as_str()).bind(draining.reason.as_deref())

@@ -12,13 +12,18 @@ use crate::fleet::InstanceId;
 use crate::job::JobName;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    CatchUpPlan, Disagreement, JobProgress, JobRow, JobSeen, Jobs, Paused, PausedJob, Pausing, ProgressQuery, Resumed,
-    StoreError,
+    CatchUpPlan, Disagreement, JobProgress, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob,
+    ProgressQuery, Resumed, StoreError,
 };
 
 #[async_trait]
 impl Jobs for SqliteStore {
-    async fn register(&self, instance: InstanceId, jobs: &[JobSeen], known_for: Duration) -> Result<(), StoreError> {
+    async fn register(
+        &self,
+        instance: InstanceId,
+        jobs: &[JobRegistration],
+        known_for: Duration,
+    ) -> Result<(), StoreError> {
         let entries = jobs.iter().map(|seen| {
             let (job, target) = (seen.job.as_str(), seen.target.as_str());
             (job, &seen.digest, target, millis(seen.start_delay), seen.has_watermark(), &seen.schedule)
@@ -43,7 +48,7 @@ impl Jobs for SqliteStore {
         rows::disagreements(&self.fetch_all("compare jobs across hosts", sqlx::query(sql::DISAGREEMENTS)).await?)
     }
 
-    async fn pause(&self, job: &JobName, pausing: &Pausing) -> Result<Paused, StoreError> {
+    async fn pause(&self, job: &JobName, pausing: &PauseRequest) -> Result<Paused, StoreError> {
         let mut transaction = self.begin("pause a job").await?;
         let row = transaction.one(sqlx::query(sql::PAUSE_STATE).bind(job.as_str())).await?;
         let now = row.time("now")?;

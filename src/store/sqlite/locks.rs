@@ -13,8 +13,8 @@ use crate::clock::BootInstant;
 use crate::lock::{FencingToken, Owner, PublicOwner, Resource, Ttl};
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
-    Acquire, Acquired, BetweenWrites, Evicted, Forced, ForcedRelease, Forcing, Freed, Grant, LockAtEnd, LockRow, Locks,
-    Loss, PreviousOwner, Released, Renewal, Renewed, StoreError,
+    Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, Grant, LockAtEnd, LockRow, Locks,
+    Loss, PreviousOwner, Released, Renewal, Renewed, StoreError, WriteBarrier,
 };
 use crate::trigger::RunId;
 
@@ -74,7 +74,7 @@ impl Locks for SqliteStore {
         self.fetch_map("list locks", sqlx::query(sql::LOCKS), rows::lock_row).await
     }
 
-    async fn between_writes(&self) -> BetweenWrites<'_> {
+    async fn between_writes(&self) -> WriteBarrier<'_> {
         self.gate.pause_writes().await
     }
 }
@@ -198,13 +198,13 @@ impl Transaction<'_> {
             return Ok(Forced::Free);
         };
         let now = held.time("now")?;
-        let free_at = if release.when == Freed::Now { now } else { held.time("expires_at")? };
+        let free_at = if release.when == ForcedReleaseMode::Now { now } else { held.time("expires_at")? };
         let owner = PublicOwner::of(column(&held, "owner")?);
         let is_forced: bool = column(&held, "is_forced")?;
         if !is_forced {
             self.install_tombstone(release, &held).await?;
         }
-        if release.when == Freed::Now {
+        if release.when == ForcedReleaseMode::Now {
             self.all(sqlx::query(sql::FORCE_FREE).bind(resource)).await?;
         }
         if is_forced {

@@ -42,7 +42,7 @@ use sqlx::sqlite::{
 };
 use sqlx::{ConnectOptions, Executor, Sqlite};
 
-use super::connections::{Call, Connections};
+use super::pool::{Call, Connections};
 use super::{OpenOptions, StoreError};
 use crate::fleet::ClusterName;
 
@@ -68,7 +68,7 @@ impl SqliteStore {
     }
 
     /// Creates a second store that shares this one's write queue.
-    pub(super) fn beside(&self, path: &Path, options: &OpenOptions) -> Self {
+    pub(super) fn sharing_write_queue(&self, path: &Path, options: &OpenOptions) -> Self {
         Self::with_gate(path, options, self.gate.clone())
     }
 

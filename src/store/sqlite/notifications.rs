@@ -8,14 +8,17 @@ use chrono::{DateTime, Utc};
 use super::encoding::{failures, json, timestamp};
 use super::{SqliteStore, sql};
 use crate::store::rows::{self, millis};
-use crate::store::{EndOf, Notices, Silence, Silences, Standing, StoreError, Telling, Told, Watched};
+use crate::store::{
+    Notices, NotificationLease, NotifiedState, OutcomeSubject, Silence, Silences, StoreError, TriggerOutcome,
+    WatchedJob,
+};
 
 #[async_trait]
 impl Notices for SqliteStore {
-    async fn standing(&self, end: &EndOf) -> Result<Option<Standing>, StoreError> {
+    async fn standing(&self, end: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
         let (at, origin, from) = match end {
-            EndOf::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
-            EndOf::Range { from, to, .. } => (*to, None, Some(*from)),
+            OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
+            OutcomeSubject::Range { from, to, .. } => (*to, None, Some(*from)),
         };
         let query = sqlx::query(sql::NOTIFICATION_STATE)
             .bind(end.job().as_str())
@@ -28,7 +31,12 @@ impl Notices for SqliteStore {
         rows.first().map(rows::notification_state).transpose()
     }
 
-    async fn start_telling(&self, telling: &Telling, told: Told, lasts: Duration) -> Result<bool, StoreError> {
+    async fn start_telling(
+        &self,
+        telling: &NotificationLease,
+        told: NotifiedState,
+        lasts: Duration,
+    ) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::CLAIM_NOTIFICATION)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())
@@ -38,7 +46,7 @@ impl Notices for SqliteStore {
         self.write("claim a notification", query).await
     }
 
-    async fn stop_telling(&self, telling: &Telling, told: Option<Told>) -> Result<bool, StoreError> {
+    async fn stop_telling(&self, telling: &NotificationLease, told: Option<NotifiedState>) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::RELEASE_NOTIFICATION)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())
@@ -51,7 +59,7 @@ impl Notices for SqliteStore {
 
 #[async_trait]
 impl Silences for SqliteStore {
-    async fn watch(&self, watched: &[Watched]) -> Result<(), StoreError> {
+    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError> {
         let entries = watched.iter().map(|it| (it.job.as_str(), it.target.as_str(), it.alert_after.map(millis)));
         let listed = json(&entries.collect::<Vec<_>>());
         let mut transaction = self.begin("register overdue-job alerts").await?;
@@ -65,7 +73,12 @@ impl Silences for SqliteStore {
         self.fetch_map("check for overdue jobs", sqlx::query(sql::ALERT_STATES), rows::alert_state).await
     }
 
-    async fn start_alert(&self, telling: &Telling, seen: &Silence, lasts: Duration) -> Result<bool, StoreError> {
+    async fn start_alert(
+        &self,
+        telling: &NotificationLease,
+        seen: &Silence,
+        lasts: Duration,
+    ) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::CLAIM_ALERT)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())
@@ -76,7 +89,11 @@ impl Silences for SqliteStore {
         self.write("claim an overdue-job alert", query).await
     }
 
-    async fn stop_alert(&self, telling: &Telling, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
+    async fn stop_alert(
+        &self,
+        telling: &NotificationLease,
+        told_for: Option<DateTime<Utc>>,
+    ) -> Result<bool, StoreError> {
         let query = sqlx::query(sql::RELEASE_ALERT)
             .bind(telling.job.as_str())
             .bind(telling.target.as_str())

@@ -11,11 +11,11 @@ use super::{SqliteStore, Statement, sql};
 use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
 use crate::lock::Resource;
-use crate::store::reports::earlier;
+use crate::store::reports::scan_start;
 use crate::store::rows::{self, column};
-use crate::store::timeline::Reach;
+use crate::store::timeline::TimelineParams;
 use crate::store::{
-    Attempt, HoldRow, JobStanding, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, Timeline,
+    Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState, Timeline,
     TimelineQuery, Timelines,
 };
 
@@ -23,7 +23,7 @@ use crate::store::{
 impl Reports for SqliteStore {
     async fn lock_uses(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<LockUse>, StoreError> {
         let query = sqlx::query(sql::LOCK_USES)
-            .bind(timestamp(earlier(since)))
+            .bind(timestamp(scan_start(since)))
             .bind(timestamp(since))
             .bind(resource.map(Resource::as_str));
         lock_uses(&self.fetch_all("read the lock history of runs", query).await?)
@@ -31,7 +31,7 @@ impl Reports for SqliteStore {
 
     async fn lock_holds(&self, since: DateTime<Utc>, resource: Option<&Resource>) -> Result<Vec<HoldRow>, StoreError> {
         let query = sqlx::query(sql::LOCK_HOLDS)
-            .bind(timestamp(earlier(since)))
+            .bind(timestamp(scan_start(since)))
             .bind(timestamp(since))
             .bind(resource.map(Resource::as_str));
         self.fetch_map("read the lock history of commands and API clients", query, rows::hold).await
@@ -53,7 +53,7 @@ impl Reports for SqliteStore {
         self.fetch_map("read why a trigger has no run", query, rows::range_at).await
     }
 
-    async fn job_standing(&self, job: &JobName) -> Result<Option<JobStanding>, StoreError> {
+    async fn job_standing(&self, job: &JobName) -> Result<Option<StoredJobState>, StoreError> {
         rows::job_status(&self.fetch_all("read a job's status", sqlx::query(sql::JOB_STATUS).bind(job.as_str())).await?)
     }
 
@@ -97,20 +97,20 @@ impl Timelines for SqliteStore {
         let lookup = sqlx::query(sql::TIMELINE_REACH)
             .bind(timestamp(query.earliest()))
             .bind(timestamp(query.within.end))
-            .bind(TimelineQuery::MOST_READ);
+            .bind(TimelineQuery::MAX_SCANNED);
         let rows = self.fetch_all(OPERATION, lookup).await?;
         let too_many = rows.first().map(|row| column::<Option<_>>(row, "reach")).transpose()?;
-        let reach = query.reach(too_many.flatten());
+        let params = query.params(too_many.flatten());
         let lock_name = query.lock.as_ref().map(|lock| lock.as_str().to_owned());
-        let counts = windowed(sql::TIMELINE_LOCKS, reach).bind(lock_name).bind(i64::from(query.most));
+        let counts = windowed(sql::TIMELINE_LOCKS, params).bind(lock_name).bind(i64::from(query.most));
         let rows = self.fetch_all(OPERATION, counts).await?;
         let known = rows.first().map(|row| column(row, "known")).transpose()?.unwrap_or_default();
         let locks = rows.iter().map(rows::lock_count).collect::<Result<Vec<_>, _>>()?;
         let names = json(&locks.iter().map(|count| &count.lock).collect::<Vec<_>>());
-        let with_locks = |sql| windowed(sql, reach).bind(names.clone()).bind(reach.brief_ms);
-        let brief = with_locks(sql::TIMELINE_BRIEF).bind(reach.part_ms);
-        let uses = with_locks(sql::TIMELINE_USES).bind(TimelineQuery::MOST_TOLD);
-        let holds = with_locks(sql::TIMELINE_HOLDS).bind(TimelineQuery::MOST_TOLD);
+        let with_locks = |sql| windowed(sql, params).bind(names.clone()).bind(params.brief_ms);
+        let brief = with_locks(sql::TIMELINE_BRIEF).bind(params.part_ms);
+        let uses = with_locks(sql::TIMELINE_USES).bind(TimelineQuery::MAX_RETURNED);
+        let holds = with_locks(sql::TIMELINE_HOLDS).bind(TimelineQuery::MAX_RETURNED);
         let timeline = Timeline {
             known,
             brief: self.fetch_map(OPERATION, brief, rows::brief_holds).await?,
@@ -119,11 +119,11 @@ impl Timelines for SqliteStore {
             locks,
             cut_off: None,
         };
-        Ok(timeline.cut_off(query, reach))
+        Ok(timeline.cut_off(query, params))
     }
 }
 
 /// Builds a statement and binds the three parameters that the timeline queries share.
-fn windowed(sql: &'static str, reach: Reach) -> Statement<'static> {
-    sqlx::query(sql).bind(timestamp(reach.earliest)).bind(timestamp(reach.from)).bind(timestamp(reach.until))
+fn windowed(sql: &'static str, params: TimelineParams) -> Statement<'static> {
+    sqlx::query(sql).bind(timestamp(params.earliest)).bind(timestamp(params.from)).bind(timestamp(params.until))
 }

@@ -8,28 +8,28 @@ use super::encoding::timestamp;
 use super::{SqliteStore, sql};
 use crate::fleet::InstanceId;
 use crate::job::JobName;
+use crate::store::manual::parameters_json;
 use crate::store::rows::{self, Row, column, millis};
-use crate::store::starts::parameters_json;
 use crate::store::{
-    AskedFor, Cancel, CancelAsked, CancelledStart, Listener, MissedStart, OpenCancel, OpenStart, Requests, StartWish,
-    StartedBy, Starts, StoreError,
+    Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, OpenCancel, OpenStart,
+    PendingRequests, Requests, StartedBy, Starts, StoreError,
 };
 use crate::trigger::{Origin, RequestOutcome, RunId, RunState};
 
 #[async_trait]
 impl Requests for SqliteStore {
-    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelAsked, StoreError> {
+    async fn request_cancel(&self, run: RunId, cancel: &Cancel) -> Result<CancelOutcome, StoreError> {
         let mut transaction = self.begin("request cancellation of a run").await?;
         let Some(row) = transaction.optional(sqlx::query(sql::RUN_TO_CANCEL).bind(run.to_string())).await? else {
-            return transaction.commit_and_return(CancelAsked::Unknown).await;
+            return transaction.commit_and_return(CancelOutcome::Unknown).await;
         };
         let now = timestamp(row.time("now")?);
         let state = column::<RunState>(&row, "state")?;
         let outcome = match state {
             RunState::Waiting => {
-                let query = sqlx::query(sql::CANCEL_WAITING).bind(run.to_string()).bind(cancel.in_words()).bind(now);
+                let query = sqlx::query(sql::CANCEL_WAITING).bind(run.to_string()).bind(cancel.describe()).bind(now);
                 transaction.all(query).await?;
-                CancelAsked::Cancelled
+                CancelOutcome::Cancelled
             }
             RunState::Claimed | RunState::Running => {
                 let query = sqlx::query(sql::REQUEST_CANCEL)
@@ -40,14 +40,14 @@ impl Requests for SqliteStore {
                     .bind(now)
                     .bind(&cancel.reason);
                 transaction.all(query).await?;
-                CancelAsked::Asked
+                CancelOutcome::Asked
             }
-            over => CancelAsked::Over(over),
+            over => CancelOutcome::Over(over),
         };
         transaction.commit_and_return(outcome).await
     }
 
-    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<AskedFor, StoreError> {
+    async fn asked_for(&self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
         let query = sqlx::query(sql::PENDING_REQUESTS).bind(instance.to_string());
         let mut pending = rows::pending_requests(&self.fetch_all("check for requests", query).await?)?;
         if for_stuck {
@@ -83,7 +83,7 @@ impl Requests for SqliteStore {
 
 #[async_trait]
 impl Starts for SqliteStore {
-    async fn request_start(&self, start: &StartWish) -> Result<DateTime<Utc>, StoreError> {
+    async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let mut transaction = self.begin("request a run").await?;
         let query = sqlx::query(sql::REQUEST_START)
             .bind(start.request.to_string())
@@ -130,7 +130,7 @@ impl Starts for SqliteStore {
                 .bind(cancelled.request.to_string())
                 .bind(cancelled.run.to_string())
                 .bind(cancelled.target.as_str())
-                .bind(cancelled.cancel.in_words())
+                .bind(cancelled.cancel.describe())
                 .bind(cancelled.resource.as_str());
             is_cancelled = transaction.optional(query).await?.is_some();
         }

@@ -9,12 +9,12 @@ use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, PublicOwner};
 use crate::store::rows::{self, Row, between, column};
-use crate::store::{Acquire, Counter, Holder, Restore, Restored, Restores, StoreError, Unknown};
+use crate::store::{Acquire, Holder, Restore, RestoreGap, Restored, Restores, StoreError, TokenCounter};
 use crate::trigger::Target;
 
 #[async_trait]
 impl Restores for SqliteStore {
-    async fn counter(&self) -> Result<Counter, StoreError> {
+    async fn counter(&self) -> Result<TokenCounter, StoreError> {
         let rows = self.fetch_all("read the fencing token counter", sqlx::query(sql::COUNTER)).await?;
         rows::counter(rows::first(&rows)?)
     }
@@ -49,7 +49,7 @@ impl SqliteStore {
 }
 
 impl Transaction<'_> {
-    pub(super) async fn counter(&mut self) -> Result<Counter, StoreError> {
+    pub(super) async fn counter(&mut self) -> Result<TokenCounter, StoreError> {
         rows::counter(&self.one(sqlx::query(sql::COUNTER)).await?)
     }
 
@@ -65,7 +65,7 @@ impl Transaction<'_> {
         let mut restored = Restored {
             at,
             newest_run: column(&lookup, "newest_run")?,
-            tokens: (counter.last.get(), restore.jump(&counter)),
+            tokens: (counter.last.get(), restore.next_token(&counter)),
             held_until: restore.held_until(at, column(&lookup, "longest_ttl_ms")?),
             ..Restored::default()
         };
@@ -102,7 +102,8 @@ impl Transaction<'_> {
                 .bind(at.clone());
             let with_row =
                 self.all(rows).await?.iter().map(|row| row.time("scheduled_at")).collect::<Result<_, _>>()?;
-            let unknown = Unknown { job, target: Target::from_column(target), after, through: restored.at, with_row };
+            let unknown =
+                RestoreGap { job, target: Target::from_column(target), after, through: restored.at, with_row };
             let Some(range) = (restore.judge)(&unknown) else { continue };
             let query = sqlx::query(sql::RESTORE_RANGE)
                 .bind(unknown.job.clone())

@@ -13,11 +13,11 @@ use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
-use crate::store::history::By;
+use crate::store::history::HistoryIndex;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
-    Claim, Claimant, Claimed, Ending, Finished, Follower, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
-    Retried, RunFilter, RunKey, RunRow, Runs, StoreError, Taken, WaitingRun,
+    Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
+    Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
 };
 use crate::trigger::{RunId, RunState, Trigger};
 
@@ -51,7 +51,12 @@ impl Runs for SqliteStore {
         self.write("mark a run as started", query).await
     }
 
-    async fn finish(&self, key: &RunKey, ending: &Ending, followers: &[Follower]) -> Result<Finished, StoreError> {
+    async fn finish(
+        &self,
+        key: &RunKey,
+        ending: &RunResult,
+        followers: &[DownstreamJob],
+    ) -> Result<Finished, StoreError> {
         let mut transaction = self.begin("record a run's result").await?;
         let written = transaction.record_result(key, ending).await?;
         let mut followed = Vec::new();
@@ -84,7 +89,13 @@ impl Runs for SqliteStore {
         Ok(Finished { recorded, lock, followed })
     }
 
-    async fn retry(&self, key: &RunKey, ending: &Ending, next: RunId, pause: Duration) -> Result<Retried, StoreError> {
+    async fn retry(
+        &self,
+        key: &RunKey,
+        ending: &RunResult,
+        next: RunId,
+        pause: Duration,
+    ) -> Result<Retried, StoreError> {
         let mut transaction = self.begin("schedule a retry").await?;
         let outcome = transaction.retry(key, ending, next, pause).await?;
         transaction.commit_and_return(outcome).await
@@ -153,13 +164,13 @@ impl Runs for SqliteStore {
     }
 
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-        let query = sqlx::query(match filter.by() {
-            By::Newest => sql::HISTORY,
-            By::Since => sql::HISTORY_SINCE,
-            By::OfJob => sql::HISTORY_OF_JOB,
-            By::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
-            By::Open => sql::HISTORY_OPEN,
-            By::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
+        let query = sqlx::query(match filter.index() {
+            HistoryIndex::Newest => sql::HISTORY,
+            HistoryIndex::Since => sql::HISTORY_SINCE,
+            HistoryIndex::OfJob => sql::HISTORY_OF_JOB,
+            HistoryIndex::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
+            HistoryIndex::Open => sql::HISTORY_OPEN,
+            HistoryIndex::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
         })
         .bind(filter.job.as_ref().map(JobName::as_str))
         .bind(filter.state.map(RunState::as_str))
@@ -191,7 +202,7 @@ enum WriteOutcome {
 
 impl Transaction<'_> {
     /// Records a run's result if the run is active or lost.
-    async fn record_result(&mut self, key: &RunKey, ending: &Ending) -> Result<WriteOutcome, StoreError> {
+    async fn record_result(&mut self, key: &RunKey, ending: &RunResult) -> Result<WriteOutcome, StoreError> {
         let row = self.one(key_query(sql::FINISH_STATE, key)).await?;
         if row.is_null("state")? {
             return Ok(WriteOutcome::NotOurs);
@@ -221,7 +232,7 @@ impl Transaction<'_> {
     }
 
     /// Writes the result to the run's row and updates the job's last run and last success.
-    async fn write_result(&mut self, run: RunId, ending: &Ending, row: &SqliteRow) -> Result<(), StoreError> {
+    async fn write_result(&mut self, run: RunId, ending: &RunResult, row: &SqliteRow) -> Result<(), StoreError> {
         let query = sqlx::query(sql::FINISH)
             .bind(run.to_string())
             .bind(ending.state.as_str())
@@ -253,7 +264,7 @@ impl Transaction<'_> {
     async fn retry(
         &mut self,
         key: &RunKey,
-        ending: &Ending,
+        ending: &RunResult,
         next: RunId,
         pause: Duration,
     ) -> Result<Retried, StoreError> {
@@ -286,7 +297,7 @@ impl Transaction<'_> {
     }
 
     /// Queues a downstream job if it is due.
-    async fn queue_downstream(&mut self, upstream: RunId, follower: &Follower) -> Result<(), StoreError> {
+    async fn queue_downstream(&mut self, upstream: RunId, follower: &DownstreamJob) -> Result<(), StoreError> {
         let upstreams: Vec<_> = follower.upstreams.iter().map(JobName::as_str).collect();
         let query = sqlx::query(sql::QUEUE_DOWNSTREAM)
             .bind(upstream.to_string())

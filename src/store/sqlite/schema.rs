@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::{SqliteStore, execute, run_last, sql};
 use crate::store::rows::{self, column};
-use crate::store::schema::{Migration, SchemaRow, WORK, judge};
+use crate::store::schema::{MIGRATION_WORK_TIMEOUT, Migration, SchemaRow, check_compatible};
 use crate::store::{Migrated, Schema, SchemaError, StoreError};
 
 pub(super) const MIGRATIONS: &[Migration] = &[
@@ -48,7 +48,7 @@ impl Schema for SqliteStore {
 
     async fn check_schema(&self) -> Result<(), StoreError> {
         self.create_file();
-        judge(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
+        check_compatible(self.schema_version().await?.as_ref(), self.cluster.as_ref())?;
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl SqliteStore {
         let row = rows::schema_row(&row)?;
         row.require_cluster(self.cluster.as_ref())?;
         row.require_known()?;
-        call.extend(WORK);
+        call.extend(MIGRATION_WORK_TIMEOUT);
         let (found, mut to) = (row.version, row.version);
         for migration in MIGRATIONS.iter().filter(|migration| migration.version > found) {
             call.run(|connection| connection.execute(sqlx::raw_sql(migration.sql))).await?;

@@ -7,7 +7,7 @@ use super::gate::WritePermit;
 use super::{SqliteStore, Statement, execute, sql};
 use crate::clock::BootInstant;
 use crate::store::StoreError;
-use crate::store::connections::Call;
+use crate::store::pool::Call;
 use crate::store::rows::Row;
 
 /// A transaction that holds the write lock from its start. Dropping it before [`Transaction::commit`] closes the

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::cli::output::millis;
-use crate::cli::when;
-use crate::contention::{Became, HeldOffTrigger, LockReport, Loss, Window};
+use crate::cli::timestamp;
+use crate::contention::{BlockedTrigger, LockReport, Loss, WaitOutcome, Window};
 
 fn round_share(fraction: f64) -> f64 {
     (fraction * 10_000.0).round() / 10_000.0
@@ -14,8 +14,8 @@ pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
     let hosts = report.hosts.iter();
     json!({
         "lock": report.lock,
-        "since": when::json(window.from),
-        "until": when::json(window.to),
+        "since": timestamp::json(window.from),
+        "until": timestamp::json(window.to),
         "grants": report.grants,
         "hosts": hosts.map(|host| json!({ "host": host.host, "grants": host.grants, "held_ms": millis(host.held) })).collect::<Vec<_>>(),
         "ended": report.held.count,
@@ -26,7 +26,7 @@ pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
         "held_share": round_share(report.share),
         "held_share_parts": report.parts.iter().map(|part| round_share(*part)).collect::<Vec<_>>(),
         "holder": report.holder.as_ref().map(|holder| json!({
-            "host": holder.host, "job": holder.job, "run": holder.run, "since": when::json(holder.since),
+            "host": holder.host, "job": holder.job, "run": holder.run, "since": timestamp::json(holder.since),
             "user": holder.command.as_ref().map(|command| &command.user),
             "command": holder.command.as_ref().map(|command| &command.program),
             "pid": holder.command.as_ref().and_then(|command| command.pid),
@@ -44,17 +44,17 @@ pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
     })
 }
 
-fn trigger_json(trigger: &HeldOffTrigger) -> Value {
+fn trigger_json(trigger: &BlockedTrigger) -> Value {
     let reason = match &trigger.became {
-        Became::Over { reason, .. } => Some(reason),
-        Became::Ran | Became::Waiting => None,
+        WaitOutcome::Over { reason, .. } => Some(reason),
+        WaitOutcome::Ran | WaitOutcome::Waiting => None,
     };
     let command = trigger.by.command.as_ref();
     json!({
         "run": trigger.run,
         "job": trigger.job,
-        "scheduled_at": trigger.scheduled_at.map(when::json),
-        "at": when::json(trigger.at),
+        "scheduled_at": trigger.scheduled_at.map(timestamp::json),
+        "at": timestamp::json(trigger.at),
         "became": trigger.became.as_str(),
         "reason": reason,
         "waited_ms": millis(trigger.waited),
@@ -76,7 +76,7 @@ fn lost_run_json(loss: &Loss) -> Value {
         "job": loss.job,
         "host": loss.host,
         "token": loss.token,
-        "at": when::json(loss.at),
+        "at": timestamp::json(loss.at),
         "reason": loss.reason,
     })
 }

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use chrono::{DateTime, Utc};
 
 use crate::cli::{Failure, print_notice};
-use crate::contention::{Line, Tally, facts_of_line};
-use crate::shim::Reader;
+use crate::contention::{LogLine, Tally, parse_log_line};
+use crate::shim::CommandReader;
 
 /// The events that concern locks.
 const EVENTS: [&str; 14] = [
@@ -77,7 +77,7 @@ fn run_journalctl(since: DateTime<Utc>, matches: &[String]) -> Result<LogEvents,
     let unavailable = |cause: String| {
         Failure::unavailable(format!("cannot read the journal: {cause}; use `--from-log` to read log files instead"))
     };
-    let mut reader = Reader::start("journalctl", &arguments)
+    let mut reader = CommandReader::start("journalctl", &arguments)
         .map_err(|error| unavailable(format!("cannot run `journalctl`: {error}")))?;
     let mut log = LogEvents::default();
     log.read_lines("the journal", reader.output())?;
@@ -132,10 +132,10 @@ impl LogEvents {
 
     /// Returns `false` if the line is malformed.
     fn add_line(&mut self, text: &str) -> bool {
-        match facts_of_line(text) {
-            Line::Broken => return false,
-            Line::Foreign => {}
-            Line::Event { at, facts } => {
+        match parse_log_line(text) {
+            LogLine::Broken => return false,
+            LogLine::Foreign => {}
+            LogLine::Event { at, facts } => {
                 self.count += 1;
                 let (first, last) = self.span.unwrap_or((at, at));
                 self.span = Some((first.min(at), last.max(at)));

@@ -14,9 +14,9 @@ use clap::Args;
 use crate::cli::args::resolve_time;
 use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
-use crate::cli::{Database, Failure, print, print_json, when};
+use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::contention::{LockReport, Tally, Window};
-use crate::job::instant::{Side, Typed, typed};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::lock::Resource;
 use crate::operator::did_you_mean;
 use crate::{config, store};
@@ -42,8 +42,8 @@ pub(super) struct Contention {
     #[arg(long, value_name = "RESOURCE")]
     lock: Option<String>,
     /// Show activity since a time, a date or a duration ago, such as 2h [default: 24h, or all with `--from-log`]
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    since: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    since: Option<TimeInput>,
     /// Read JSON log files from one or more hosts instead of the database. Use `-` for standard input
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "from_journal")]
     from_log: Vec<PathBuf>,
@@ -68,11 +68,11 @@ impl Activity {
     /// The first line of the report: its period and source.
     fn heading(&self) -> String {
         let (Window { from, to, .. }, source) = (self.window, self.source);
-        let since = when::people(from);
+        let since = timestamp::utc(from);
         if self.db.is_some() {
-            return format!("Lock activity in {source} since {since} ({}).\n", when::relative(from, to));
+            return format!("Lock activity in {source} since {since} ({}).\n", timestamp::relative(from, to));
         }
-        let until = when::people(to);
+        let until = timestamp::utc(to);
         format!(
             "Lock activity in {source} from {since} to {until}.\n\
              Times marked \"ago\" count back from the end of this period.\n"
@@ -129,7 +129,7 @@ impl Contention {
     }
 
     fn since(&self, zone: Tz) -> Result<Option<DateTime<Utc>>, Failure> {
-        resolve_time("--since", self.since.as_ref(), zone, Utc::now(), Side::Past)
+        resolve_time("--since", self.since.as_ref(), zone, Utc::now(), TimeDirection::Past)
     }
 }
 

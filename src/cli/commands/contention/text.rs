@@ -5,19 +5,22 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use crate::cli::output::time_with_age;
-use crate::cli::table::{Column, Fit, table};
+use crate::cli::table::{Column, Overflow, table};
 use crate::cli::wrap::{LabeledLine, wrap_line};
 use crate::clock::{counted, human};
-use crate::contention::{Blocker, HeldOffTrigger, LockReport, Spread, Window, bar, fates, spark_line, times, who};
+use crate::contention::{
+    BlockedTrigger, Blocker, DurationStats, LockReport, Window, bar, format_holder, spark_line, summarize_outcomes,
+    times,
+};
 
 /// The table of locks without contention.
 const UNCONTENDED: [Column<'static>; 6] = [
-    ("LOCK", Fit::Wraps),
-    ("ACQUIRED", Fit::Whole),
-    ("MEDIAN", Fit::Whole),
-    ("P99", Fit::Whole),
-    ("MAX", Fit::Whole),
-    ("USAGE", Fit::Whole),
+    ("LOCK", Overflow::Wrap),
+    ("ACQUIRED", Overflow::Keep),
+    ("MEDIAN", Overflow::Keep),
+    ("P99", Overflow::Keep),
+    ("MAX", Overflow::Keep),
+    ("USAGE", Overflow::Keep),
 ];
 
 /// The most trigger groups, lost runs and hosts listed per lock. `--json` lists all.
@@ -72,7 +75,7 @@ fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> St
     if let Some(holder) = &report.holder {
         let pid = holder.command.as_ref().and_then(|command| command.pid);
         let pid = pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
-        let who = who(holder.what().as_deref(), holder.host.as_deref());
+        let who = format_holder(holder.purpose().as_deref(), holder.host.as_deref());
         lines.push((Some("  held by"), format!("{who}{pid} since {}", time_with_age(holder.since, now))));
     }
     lines.extend(distribution_line("  hold time", report.held, ""));
@@ -96,15 +99,15 @@ fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> St
         lines.push((Some("  expired"), format!("{leases}, {takeovers}")));
     }
     lines.extend(report.lost.iter().rev().take(MAX_LISTED).map(|loss| {
-        let who = who(Some(&loss.job), loss.host.as_deref());
+        let who = format_holder(Some(&loss.job), loss.host.as_deref());
         (Some("  lost run"), format!("{who} at {}: {}, run {}", time_with_age(loss.at, now), loss.reason, loss.run))
     }));
     lines.extend(omitted_line(report.lost.len(), "lost run"));
     lines.iter().map(|line| wrap_line(line, width)).collect()
 }
 
-fn distribution_line(name: &'static str, spread: Spread, suffix: &str) -> Option<LabeledLine> {
-    let Spread { count, median, p99, longest, .. } = spread;
+fn distribution_line(name: &'static str, spread: DurationStats, suffix: &str) -> Option<LabeledLine> {
+    let DurationStats { count, median, p99, longest, .. } = spread;
     let [median, p99, longest] = [median, p99, longest].map(human);
     (count > 0).then(|| (Some(name), format!("median {median}, p99 {p99}, max {longest}{suffix}")))
 }
@@ -115,23 +118,27 @@ fn omitted_line(count: usize, noun: &str) -> Option<LabeledLine> {
 }
 
 /// Groups blocked triggers by job and holder, and describes each group with its latest trigger.
-fn blocked_lines(all: &[HeldOffTrigger], now: DateTime<Utc>) -> Vec<LabeledLine> {
-    let mut groups: BTreeMap<(&str, String), Vec<&HeldOffTrigger>> = BTreeMap::new();
+fn blocked_lines(all: &[BlockedTrigger], now: DateTime<Utc>) -> Vec<LabeledLine> {
+    let mut groups: BTreeMap<(&str, String), Vec<&BlockedTrigger>> = BTreeMap::new();
     for trigger in all {
-        groups.entry((&trigger.job, trigger.by.in_words())).or_default().push(trigger);
+        groups.entry((&trigger.job, trigger.by.describe())).or_default().push(trigger);
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, triggers)| std::cmp::Reverse(triggers.len()));
     let count = groups.len();
     let lines = groups.into_iter().take(MAX_LISTED).flat_map(|((job, by), triggers)| {
-        let head = format!("{job} was blocked {} by {by}: {}", times(triggers.len()), fates(triggers.iter().copied()));
+        let head = format!(
+            "{job} was blocked {} by {by}: {}",
+            times(triggers.len()),
+            summarize_outcomes(triggers.iter().copied())
+        );
         let latest = triggers.last().map(|last| (Some(""), describe_latest(last, now)));
         [(Some("  blocked"), head)].into_iter().chain(latest)
     });
     lines.chain(omitted_line(count, "job/holder pair")).collect()
 }
 
-fn describe_latest(last: &HeldOffTrigger, now: DateTime<Utc>) -> String {
+fn describe_latest(last: &BlockedTrigger, now: DateTime<Utc>) -> String {
     let Blocker { run, held, left, command, .. } = &last.by;
     let pid = command.as_ref().and_then(|command| command.pid).map(|pid| format!(" by pid {pid}"));
     let run = run.as_deref().map(|run| format!(" by run {run}")).or(pid).unwrap_or_default();

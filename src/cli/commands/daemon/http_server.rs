@@ -6,15 +6,15 @@ use tokio::task::JoinSet;
 use crate::cli::Failure;
 use crate::cli::database::CALL_TIMEOUT;
 use crate::config::Settings;
-use crate::daemon::{Daemon, Left, State};
-use crate::shim::Legacy;
+use crate::daemon::{Daemon, DaemonExit, HandoverState};
+use crate::shim::InheritedState;
 use crate::store::SharedStore;
 use crate::{events, http};
 
 /// A running HTTP server.
 pub(super) struct HttpTask {
-    stop: oneshot::Sender<http::End>,
-    task: JoinSet<Option<http::LeftOpen>>,
+    stop: oneshot::Sender<http::ServerStopReason>,
+    task: JoinSet<Option<http::HandoverSocket>>,
 }
 
 impl HttpTask {
@@ -27,26 +27,30 @@ impl HttpTask {
             vitals: daemon.vitals(),
             call_timeout: CALL_TIMEOUT,
             readiness: http::Readiness::default(),
-            pages: http::Pages::new(daemon),
-            tables: http::Tables::default(),
+            pages: http::PageData::new(daemon),
+            tables: http::MetricsCache::default(),
         };
         let (stop, stopped) = oneshot::channel();
         let mut task = JoinSet::new();
-        task.spawn(server.serve(app, async { stopped.await.unwrap_or(http::End::Stop) }));
+        task.spawn(server.serve(app, async { stopped.await.unwrap_or(http::ServerStopReason::Stop) }));
         Self { stop, task }
     }
 
     /// Stops the server gracefully and, on an upgrade, hands its socket over. Aborts it if the daemon failed (`None`).
     ///
     /// Call this after the daemon has stopped: clients that hold locks over HTTP do not know about the shutdown.
-    pub(super) async fn shut_down(mut self, exit: Option<&mut Left>) {
+    pub(super) async fn shut_down(mut self, exit: Option<&mut DaemonExit>) {
         if let Some(exit) = exit {
-            let end = if matches!(exit, Left::Stopped) { http::End::Stop } else { http::End::Depart };
+            let end = if matches!(exit, DaemonExit::Stopped) {
+                http::ServerStopReason::Stop
+            } else {
+                http::ServerStopReason::Depart
+            };
             // This fails after a panic of the server, which the panic hook has logged.
             self.stop.send(end).ok();
             let listener = self.task.join_next().await.and_then(Result::ok).flatten();
-            if let (Left::Departs(departure), Some(listener)) = (exit, listener) {
-                departure.leave_door(listener.listen, listener.socket);
+            if let (DaemonExit::Departs(departure), Some(listener)) = (exit, listener) {
+                departure.pass_listener(listener.listen, listener.socket);
             }
         }
         self.task.shutdown().await;
@@ -55,11 +59,16 @@ impl HttpTask {
 
 /// Binds the configured address, reusing an inherited socket. After an upgrade a failure is only logged, because
 /// exiting would stop the inherited runs.
-pub(super) fn bind(settings: &Settings, handover: Option<&mut Legacy<State>>) -> Result<Option<http::Server>, Failure> {
+pub(super) fn bind(
+    settings: &Settings,
+    handover: Option<&mut InheritedState<HandoverState>>,
+) -> Result<Option<http::Server>, Failure> {
     let is_upgrade = handover.is_some();
-    let inherited = handover.and_then(Legacy::take_door).map(|(listen, socket)| http::LeftOpen { listen, socket });
+    let inherited = handover
+        .and_then(InheritedState::take_listener)
+        .map(|(listen, socket)| http::HandoverSocket { listen, socket });
     let Some(settings) = &settings.http else {
-        inherited.into_iter().for_each(http::LeftOpen::close);
+        inherited.into_iter().for_each(http::HandoverSocket::close);
         return Ok(None);
     };
     match http::Server::bind(settings, inherited) {

@@ -22,8 +22,8 @@ use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options};
 use crate::cli::process::{block_on_workers, own_executable};
 use crate::cli::{Failure, internal_error, print_notice};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::daemon::{Daemon, Departure, Left, Order, Plan, State};
-use crate::shim::{self, Executable, Legacy, Signals};
+use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, PreparedUpgrade};
+use crate::shim::{self, Executable, InheritedState, Signals};
 use crate::store::{OpenOptions, SharedStore};
 use crate::{events, store, telemetry};
 
@@ -31,7 +31,7 @@ pub(super) use options::{describe_database, state_dir};
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     // These come first: inherited descriptors have no owner yet, and every later thread must block the signals.
-    let mut handover = shim::inherited().map_err(|error| {
+    let mut handover = shim::take_inherited_state().map_err(|error| {
         Failure::bug(format!("cannot read the previous version's handover state, so its jobs will be stopped: {error}"))
     })?;
     Signals::block().map_err(internal_error("cannot block signals"))?;
@@ -42,7 +42,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         return Err(startup_failure(&loaded));
     };
     // After an upgrade the daemon has running jobs, and offline jobs do not need the database.
-    if handover.is_none() && !loaded.jobs.iter().any(|job| job.runs_alone()) {
+    if handover.is_none() && !loaded.jobs.iter().any(|job| job.may_run_offline()) {
         require_access(&settings.database.url)?;
     }
     let log = telemetry::start(options::log_format(&settings)?, settings.log.level.as_str());
@@ -53,12 +53,12 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         events::schedule_problem(&problem.to_string());
     }
     let jobs = LoadedJobs::new(loaded);
-    shim::give_memory_back();
+    shim::trim_heap();
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
     let result = loop {
         match block_on_workers(workers, serve(path, &settings, &jobs, &executable, handover.take())) {
-            Ok(Left::Stopped) => break Ok(()),
-            Ok(Left::Departs(departure)) => handover = Some(exec_new_binary(*departure, &log)),
+            Ok(DaemonExit::Stopped) => break Ok(()),
+            Ok(DaemonExit::Departs(departure)) => handover = Some(exec_new_binary(*departure, &log)),
             Err(failure) => break Err(failure),
         }
     };
@@ -77,8 +77,8 @@ async fn serve(
     settings: &Settings,
     jobs: &LoadedJobs,
     executable: &Executable,
-    mut handover: Option<Legacy<State>>,
-) -> Result<Left, Failure> {
+    mut handover: Option<InheritedState<HandoverState>>,
+) -> Result<DaemonExit, Failure> {
     let plan = jobs.plan.borrow().clone();
     let (store, http_store) = open_stores(settings, &plan)?;
     let server = http_server::bind(settings, handover.as_mut())?;
@@ -86,7 +86,7 @@ async fn serve(
     let options = options::daemon_options(path, settings);
     let daemon = match handover {
         None => Daemon::new(options, store, plan, executable)?,
-        Some(handover) => Daemon::again(options, store, plan, executable, handover)?,
+        Some(handover) => Daemon::from_handover(options, store, plan, executable, handover)?,
     };
     let http = server.zip(http_store).map(|(server, store)| HttpTask::spawn(server, store, settings, &daemon));
 
@@ -94,7 +94,7 @@ async fn serve(
     let (plan_sender, plans) = mpsc::channel(8);
     let signals = Signals::listen().map_err(internal_error("cannot listen for signals"))?;
     let reload_requested = Notify::new();
-    let (systemd, config_valid) = (daemon.manager(), daemon.files_fit());
+    let (systemd, config_valid) = (daemon.systemd(), daemon.config_validity());
     config_valid.set(jobs.is_config_valid.get());
     let reloader = Reloader { path, settings, jobs, systemd: &systemd, config_valid: &config_valid };
     let mut exit = tokio::select! {
@@ -102,7 +102,7 @@ async fn serve(
         biased;
         exit = daemon.run(control, plans) => exit.map_err(Failure::from),
         result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
-        () = reloader.run(&reload_requested, plan_sender) => Ok(Left::Stopped),
+        () = reloader.run(&reload_requested, plan_sender) => Ok(DaemonExit::Stopped),
     };
     jobs.is_config_valid.set(config_valid.get());
     if let Some(http) = http {
@@ -121,12 +121,12 @@ fn require_access(url: &DatabaseUrl) -> Result<(), Failure> {
 }
 
 /// Executes the new binary. Returns only on failure, with the state from which this process resumes.
-fn exec_new_binary(departure: Departure, log: &telemetry::Log) -> Legacy<State> {
+fn exec_new_binary(departure: PreparedUpgrade, log: &telemetry::Log) -> InheritedState<HandoverState> {
     if !log.flush() {
         events::daemon_upgrade_refused("cannot flush the log, so queued log lines would be lost");
-        return departure.stay();
+        return departure.abort();
     }
-    let (error, handover) = departure.take_over();
+    let (error, handover) = departure.exec();
     events::daemon_upgrade_refused(&format!("cannot execute the new binary: {error}"));
     handover
 }
@@ -139,7 +139,7 @@ fn startup_failure(loaded: &Loaded) -> Failure {
 
 /// Opens the daemon's store and, if HTTP is enabled, a second one so that requests cannot use up the connections that
 /// renewals need.
-fn open_stores(settings: &Settings, plan: &Plan) -> Result<(SharedStore, Option<SharedStore>), Failure> {
+fn open_stores(settings: &Settings, plan: &JobSet) -> Result<(SharedStore, Option<SharedStore>), Failure> {
     // A renewal has to finish within the time that the job with the shortest heartbeat allows.
     let job_timeouts = plan.jobs().map(|job| job.timing.call_timeout());
     let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
@@ -161,7 +161,7 @@ fn open_stores(settings: &Settings, plan: &Plan) -> Result<(SharedStore, Option<
 async fn handle_signals(
     signals: Signals,
     reload: &Notify,
-    control: mpsc::Sender<Order>,
+    control: mpsc::Sender<ControlMessage>,
 ) -> Result<Infallible, Failure> {
     loop {
         let signal = signals.next().await.map_err(internal_error("cannot receive signals"))?;
@@ -169,10 +169,10 @@ async fn handle_signals(
         match signal {
             Signal::SIGHUP => reload.notify_one(),
             // These never wait for space in the channel, which could also delay a SIGTERM.
-            Signal::SIGUSR1 => control.try_send(Order::State).ok().unwrap_or_default(),
-            Signal::SIGUSR2 => control.try_send(Order::Upgrade).ok().unwrap_or_default(),
-            Signal::SIGINT => control.send(Order::Stop("SIGINT")).await.ok().unwrap_or_default(),
-            _ => control.send(Order::Stop("SIGTERM")).await.ok().unwrap_or_default(),
+            Signal::SIGUSR1 => control.try_send(ControlMessage::State).ok().unwrap_or_default(),
+            Signal::SIGUSR2 => control.try_send(ControlMessage::Upgrade).ok().unwrap_or_default(),
+            Signal::SIGINT => control.send(ControlMessage::Stop("SIGINT")).await.ok().unwrap_or_default(),
+            _ => control.send(ControlMessage::Stop("SIGTERM")).await.ok().unwrap_or_default(),
         }
     }
 }

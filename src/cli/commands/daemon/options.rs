@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::cli::Failure;
 use crate::config::{self, DatabaseUrl, Drain, Migrate, Settings};
-use crate::daemon::{LifeSign, Options, STATE_VERSION};
+use crate::daemon::{HealthPing, Options, STATE_VERSION};
 use crate::shim::WIRE_VERSION;
 use crate::telemetry;
 
@@ -25,7 +25,7 @@ pub(super) fn daemon_options(path: &Path, settings: &Settings) -> Options {
         state_dir: state_dir(settings),
         database: describe_database(settings),
         check_handover: check_handover_arguments(path, settings),
-        life_sign: settings.daemon.ping_url.clone().map(|url| LifeSign { url, every: settings.daemon.ping_interval }),
+        life_sign: settings.daemon.ping_url.clone().map(|url| HealthPing { url, every: settings.daemon.ping_interval }),
     }
 }
 

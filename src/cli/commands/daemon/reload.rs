@@ -7,13 +7,13 @@ use std::sync::Arc;
 use tokio::sync::{Notify, mpsc};
 
 use crate::config::{self, DaemonSettings, Loaded, Settings};
-use crate::daemon::{FilesFit, Manager, Plan};
+use crate::daemon::{ConfigValidity, JobSet, SystemdNotifier};
 use crate::events;
 use crate::shim;
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a failed upgrade.
 pub(super) struct LoadedJobs {
-    pub(super) plan: RefCell<Arc<Plan>>,
+    pub(super) plan: RefCell<Arc<JobSet>>,
     /// Whether the configuration files were free of problems.
     pub(super) is_config_valid: Cell<bool>,
 }
@@ -30,13 +30,13 @@ pub(super) struct Reloader<'a> {
     /// The settings that the daemon started with. A reload does not change them.
     pub(super) settings: &'a Settings,
     pub(super) jobs: &'a LoadedJobs,
-    pub(super) systemd: &'a Manager,
-    pub(super) config_valid: &'a FilesFit,
+    pub(super) systemd: &'a SystemdNotifier,
+    pub(super) config_valid: &'a ConfigValidity,
 }
 
 impl Reloader<'_> {
     /// Reloads after each notification, until dropped. Any number of requests during a reload cause one more reload.
-    pub(super) async fn run(&self, requested: &Notify, plans: mpsc::Sender<Arc<Plan>>) {
+    pub(super) async fn run(&self, requested: &Notify, plans: mpsc::Sender<Arc<JobSet>>) {
         loop {
             requested.notified().await;
             self.systemd.reloading();
@@ -50,7 +50,7 @@ impl Reloader<'_> {
                 Some(plan) => {
                     self.jobs.plan.replace(plan.clone());
                     plans.send(plan).await.ok();
-                    shim::give_memory_back();
+                    shim::trim_heap();
                 }
                 None => self.systemd.ready(),
             }
@@ -60,7 +60,7 @@ impl Reloader<'_> {
 
 /// Returns the new jobs only if the configuration has no problems. At startup an invalid file in `jobs.d` disables only
 /// its own jobs, because the others have to run. On a reload the complete old set can be kept instead.
-fn validate(loaded: Loaded, current: &Settings) -> Option<Plan> {
+fn validate(loaded: Loaded, current: &Settings) -> Option<JobSet> {
     for problem in &loaded.problems {
         events::schedule_problem(&problem.to_string());
     }
@@ -90,7 +90,7 @@ fn changed_sections(new: &Settings, current: &Settings) -> Vec<&'static str> {
     changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
 }
 
-fn into_plan(loaded: Loaded) -> Plan {
+fn into_plan(loaded: Loaded) -> JobSet {
     let digest = loaded.schedule_digest().to_string();
-    Plan::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest)
+    JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest)
 }

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use super::POLL_INTERVAL;
 use crate::config::DatabaseUrl;
-use crate::shim::{Executable, Service};
+use crate::shim::{DaemonProcess, Executable};
 
 /// The first host serves the web UI.
 pub(super) const HOSTS: [&str; 3] = ["web-1", "web-2", "web-3"];
@@ -38,7 +38,7 @@ struct Host {
     log: BufReader<File>,
     /// The end of the log after its last line break.
     partial_line: Vec<u8>,
-    daemon: Option<Service>,
+    daemon: Option<DaemonProcess>,
 }
 
 /// A line of a daemon's output.
@@ -83,7 +83,7 @@ impl Cluster {
         for host in self.hosts.iter_mut().filter(|host| host.daemon.is_none()) {
             let log = File::options().append(true).open(host.config.with_extension("log"))?;
             let state = host.config.with_extension("state");
-            host.daemon = Some(Service::start_with(&executable, &["demo", &parent], &host.config, &state, &log)?);
+            host.daemon = Some(DaemonProcess::start_with(&executable, &["demo", &parent], &host.config, &state, &log)?);
         }
         Ok(())
     }
@@ -95,7 +95,7 @@ impl Cluster {
 
     /// Returns the hosts whose daemons have exited on their own since the last call.
     pub(super) fn take_exited(&mut self) -> Vec<&'static str> {
-        let exited = |host: &mut Host| host.daemon.take_if(|daemon| daemon.ended().is_some()).map(|_| host.name);
+        let exited = |host: &mut Host| host.daemon.take_if(|daemon| daemon.exit_status().is_some()).map(|_| host.name);
         self.hosts.iter_mut().filter_map(exited).collect()
     }
 

@@ -11,7 +11,7 @@ use crate::clock::{BootInstant, Expected, human};
 use crate::config::Settings;
 use crate::fleet::{ClusterName, InstanceId};
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::{Acquire, Acquired, Examined, SchemaError, SharedStore, StoreError};
+use crate::store::{Acquire, Acquired, DatabaseFacts, SchemaError, SharedStore, StoreError};
 
 const ROUND_TRIPS: u32 = 5;
 
@@ -39,8 +39,8 @@ async fn run_checks(store: &SharedStore, settings: &Settings, timing: LeaseTimin
         Err(error) => return vec![connection_failure(&error, settings)],
     };
     let mut findings = match &examined {
-        Examined::Postgres(facts) => postgres::findings(facts),
-        Examined::Sqlite(facts) => sqlite::findings(facts),
+        DatabaseFacts::Postgres(facts) => postgres::findings(facts),
+        DatabaseFacts::Sqlite(facts) => sqlite::findings(facts),
     };
     if let Err(error) = store.check_schema().await {
         findings.push(schema_failure(&error));

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::finding::{Finding, sentence};
-use crate::cli::when;
+use crate::cli::timestamp;
 use crate::clock::counted;
 use crate::config::Settings;
 use crate::fleet::HostRow;
-use crate::operator::{Roll, restored};
-use crate::store::{Counter, Disagreement, Examined, HostDrain, SharedStore, StoreError};
+use crate::operator::{HostRoster, restored};
+use crate::store::{DatabaseFacts, Disagreement, HostDrain, SharedStore, StoreError, TokenCounter};
 
 pub(super) async fn findings(
     store: &SharedStore,
     settings: &Settings,
-    examined: &Examined,
+    examined: &DatabaseFacts,
 ) -> Result<Vec<Finding>, StoreError> {
-    let Roll { live: hosts, gone } = Roll::call(store).await?;
+    let HostRoster { live: hosts, gone } = HostRoster::read(store).await?;
     let mut findings = vec![
         check_live_hosts(&hosts),
         check_dead_hosts(&gone, Utc::now()),
@@ -26,7 +26,7 @@ pub(super) async fn findings(
         check_tokens(&store.counter().await?),
         check_drains(&store.drains().await?, &hosts),
     ];
-    if let Examined::Postgres(facts) = examined {
+    if let DatabaseFacts::Postgres(facts) = examined {
         findings.push(check_connections(hosts.len(), settings.connections(), facts.max_connections));
     }
     Ok(findings)
@@ -55,8 +55,9 @@ fn check_dead_hosts(gone: &[HostRow], now: DateTime<Utc>) -> Finding {
     if gone.is_empty() {
         return Finding::ok("dead hosts", "No host has stopped unexpectedly.");
     }
-    let listed =
-        gone.iter().map(|host| format!("{} (last seen {})", host.name, when::relative(host.seen_at.min(now), now)));
+    let listed = gone
+        .iter()
+        .map(|host| format!("{} (last seen {})", host.name, timestamp::relative(host.seen_at.min(now), now)));
     let found = format!("These hosts stopped unexpectedly: {}.", listed.collect::<Vec<_>>().join(", "));
     let remedy = "Restart their daemons, or check their database connections. Dead hosts are listed for one day.";
     Finding::warn("dead hosts", found, remedy)
@@ -77,8 +78,8 @@ fn check_host_names(hosts: &[HostRow]) -> Finding {
 }
 
 /// A database that was restored from a backup would issue fencing tokens a second time.
-fn check_tokens(counter: &Counter) -> Finding {
-    match (restored::behind(counter), restored::held_back(counter, Utc::now())) {
+fn check_tokens(counter: &TokenCounter) -> Finding {
+    match (restored::behind(counter), restored::describe_repair_wait(counter, Utc::now())) {
         (Some(behind), _) => Finding::fail("tokens", sentence(behind), sentence(restored::REMEDY)),
         (None, Some(held_back)) => Finding::warn("tokens", sentence(held_back), "Wait until then."),
         (None, None) => {
@@ -101,7 +102,7 @@ fn check_definitions(found: &[Disagreement]) -> Finding {
 /// Fails if every live host is drained.
 fn check_drains(drains: &[HostDrain], hosts: &[HostRow]) -> Finding {
     let is_drained = |host: &HostRow| drains.iter().any(|drain| drain.host == host.name);
-    let found: Vec<_> = drains.iter().map(|drain| format!("Host {} was {}.", drain.host, drain.in_words())).collect();
+    let found: Vec<_> = drains.iter().map(|drain| format!("Host {} was {}.", drain.host, drain.describe())).collect();
     let found = found.join(" ");
     let remedy = "Run `cronlatch hosts undrain HOST` to let a host run jobs again.";
     match drains {

@@ -17,12 +17,13 @@ use clap::Args;
 
 use self::finding::{Finding, Status, sentence};
 use crate::cli::database::{IfMissing, open_store};
-use crate::cli::table::{Column, Fit, table, width};
+use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Failure, print, print_json};
 use crate::clock::counted;
 use crate::config::{self, Loaded};
 
-const COLUMNS: [Column<'static>; 3] = [("STATE", Fit::Whole), ("CHECK", Fit::Whole), ("DETAILS", Fit::Wraps)];
+const COLUMNS: [Column<'static>; 3] =
+    [("STATE", Overflow::Keep), ("CHECK", Overflow::Keep), ("DETAILS", Overflow::Wrap)];
 
 #[derive(Args, Debug)]
 #[command(after_help = "\

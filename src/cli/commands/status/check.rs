@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::cli::{Database, Failure, print, when};
+use crate::cli::{Database, Failure, print, timestamp};
 use crate::clock::{counted, human};
 use crate::config::Loaded;
+use crate::operator::health::{Finding, Severity, failed, findings};
 use crate::operator::time_zones::{Mismatch, TzdataReport};
-use crate::operator::verdict::{Finding, Severity, failed, findings};
-use crate::operator::{Jobs, Situation};
+use crate::operator::{ClusterStatus, JobOutcomes};
 use crate::store::{SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -25,8 +25,8 @@ const MAX_IN_SUMMARY: usize = 3;
 
 /// The inputs of the check, from the database and the local configuration.
 struct Snapshot {
-    situation: Situation,
-    jobs: Jobs,
+    situation: ClusterStatus,
+    jobs: JobOutcomes,
     /// The number of problems in the local configuration.
     problems: usize,
     mismatches: Vec<Mismatch>,
@@ -73,8 +73,8 @@ impl Snapshot {
     async fn read(store: &SharedStore, loaded: &Loaded) -> Result<Self, StoreError> {
         store.check_schema().await?;
         Ok(Self {
-            situation: Situation::read(store).await?,
-            jobs: Jobs::read(store).await?,
+            situation: ClusterStatus::read(store).await?,
+            jobs: JobOutcomes::read(store).await?,
             problems: loaded.problems.len(),
             mismatches: TzdataReport::read(store, &loaded.jobs).await?.mismatches,
         })
@@ -133,12 +133,12 @@ impl Snapshot {
     fn notes(&self, now: DateTime<Utc>) -> impl Iterator<Item = String> {
         let paused = self.situation.paused.iter().map(move |paused| {
             let by = paused.by.as_deref().map(|by| format!(" by {by}")).unwrap_or_default();
-            let until = paused.until.map(|until| format!(", until {}", when::people(until))).unwrap_or_default();
-            let since = when::relative(paused.from.min(now), now);
+            let until = paused.until.map(|until| format!(", until {}", timestamp::utc(until))).unwrap_or_default();
+            let since = timestamp::relative(paused.from.min(now), now);
             format!("paused: {}\n", sanitize(&format!("{}{by}, {since}{until}", paused.job)))
         });
         let drained = self.situation.drains.iter().map(|drain| {
-            let text = format!("{} {}", drain.host, drain.in_words());
+            let text = format!("{} {}", drain.host, drain.describe());
             format!("drained: {}\n", sanitize(&text))
         });
         paused.chain(drained)
@@ -146,7 +146,7 @@ impl Snapshot {
 
     /// Formats performance data as the plugin guidelines require, with no whitespace within an item.
     fn performance_data(&self) -> String {
-        let Situation { roll, open, paused, .. } = &self.situation;
+        let ClusterStatus { roll, open, paused, .. } = &self.situation;
         let in_state = |state| open.iter().filter(|run| run.state == state).count();
         let values = [
             ("hosts", roll.live.len(), ";;1:"),

@@ -4,15 +4,15 @@ use serde_json::{Value, json};
 
 use super::{host_names, state_since};
 use crate::cli::output::millis;
-use crate::cli::when;
+use crate::cli::timestamp;
 use crate::fleet::{HostName, HostRow};
 use crate::lock::FencingToken;
-use crate::operator::Situation;
-use crate::operator::restored::highest;
+use crate::operator::ClusterStatus;
+use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
-use crate::store::{Counter, Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence};
+use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
-pub(super) fn render(status: &Situation, tzdata: &TzdataReport) -> Vec<Value> {
+pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport) -> Vec<Value> {
     let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata));
     live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata)))
         .chain(status.open.iter().map(run_json))
@@ -37,8 +37,8 @@ fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport) -> Value {
         "schedule_digest": host.schedule_digest,
         "clock_offset_ms": host.clock_offset_ms,
         "draining": host.draining,
-        "started_at": when::json(host.started_at),
-        "seen_at": when::json(host.seen_at),
+        "started_at": timestamp::json(host.started_at),
+        "seen_at": timestamp::json(host.seen_at),
     })
 }
 
@@ -47,14 +47,14 @@ fn run_json(run: &RunRow) -> Value {
         "kind": "run",
         "id": run.run.to_string(),
         "job": run.job,
-        "scheduled_at": when::json(run.scheduled_at),
+        "scheduled_at": timestamp::json(run.scheduled_at),
         "attempt": run.attempt,
         "state": run.state.as_str(),
         "host": run.host,
         "target": run.target.as_str(),
         "lock": run.resource,
-        "since": when::json(state_since(run)),
-        "wait_until": run.wait_until.map(when::json),
+        "since": timestamp::json(state_since(run)),
+        "wait_until": run.wait_until.map(timestamp::json),
         "reason": run.reason,
     })
 }
@@ -63,8 +63,8 @@ fn paused_json(paused: &PausedJob) -> Value {
     json!({
         "kind": "pause",
         "job": paused.job,
-        "since": when::json(paused.from),
-        "until": paused.until.map(when::json),
+        "since": timestamp::json(paused.from),
+        "until": paused.until.map(timestamp::json),
         "by": paused.by,
         "reason": paused.reason,
     })
@@ -85,8 +85,8 @@ fn request_json(request: &OpenStart) -> Value {
         "kind": "request",
         "id": request.request.to_string(),
         "job": request.job,
-        "asked_at": when::json(request.made_at),
-        "start_at": when::json(request.at),
+        "asked_at": timestamp::json(request.made_at),
+        "start_at": timestamp::json(request.at),
         "host": request.host.as_ref().map(|host| host.as_str()),
         "asked_by": request.by,
         "asked_reason": request.reason,
@@ -97,7 +97,7 @@ fn drain_json(drain: &HostDrain) -> Value {
     json!({
         "kind": "drain",
         "host": drain.host.as_str(),
-        "since": when::json(drain.from),
+        "since": timestamp::json(drain.from),
         "by": drain.by,
         "reason": drain.reason,
     })
@@ -108,8 +108,8 @@ fn overdue_json(overdue: &Silence) -> Value {
         "kind": "overdue",
         "job": overdue.job,
         "target": overdue.target.as_str(),
-        "last_success_at": overdue.last_success.map(when::json),
-        "silent_since": when::json(overdue.since),
+        "last_success_at": overdue.last_success.map(timestamp::json),
+        "silent_since": timestamp::json(overdue.since),
         "quiet_ms": millis(overdue.quiet),
         "alert_after_ms": millis(overdue.alert_after),
         "told": overdue.told_for.is_some(),
@@ -117,8 +117,8 @@ fn overdue_json(overdue: &Silence) -> Value {
 }
 
 /// Returns an object only if the database needs a repair after a restore or has just had one.
-fn restore_json(counter: &Counter) -> Option<Value> {
-    let highest = highest(counter);
+fn restore_json(counter: &TokenCounter) -> Option<Value> {
+    let highest = highest_seen_token(counter);
     let is_restored = highest.is_some() || counter.held_until.is_some();
     is_restored.then(|| {
         json!({
@@ -126,7 +126,7 @@ fn restore_json(counter: &Counter) -> Option<Value> {
             "is_behind": highest.is_some(),
             "token": counter.last.get(),
             "highest_token": highest.or(counter.told).map(FencingToken::get),
-            "held_until": counter.held_until.map(when::json),
+            "held_until": counter.held_until.map(timestamp::json),
         })
     })
 }
@@ -138,7 +138,7 @@ fn time_zones_json(report: &TzdataReport) -> impl Iterator<Item = Value> {
             "kind": "time_zone",
             "zone": history.zone().name(),
             "tzdata": latest.rules.version.to_string(),
-            "since": when::json(latest.switch_from),
+            "since": timestamp::json(latest.switch_from),
         })
     });
     zones.chain(report.mismatches.iter().map(|mismatch| {

@@ -14,7 +14,7 @@ use clap::Args;
 use self::watch::watch;
 use crate::cli::{Database, Failure, print, print_json};
 use crate::fleet::HostName;
-use crate::operator::Situation;
+use crate::operator::ClusterStatus;
 use crate::operator::time_zones::TzdataReport;
 use crate::store::{RunRow, SharedStore, StoreError};
 
@@ -50,7 +50,7 @@ impl Status {
     fn show(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let read = async |store: &SharedStore| -> Result<_, StoreError> {
-            Ok((Situation::read(store).await?, TzdataReport::read(store, &db.config().jobs).await?))
+            Ok((ClusterStatus::read(store).await?, TzdataReport::read(store, &db.config().jobs).await?))
         };
         if self.watch {
             return watch(&db, async |store| {

@@ -3,52 +3,63 @@
 use chrono::{DateTime, Utc};
 
 use super::{host_names, state_since};
-use crate::cli::table::{Column, Fit, table, width};
-use crate::cli::when;
+use crate::cli::table::{Column, Overflow, table, width};
+use crate::cli::timestamp;
 use crate::clock::human;
 use crate::fleet::{HostName, HostRow};
-use crate::operator::fate::why_of_attempt;
 use crate::operator::overdue::subject;
-use crate::operator::restored::{REMEDY, behind, held_back};
+use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
+use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
-use crate::operator::{Situation, clock};
-use crate::store::{Counter, Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy};
+use crate::operator::{ClusterStatus, describe_clock_offset};
+use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
 use crate::trigger::RunId;
 
 const HOSTS: [Column<'static>; 7] = [
-    ("HOST", Fit::Wraps),
-    ("SEEN", Fit::Whole),
-    ("UP", Fit::Whole),
-    ("CLOCK", Fit::Whole),
-    ("VERSION", Fit::Whole),
-    ("TZDATA", Fit::Whole),
-    ("LABELS", Fit::Wraps),
+    ("HOST", Overflow::Wrap),
+    ("SEEN", Overflow::Keep),
+    ("UP", Overflow::Keep),
+    ("CLOCK", Overflow::Keep),
+    ("VERSION", Overflow::Keep),
+    ("TZDATA", Overflow::Keep),
+    ("LABELS", Overflow::Wrap),
 ];
 
 const RUNS: [Column<'static>; 7] = [
-    ("JOB", Fit::Wraps),
-    ("SCHEDULED", Fit::Whole),
-    ("STATE", Fit::Whole),
-    ("HOST", Fit::Wraps),
-    ("FOR", Fit::Whole),
-    ("ID", Fit::Whole),
-    ("REASON", Fit::Wraps),
+    ("JOB", Overflow::Wrap),
+    ("SCHEDULED", Overflow::Keep),
+    ("STATE", Overflow::Keep),
+    ("HOST", Overflow::Wrap),
+    ("FOR", Overflow::Keep),
+    ("ID", Overflow::Keep),
+    ("REASON", Overflow::Wrap),
 ];
 
-const PAUSED: [Column<'static>; 5] =
-    [("PAUSED", Fit::Wraps), ("SINCE", Fit::Whole), ("UNTIL", Fit::Whole), ("BY", Fit::Wraps), ("REASON", Fit::Wraps)];
+const PAUSED: [Column<'static>; 5] = [
+    ("PAUSED", Overflow::Wrap),
+    ("SINCE", Overflow::Keep),
+    ("UNTIL", Overflow::Keep),
+    ("BY", Overflow::Wrap),
+    ("REASON", Overflow::Wrap),
+];
 
 const DRAINED: [Column<'static>; 4] =
-    [("DRAINED", Fit::Wraps), ("SINCE", Fit::Whole), ("BY", Fit::Wraps), ("REASON", Fit::Wraps)];
+    [("DRAINED", Overflow::Wrap), ("SINCE", Overflow::Keep), ("BY", Overflow::Wrap), ("REASON", Overflow::Wrap)];
 
-const DISAGREEMENTS: [Column<'static>; 3] = [("JOB", Fit::Wraps), ("VERSION", Fit::Whole), ("HOSTS", Fit::Wraps)];
+const DISAGREEMENTS: [Column<'static>; 3] =
+    [("JOB", Overflow::Wrap), ("VERSION", Overflow::Keep), ("HOSTS", Overflow::Wrap)];
 
-const OVERDUE: [Column<'static>; 4] =
-    [("OVERDUE", Fit::Wraps), ("LAST SUCCESS", Fit::Wraps), ("NO SUCCESS FOR", Fit::Whole), ("LIMIT", Fit::Whole)];
+const OVERDUE: [Column<'static>; 4] = [
+    ("OVERDUE", Overflow::Wrap),
+    ("LAST SUCCESS", Overflow::Wrap),
+    ("NO SUCCESS FOR", Overflow::Keep),
+    ("LIMIT", Overflow::Keep),
+];
 
-const ZONES: [Column<'static>; 3] = [("TIME ZONE", Fit::Wraps), ("TZDATA", Fit::Whole), ("EFFECTIVE FROM", Fit::Whole)];
+const ZONES: [Column<'static>; 3] =
+    [("TIME ZONE", Overflow::Wrap), ("TZDATA", Overflow::Keep), ("EFFECTIVE FROM", Overflow::Keep)];
 
-pub(super) fn render(status: &Situation, tzdata: &TzdataReport, now: DateTime<Utc>) -> String {
+pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, now: DateTime<Utc>) -> String {
     let live = status.roll.live.iter().map(|host| host_cells(host, tzdata, now));
     let dead = status.roll.gone.iter().map(|host| dead_host_cells(host, tzdata, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
@@ -84,12 +95,12 @@ fn section(columns: &[Column<'_>], rows: impl Iterator<Item = Vec<String>>) -> S
 
 fn host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<String> {
     let labels: Vec<_> = host.labels.iter().map(crate::fleet::Label::as_str).collect();
-    let seen = when::relative(host.seen_at.min(now), now);
+    let seen = timestamp::relative(host.seen_at.min(now), now);
     vec![
         host.name.to_string(),
         if host.draining { format!("draining, {seen}") } else { seen },
-        when::ago(host.started_at.min(now), now),
-        clock(host.clock_offset_ms),
+        timestamp::ago(host.started_at.min(now), now),
+        describe_clock_offset(host.clock_offset_ms),
         host.version.clone(),
         tzdata.version_of(host.instance).unwrap_or_default(),
         labels.join(", "),
@@ -98,7 +109,7 @@ fn host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<
 
 /// Omits the uptime and the clock offset, which are meaningless for a dead host.
 fn dead_host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) -> Vec<String> {
-    let seen = when::relative(host.seen_at.min(now), now);
+    let seen = timestamp::relative(host.seen_at.min(now), now);
     let mut cells = host_cells(host, tzdata, now);
     [cells[1], cells[2], cells[3]] = [format!("DEAD, {seen}"), String::new(), String::new()];
     cells
@@ -107,20 +118,20 @@ fn dead_host_cells(host: &HostRow, tzdata: &TzdataReport, now: DateTime<Utc>) ->
 fn run_cells(run: &RunRow, now: DateTime<Utc>) -> Vec<String> {
     vec![
         run.job.clone(),
-        when::people(run.scheduled_at),
+        timestamp::utc(run.scheduled_at),
         run.state.to_string(),
         run.host.clone().unwrap_or_else(|| run.target.as_str().to_owned()),
-        when::ago(state_since(run).min(now), now),
+        timestamp::ago(state_since(run).min(now), now),
         run.run.short(),
-        why_of_attempt(run, now),
+        state_reason_with_attempt(run, now),
     ]
 }
 
 fn paused_cells(paused: &PausedJob, now: DateTime<Utc>) -> Vec<String> {
     vec![
         paused.job.clone(),
-        when::relative(paused.from.min(now), now),
-        paused.until.map_or_else(|| "indefinite".to_owned(), when::people),
+        timestamp::relative(paused.from.min(now), now),
+        paused.until.map_or_else(|| "indefinite".to_owned(), timestamp::utc),
         paused.by.clone().unwrap_or_default(),
         paused.reason.clone().unwrap_or_default(),
     ]
@@ -141,32 +152,37 @@ fn request_cells(request: &OpenStart, now: DateTime<Utc>) -> Vec<String> {
         StartedBy { by: request.by.clone(), reason: request.reason.clone(), particulars: request.particulars.clone() };
     vec![
         request.job.clone(),
-        when::people(request.at),
+        timestamp::utc(request.at),
         if request.at > now { "planned" } else { "requested" }.to_owned(),
         request.host.as_ref().map(ToString::to_string).unwrap_or_default(),
-        if request.at > now { when::relative(request.at, now) } else { when::ago(request.made_at.min(now), now) },
+        if request.at > now {
+            timestamp::relative(request.at, now)
+        } else {
+            timestamp::ago(request.made_at.min(now), now)
+        },
         RunId::from_uuid(request.request).short(),
-        format!("by {}{}", started_by.in_words(), if request.at > now { "" } else { "; not claimed by a host yet" }),
+        format!("by {}{}", started_by.describe(), if request.at > now { "" } else { "; not claimed by a host yet" }),
     ]
 }
 
 fn drain_cells(drain: &HostDrain, now: DateTime<Utc>) -> Vec<String> {
     vec![
         drain.host.to_string(),
-        format!("{} ({})", when::people(drain.from), when::relative(drain.from.min(now), now)),
+        format!("{} ({})", timestamp::utc(drain.from), timestamp::relative(drain.from.min(now), now)),
         drain.by.clone(),
         drain.reason.clone().unwrap_or_default(),
     ]
 }
 
 fn overdue_cells(overdue: &Silence, now: DateTime<Utc>) -> Vec<String> {
-    let last = overdue.last_success.map(|at| format!("{} ({})", when::people(at), when::relative(at.min(now), now)));
+    let last =
+        overdue.last_success.map(|at| format!("{} ({})", timestamp::utc(at), timestamp::relative(at.min(now), now)));
     vec![subject(overdue), last.unwrap_or_else(|| "never".to_owned()), human(overdue.quiet), human(overdue.alert_after)]
 }
 
 /// Returns a warning if the database needs a repair after a restore or has just had one.
-fn restore_warning(counter: &Counter, now: DateTime<Utc>) -> String {
-    match (behind(counter), held_back(counter, now)) {
+fn restore_warning(counter: &TokenCounter, now: DateTime<Utc>) -> String {
+    match (behind(counter), describe_repair_wait(counter, now)) {
         (Some(behind), _) => format!("BEHIND: {behind}; {REMEDY}\n\n"),
         (None, Some(held_back)) => format!("WAITING: {held_back}\n\n"),
         (None, None) => String::new(),
@@ -176,7 +192,7 @@ fn restore_warning(counter: &Counter, now: DateTime<Utc>) -> String {
 fn time_zone_section(report: &TzdataReport) -> String {
     let rows = report.zones.iter().map(|history| {
         let latest = history.latest();
-        vec![history.zone().to_string(), latest.rules.version.to_string(), when::people(latest.switch_from)]
+        vec![history.zone().to_string(), latest.rules.version.to_string(), timestamp::utc(latest.switch_from)]
     });
     let mut text = section(&ZONES, rows);
     let outdated = report.outdated_hosts().join(", ");

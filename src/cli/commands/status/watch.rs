@@ -10,7 +10,7 @@ use signal_hook_tokio::Signals;
 use tokio_stream::StreamExt;
 
 use crate::cli::output::time_with_age;
-use crate::cli::{Database, Failure, internal_error, print, when};
+use crate::cli::{Database, Failure, internal_error, print, timestamp};
 use crate::store::{SharedStore, StoreError};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
@@ -85,7 +85,7 @@ impl Screen {
         let head = match &self.outage {
             None => format!(
                 "Status at {}, refreshed every {}s. Press Ctrl-C to exit.\n\n",
-                when::people(now),
+                timestamp::utc(now),
                 REFRESH_INTERVAL.as_secs()
             ),
             Some((since, error)) => {

@@ -9,8 +9,8 @@ use crate::cli::output::print_stderr;
 use crate::cli::{Database, Failure};
 use crate::clock::BootInstant;
 use crate::job::JobName;
-use crate::operator::fate::{took, why};
-use crate::operator::history::run_of;
+use crate::operator::history::run_by_id;
+use crate::operator::run_details::{run_duration, state_reason};
 use crate::store::{RunRow, SharedStore, StoreError};
 use crate::trigger::{RunState, SkipReason};
 
@@ -90,7 +90,7 @@ impl Request {
 
     async fn fetch_run(&self, store: &SharedStore, job: &JobName) -> Result<Option<RunRow>, StoreError> {
         match store.run_of_start(job, self.at, self.id).await? {
-            Some(run) => run_of(store, run).await,
+            Some(run) => run_by_id(store, run).await,
             None => Ok(None),
         }
     }
@@ -114,7 +114,7 @@ fn describe_run(row: &RunRow) -> String {
     let by = row.host.as_deref().map(|host| format!(" by {host}")).unwrap_or_default();
     let attempt = if row.attempt > 1 { format!(" (attempt {})", row.attempt) } else { String::new() };
     let run = row.run;
-    let why = why(row, Utc::now()).map(|why| format!(" ({why})")).unwrap_or_default();
+    let why = state_reason(row, Utc::now()).map(|why| format!(" ({why})")).unwrap_or_default();
     let blocked_by = row.blocked_by.map(|other| format!(", blocked by run {other}")).unwrap_or_default();
     match row.state {
         RunState::Claimed => format!("Run {run}{attempt} was claimed{by}."),
@@ -123,7 +123,7 @@ fn describe_run(row: &RunRow) -> String {
             format!("Run {run}{attempt} {}{why}{blocked_by}.", state_phrase(row.state))
         }
         state => {
-            let took = took(row).map(|took| format!(" after {took}")).unwrap_or_default();
+            let took = run_duration(row).map(|took| format!(" after {took}")).unwrap_or_default();
             format!("Run {run}{attempt} {}{host}{took}{why}.", state_phrase(state))
         }
     }

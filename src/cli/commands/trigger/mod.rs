@@ -15,15 +15,15 @@ use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::lookup::unregistered_job;
 use crate::cli::output::output_tail;
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, print_json, when};
+use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::job::instant::{Side, Typed, typed};
-use crate::operator::starting::{InFile, Start};
-use crate::operator::{reason, restored};
-use crate::store::Counter;
-use crate::trigger::{Particulars, RunState};
+use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::manual_run::{LocalJob, RunRequest};
+use crate::operator::{parse_reason, restored};
+use crate::store::TokenCounter;
+use crate::trigger::{ManualDetails, RunState};
 
 /// Without `--wait`, how long to wait for a host to claim the run. Hosts poll every second.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,14 +45,14 @@ pub(super) struct Trigger {
     options: TriggerOptions,
     /// Run once at this time, such as 2026-12-02T08:00:00Z or "tomorrow 08:00". Without an offset, the `[daemon]` time
     /// zone applies [default: now]
-    #[arg(long, value_name = "TIME", value_parser = typed)]
-    at: Option<Typed>,
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    at: Option<TimeInput>,
     /// Set a job parameter, which the job receives as `CRONLATCH_PARAM_<NAME>` (repeatable)
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_parameter)]
     parameters: Vec<(String, String)>,
     /// Set by `rerun`: the original run and its parameters.
     #[arg(skip)]
-    particulars: Particulars,
+    particulars: ManualDetails,
 }
 
 /// The options that `trigger` and `rerun` share.
@@ -66,7 +66,7 @@ pub(super) struct TriggerOptions {
     #[arg(long)]
     even_if_paused: bool,
     /// Reason for the run, recorded in the history
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: Option<String>,
     /// Print the result as a JSON array instead of text
     #[arg(long)]
@@ -77,7 +77,7 @@ impl Trigger {
     pub(super) fn for_rerun(
         job: JobName,
         host: Option<HostName>,
-        particulars: Particulars,
+        particulars: ManualDetails,
         options: TriggerOptions,
     ) -> Self {
         Self { job, host, options, at: None, parameters: Vec::new(), particulars }
@@ -95,8 +95,8 @@ impl Trigger {
         let at = self.start_time(db, row.now)?;
         let local_job = db.config().job(&self.job);
         let file = path.display().to_string();
-        let in_file = local_job.map(|job| InFile { job, file: &file });
-        let recorded = db.query(async |store| self.start(at).ask(store, &row, in_file).await)??;
+        let in_file = local_job.map(|job| LocalJob { job, file: &file });
+        let recorded = db.query(async |store| self.start(at).submit(store, &row, in_file).await)??;
         let mut requests: Vec<_> =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
         let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };
@@ -116,10 +116,10 @@ impl Trigger {
         self.print_result(db, &requests, local_job.map(|job| job.start_deadline))
     }
 
-    fn start(&self, at: Option<DateTime<Utc>>) -> Start {
+    fn start(&self, at: Option<DateTime<Utc>>) -> RunRequest {
         let mut particulars = self.particulars.clone();
         particulars.parameters.extend(self.parameters.iter().cloned());
-        Start {
+        RunRequest {
             job: self.job.clone(),
             host: self.host.clone(),
             by: requester(),
@@ -132,21 +132,21 @@ impl Trigger {
 
     /// Returns the time given with `--at`, which must be in the future.
     fn start_time(&self, db: &Database, now: DateTime<Utc>) -> Result<Option<DateTime<Utc>>, Failure> {
-        match resolve_time("--at", self.at.as_ref(), db.timezone(), now, Side::Future)? {
-            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", when::people(at)))),
+        match resolve_time("--at", self.at.as_ref(), db.timezone(), now, TimeDirection::Future)? {
+            Some(at) if at <= now => Err(Failure::usage(format!("--at: {} is in the past", timestamp::utc(at)))),
             at => Ok(at),
         }
     }
 
     fn print_planned(&self, planned: &[Request], at: DateTime<Utc>, now: DateTime<Utc>) -> Result<(), Failure> {
         if self.options.json {
-            let (job, start_at) = (self.job.as_str(), when::json(at));
+            let (job, start_at) = (self.job.as_str(), timestamp::json(at));
             let object =
                 |request: &Request| json!({ "request": request.id.to_string(), "job": job, "start_at": start_at });
             return print_json(&planned.iter().map(object).collect::<Vec<_>>());
         }
         let line = |request: &Request| {
-            let (job, at, until) = (&self.job, when::people(at), when::relative(at, now));
+            let (job, at, until) = (&self.job, timestamp::utc(at), timestamp::relative(at, now));
             format!("Scheduled a run of {job} for {at} ({until}) as request {}.\n", request.id)
         };
         print(&planned.iter().map(line).collect::<String>())
@@ -154,13 +154,13 @@ impl Trigger {
 
     /// Explains why no host has claimed the run. Other hosts may configure a different `deadline`; the first host whose
     /// deadline passes records the run as missed.
-    fn unclaimed_message(&self, counter: Option<&Counter>, deadline: Option<Duration>) -> String {
+    fn unclaimed_message(&self, counter: Option<&TokenCounter>, deadline: Option<Duration>) -> String {
         let job = &self.job;
         if let Some(behind) = counter.and_then(restored::behind_with_fix) {
             return format!("No host has claimed the run: {behind}, then request the run again.\n");
         }
         let cause = match counter.and_then(|counter| counter.held_until) {
-            Some(until) => format!("The database was repaired, and no jobs start before {}.", when::people(until)),
+            Some(until) => format!("The database was repaired, and no jobs start before {}.", timestamp::utc(until)),
             None => "The eligible hosts may be unreachable or have no free run slot.".to_owned(),
         };
         let late = deadline.map_or_else(

@@ -94,7 +94,7 @@ async fn an_upgrade_defers_a_waiting_trigger_and_it_runs_afterwards() {
     fixture.until(1_000).await;
     fixture.ctx.handover.set_phase(HandoverPhase::Quiet);
     assert_eq!((fixture.finish().await, fixture.needs_catch_up()), (vec![], vec![]));
-    fixture.ctx.handover.withdraw();
+    fixture.ctx.handover.abort();
     drop(slot);
     fixture.dispatcher.dispatch(fixture.dispatcher.take_deferred());
     assert_eq!(fixture.finish().await, ["run job@0 at 1000"]);

@@ -8,9 +8,9 @@ use super::gaps::{Gaps, gaps};
 use crate::daemon::host::Host;
 use crate::daemon::jobs::{DefinitionHistory, max_reruns};
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
-use crate::job::schedule::{Schedule, Span};
+use crate::job::schedule::{Schedule, TriggerSpan};
 use crate::job::{CatchUp, Job};
-use crate::store::{CatchUpPlan, JobProgress, LateRun, Pause, RangeKind, TriggerRange, Unknown};
+use crate::store::{CatchUpPlan, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
 use crate::trigger::{MissedReason, RunId};
 
 /// A watermark further in the future than this was written under a wrong clock, and is reset.
@@ -113,8 +113,8 @@ pub(super) fn decide(
 }
 
 /// Returns the job's triggers of which a restored database has no record, if there are any.
-pub fn unknown_triggers(job: &Job, unknown: &Unknown) -> Option<TriggerRange> {
-    let schedule = job.schedule.by_shared_rules().unwrap_or_else(|| job.schedule.clone());
+pub fn unknown_triggers(job: &Job, unknown: &RestoreGap) -> Option<TriggerRange> {
+    let schedule = job.schedule.with_cluster_rules().unwrap_or_else(|| job.schedule.clone());
     let found = gaps(&schedule, unknown.after, unknown.through, &unknown.with_row, 1).filter(|_| job.enabled)?;
     range(&found, 0, RangeKind::Missed, MissedReason::Restored)
 }
@@ -144,7 +144,7 @@ impl PlanBuilder<'_> {
 
     /// Limits `through` to the last trigger before a blackout that has not ended. It has ended if no trigger follows.
     fn limit_to_before_blackout(&self, settled: DateTime<Utc>, through: DateTime<Utc>) -> DateTime<Utc> {
-        let passed = self.job.schedule.passed(settled, through.max(settled));
+        let passed = self.job.schedule.count_between(settled, through.max(settled));
         let Some(blackout) = passed.blacked_out else { return through };
         let last_live = passed.live.map_or(settled, |live| live.last);
         let continues = blackout.last > last_live && self.job.schedule.next_after(blackout.last).is_some();
@@ -211,8 +211,8 @@ impl PlanBuilder<'_> {
 
     fn account_for_blackouts(&mut self, schedule: &Schedule, after: DateTime<Utc>, through: DateTime<Utc>) {
         let (kind, reason) = (RangeKind::Blackout, MissedReason::Blackout);
-        let blackout = schedule.passed(after, through.max(after)).blacked_out;
-        let range = |blackout: Span| TriggerRange {
+        let blackout = schedule.count_between(after, through.max(after)).blacked_out;
+        let range = |blackout: TriggerSpan| TriggerRange {
             kind,
             from: blackout.first,
             to: blackout.last,

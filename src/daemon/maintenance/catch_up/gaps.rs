@@ -26,7 +26,7 @@ pub(super) fn gaps(
     with_row: &[DateTime<Utc>],
     newest: usize,
 ) -> Option<Gaps> {
-    let live = schedule.passed(after, through).live?;
+    let live = schedule.count_between(after, through).live?;
     let has_row = |at: &DateTime<Utc>| with_row.binary_search(at).is_ok();
     // A host with another version of the job may have runs at other times.
     let is_trigger = |at: &DateTime<Utc>| schedule.next_after(*at - TimeDelta::seconds(1)) == Some(*at);

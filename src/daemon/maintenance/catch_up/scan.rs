@@ -92,7 +92,8 @@ impl CatchUp<'_> {
         };
         let jobs = names.iter().filter_map(|name| registered.enabled(name)).filter(is_responsible);
         // An offline run looks like a gap until it is recorded.
-        let (mut retry, jobs): (Vec<_>, Vec<_>) = jobs.partition(|job| self.offline_runs.concerns(&job.name));
+        let (mut retry, jobs): (Vec<_>, Vec<_>) =
+            jobs.partition(|job| self.offline_runs.has_unrecorded_runs(&job.name));
         for batch in jobs.chunks(JOBS_PER_QUERY) {
             retry.extend(self.db.health.on_error(self.scan_batch(batch, kind).await).unwrap_or_else(|| batch.to_vec()));
         }
@@ -162,7 +163,11 @@ impl CatchUp<'_> {
             let log = if kind == RangeKind::Missed { events::triggers_missed } else { events::triggers_left_out };
             log(&plan.job, from, to, count, reason);
             if kind == RangeKind::Missed && reason.is_failure() {
-                self.notifier.take_found(job, &plan.target, NotificationEvent::Missed { from, to, count, reason });
+                self.notifier.notify_detected_failure(
+                    job,
+                    &plan.target,
+                    NotificationEvent::Missed { from, to, count, reason },
+                );
             }
         }
         if !plan.late.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::snapshot::Snapshot;
-use crate::daemon::Plan;
+use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
@@ -107,7 +107,7 @@ impl JobSummary<'_> {
 /// All jobs that are in the database or in this host's configuration.
 #[derive(Debug)]
 pub struct JobIndex<'a> {
-    plan: &'a Plan,
+    plan: &'a JobSet,
     /// Sorted.
     names: Vec<&'a JobName>,
     outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
@@ -117,7 +117,7 @@ pub struct JobIndex<'a> {
 }
 
 impl<'a> JobIndex<'a> {
-    pub fn new(plan: &'a Plan, snapshot: Option<&'a Snapshot>) -> Self {
+    pub fn new(plan: &'a JobSet, snapshot: Option<&'a Snapshot>) -> Self {
         let in_database = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.names);
         let mut names: Vec<&JobName> = in_database.chain(plan.names()).collect();
         // Both inputs are nearly sorted, so the stable sort amounts to a merge.

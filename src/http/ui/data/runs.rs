@@ -2,13 +2,13 @@
 
 use chrono::TimeDelta;
 
-use crate::daemon::Plan;
+use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
-use crate::operator::entry::{Entry, ShownState, entries, shown_state};
+use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{Found, find, newest};
-use crate::operator::told::Told;
-use crate::operator::why::{Evidence, Finding, Standing};
+use crate::operator::run_details::RunContext;
+use crate::operator::why::{Evidence, Finding, JobContext};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunId;
 
@@ -26,13 +26,13 @@ impl RunListQuery {
     pub fn from_fields(fields: &Fields) -> Self {
         Self {
             job: fields.get("job").and_then(|name| JobName::new(name).ok()),
-            state: fields.get("state").filter(|name| shown_state(name).is_ok()).map(str::to_owned),
+            state: fields.get("state").filter(|name| parse_state_filter(name).is_ok()).map(str::to_owned),
             before: fields.parsed("before").map(RunId::from_uuid),
         }
     }
 
     pub async fn load(&self, store: &SharedStore) -> Result<Vec<Entry>, StoreError> {
-        let states: Vec<ShownState> = self.state.iter().filter_map(|name| shown_state(name).ok()).collect();
+        let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
         let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(RUNS_PER_PAGE) };
         entries(store, &filter, &states).await
     }
@@ -49,14 +49,14 @@ pub enum RunLookup {
 #[derive(Debug)]
 pub struct RunDetails {
     pub row: RunRow,
-    pub context: Told,
+    pub context: RunContext,
     /// All attempts for the same trigger, including this one.
     pub attempts: Vec<Entry>,
     /// The explanation of the trigger's outcome.
     pub findings: Vec<Finding>,
 }
 
-pub async fn look_up_run(store: &SharedStore, id: &str, plan: &Plan) -> Result<RunLookup, StoreError> {
+pub async fn look_up_run(store: &SharedStore, id: &str, plan: &JobSet) -> Result<RunLookup, StoreError> {
     let row = match find(store, id).await? {
         Found::None => return Ok(RunLookup::None),
         Found::One(row) => *row,
@@ -64,14 +64,14 @@ pub async fn look_up_run(store: &SharedStore, id: &str, plan: &Plan) -> Result<R
             return Ok(RunLookup::Many(rows.into_iter().map(|row| Entry::Run(Box::new(row))).collect()));
         }
     };
-    let context = Told::of(store, &row).await?;
+    let context = RunContext::read(store, &row).await?;
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
     if let Ok(name) = JobName::new(row.job.as_str()) {
         let at = row.scheduled_at;
         let mut all = store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?;
         all.retain(|other| other.row.target == row.target && other.row.origin == row.origin);
         attempts = all.iter().map(|other| Entry::Run(Box::new(other.row.clone()))).collect();
-        let standing = Standing::gather(store, &name).await?;
+        let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
         findings = evidence.findings(plan.find(&name).map(AsRef::as_ref));
     }

@@ -12,9 +12,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::clock::DatabaseClock;
-use crate::operator::held::Held;
+use crate::operator::held_locks::HeldLock;
 use crate::operator::history::newest;
-use crate::operator::{Jobs, Situation};
+use crate::operator::{ClusterStatus, JobOutcomes};
 use crate::store::{LockRow, RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -43,13 +43,13 @@ pub struct Snapshot {
     /// The database time of the snapshot.
     pub at: DateTime<Utc>,
     pub version: u64,
-    pub situation: Situation,
+    pub situation: ClusterStatus,
     /// The locks that are currently held.
-    pub locks: Vec<Held>,
+    pub locks: Vec<HeldLock>,
     /// The most recent skipped triggers, newest first.
     pub blocked: Vec<RunRow>,
     /// Can be older than the rest of the snapshot; see [`JOBS_REUSE_FACTOR`].
-    pub jobs: Arc<Jobs>,
+    pub jobs: Arc<JobOutcomes>,
 }
 
 #[derive(Clone, Debug)]
@@ -177,9 +177,9 @@ impl Snapshot {
         version: u64,
         jobs: &mut ThrottledJobs,
     ) -> Result<Self, StoreError> {
-        let situation = Situation::read(store).await?;
+        let situation = ClusterStatus::read(store).await?;
         let locks = store.locks().await?.into_iter().filter(LockRow::is_live).collect();
-        let locks = Held::of(store, locks).await?;
+        let locks = HeldLock::read(store, locks).await?;
         let since = Some(clock.now() - MAX_BLOCKED_AGE);
         let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
         let blocked = store.history(&blocked).await?;
@@ -190,15 +190,15 @@ impl Snapshot {
 
 #[derive(Debug, Default)]
 struct ThrottledJobs {
-    cached: Arc<Jobs>,
+    cached: Arc<JobOutcomes>,
     next_read: Option<Instant>,
 }
 
 impl ThrottledJobs {
-    async fn read(&mut self, store: &SharedStore) -> Result<Arc<Jobs>, StoreError> {
+    async fn read(&mut self, store: &SharedStore) -> Result<Arc<JobOutcomes>, StoreError> {
         let started = Instant::now();
         if self.next_read.is_none_or(|next_read| next_read <= started) {
-            self.cached = Arc::new(Jobs::read(store).await?);
+            self.cached = Arc::new(JobOutcomes::read(store).await?);
             self.next_read = Some(Instant::now() + started.elapsed() * JOBS_REUSE_FACTOR);
         }
         Ok(self.cached.clone())

@@ -7,8 +7,8 @@ use maud::{Markup, html};
 
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::paths::{job_path, run_path};
-use crate::operator::fate::explained;
-use crate::operator::when::{json, people};
+use crate::operator::run_details::explain_state;
+use crate::operator::timestamp::{json, utc};
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::{RunId, RunState};
 
@@ -16,20 +16,20 @@ use crate::trigger::{RunId, RunState};
 pub fn relative_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
     let distance = coarse_duration((at - now).abs().to_std().unwrap_or_default());
     html! {
-        time datetime=(json(at)) title=(people(at)) data-far {
+        time datetime=(json(at)) title=(utc(at)) data-far {
             @if at > now { "in " (distance) } @else { (distance) " ago" }
         }
     }
 }
 
 pub fn relative_and_absolute_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
-    html! { (relative_time(at, now)) " " small.soft { (people(at)) } }
+    html! { (relative_time(at, now)) " " small.soft { (utc(at)) } }
 }
 
 /// Shows the time elapsed since `from`. The script keeps it current.
 pub fn elapsed_time(from: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
     let elapsed = coarse_duration((now - from).to_std().unwrap_or_default());
-    html! { time datetime=(json(from)) title={ "since " (people(from)) } data-since { (elapsed) } }
+    html! { time datetime=(json(from)) title={ "since " (utc(from)) } data-since { (elapsed) } }
 }
 
 /// Formats a duration coarsely, so that the text rarely changes. Must match the formatting in `page.js`.
@@ -61,7 +61,7 @@ pub fn state_badge(state: RunState) -> Markup {
 /// Explains a run's state, with a link to the run that blocked it.
 pub fn run_reason(row: &RunRow, now: DateTime<Utc>) -> Markup {
     html! {
-        @if let Some(why) = explained(row, now) {
+        @if let Some(why) = explain_state(row, now) {
             (why)
             @if let Some(blocker) = row.blocked_by { " (run " (run_link(blocker)) ")" }
         }

@@ -9,7 +9,7 @@ use crate::http::ui::viewer::Viewer;
 use crate::job::{Accepts, Job, Parameter};
 use crate::store::{Holder, OpenStart, RunRow};
 
-/// Matches the limit in `operator::reason`.
+/// Matches the limit in `operator::parse_reason`.
 const MAX_REASON_CHARS: u32 = 500;
 
 /// The action's name, and the name and value of the field that identifies its target.

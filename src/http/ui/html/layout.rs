@@ -12,7 +12,7 @@ use crate::fleet::HostName;
 use crate::http::ui::assets::{ALERT_ICON, Asset, ICON, SCRIPT, STYLE};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::verdict::Severity;
+use crate::operator::health::Severity;
 
 /// Forbids inline and third-party content, and embedding in frames.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \

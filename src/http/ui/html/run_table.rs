@@ -4,8 +4,8 @@ use chrono::{DateTime, Utc};
 use maud::{Markup, html};
 
 use super::components::{job_link, relative_time, run_reason, state_link};
-use crate::operator::entry::{Entry, missed_why};
-use crate::operator::fate::took;
+use crate::operator::history::{Entry, describe_range};
+use crate::operator::run_details::run_duration;
 use crate::store::{MissedRow, RunRow};
 
 /// Whether the table has a column for the job name.
@@ -50,7 +50,7 @@ fn run_row(row: &RunRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
             td.first { (state_link(row)) }
             @if job_column == JobColumn::Shown { td.name { (job_link(&row.job)) } }
             td.at { (relative_time(row.scheduled_at, now)) }
-            td.took { @if let Some(duration) = took(row) { (duration) } }
+            td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
             td.why { (run_reason(row, now)) }
         }
@@ -66,7 +66,7 @@ fn range_row(range: &MissedRow, job_column: JobColumn, now: DateTime<Utc>) -> Ma
             td.at { (relative_time(range.to, now)) }
             td.took {}
             td.host { (range.target.as_str()) }
-            td.why { (missed_why(range)) }
+            td.why { (describe_range(range)) }
         }
     }
 }

@@ -25,7 +25,7 @@ use crate::http::ui::paths::job_path;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::{Command, Job, JobName, tzdata};
-use crate::operator::when::{json, people};
+use crate::operator::timestamp::{json, utc};
 
 const UPCOMING_RUNS: usize = 5;
 
@@ -116,13 +116,13 @@ fn schedule(viewer: &Viewer, summary: &JobSummary<'_>, now: DateTime<Utc>) -> Ma
     let zone = job.schedule.zone();
     html! {
         dl.facts {
-            div { dt { "Schedule" } dd { @if job.enabled { (job.ticks_in_words()) } @else { "disabled" } } }
+            div { dt { "Schedule" } dd { @if job.enabled { (job.describe_schedule()) } @else { "disabled" } } }
             @if let Some(first) = upcoming_times(job, now).first() {
                 div {
                     dt { "Next runs" }
                     dd {
                         (relative_time(*first, now))
-                        ol.coming { @for at in upcoming_times(job, now) { li { time datetime=(json(at)) title=(people(at)) { (format_local(at, now, zone)) } } } }
+                        ol.coming { @for at in upcoming_times(job, now) { li { time datetime=(json(at)) title=(utc(at)) { (format_local(at, now, zone)) } } } }
                     }
                 }
             }

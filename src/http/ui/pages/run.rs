@@ -22,11 +22,11 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::paths::run_path;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::fate::took;
-use crate::operator::told::{memory, parameters, printable, who};
-use crate::operator::verdict::Severity;
+use crate::operator::health::Severity;
+use crate::operator::run_details::run_duration;
+use crate::operator::run_details::{describe_holder, memory, parameters, printable};
 use crate::store::{RunRow, StartedBy};
-use crate::trigger::{EndingSignal, RunState};
+use crate::trigger::{RunState, TerminationSignal};
 
 /// Shows a run. An ID suffix, as printed in the log, redirects to the full ID.
 pub async fn run_page(
@@ -153,14 +153,14 @@ fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, no
     let parameter_text =
         started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty() && viewer.sees_output);
     let why = html! { (run_reason(row, now)) };
-    let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(who);
+    let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
     let fields = [
         ("Job", Some(job_link(&row.job))),
         ("State", Some(state_badge(row.state))),
         ("Reason", Some(why).filter(|why| !why.0.is_empty())),
         ("Scheduled", at(Some(row.scheduled_at))),
         ("Trigger", text(Some(row.kind.to_string()))),
-        ("Requested by", text(started_by.map(StartedBy::in_words))),
+        ("Requested by", text(started_by.map(StartedBy::describe))),
         ("Parameters", text(parameter_text)),
         ("Rerun of", rerun_of.map(|of| run_link(of.run))),
         ("Attempt", text(Some(row.attempt.to_string()))),
@@ -172,11 +172,11 @@ fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, no
         ("Claimed", at(row.claimed_at)),
         ("Started", at(row.started_at)),
         ("Finished", at(row.finished_at)),
-        ("Duration", text(took(row))),
+        ("Duration", text(run_duration(row))),
         ("CPU time", text(row.cpu.map(human))),
         ("Peak memory", text(row.memory_peak_kib.map(memory))),
         ("Exit code", text(row.exit_code.map(|code| code.to_string()))),
-        ("Signal", text(row.signal.map(|signal| EndingSignal(signal).to_string()))),
+        ("Signal", text(row.signal.map(|signal| TerminationSignal(signal).to_string()))),
         ("ID", Some(html! { code { (row.run) } })),
     ];
     html! {

@@ -20,7 +20,7 @@ use crate::http::ui::paths::with_query;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
-use crate::operator::entry::Entry;
+use crate::operator::history::Entry;
 use crate::trigger::{RangeKind, RunId, RunState};
 
 const PATH: &str = "/runs";

@@ -1,3 +1,5 @@
+//! Tests of schedules across changes of time zone rules.
+
 use std::time::Duration;
 
 use super::*;

@@ -10,7 +10,7 @@ use tracing::subscriber::DefaultGuard;
 
 use super::*;
 use crate::fleet::{HostName, InstanceId};
-use crate::job::{OutputFile, OutputKeep, OutputTo};
+use crate::job::{OutputFile, OutputRetention, OutputTo};
 use crate::lock::{FencingToken, Owner};
 use crate::run::Assignment;
 use crate::run::output::reader::DRAIN_TIMEOUT;
@@ -35,7 +35,7 @@ fn source(output: OutputTo) -> OutputSource {
         trigger: Trigger::scheduled(job.name.clone(), "2027-01-01T00:00:00Z".parse().unwrap()),
         attempt: 1,
         retries: 0,
-        particulars: crate::trigger::Particulars::default(),
+        particulars: crate::trigger::ManualDetails::default(),
         kind: TriggerKind::Schedule,
         owner,
         resource: job.resource.clone(),
@@ -46,7 +46,7 @@ fn source(output: OutputTo) -> OutputSource {
 }
 
 fn to_file() -> OutputTo {
-    OutputTo::File(Box::new(OutputFile { pattern: "/x/{job}".to_owned(), keep: OutputKeep::default() }))
+    OutputTo::File(Box::new(OutputFile { pattern: "/x/{job}".to_owned(), keep: OutputRetention::default() }))
 }
 
 fn start(output: OutputTo, file: Option<FileOutput>) -> Piped {

@@ -65,7 +65,7 @@ macro_rules! is_at_least_once {
     };
 }
 
-/// See `cronlatch_give_back_v3` in the PostgreSQL migrations.
+/// See `cronlatch_give_back_v3` in `postgres/functions`.
 pub const EXTEND_FOR_RESTART: &str = concat!(
     "
 UPDATE runs AS r SET wait_until = max(r.start_by, c.until), start_by = max(r.start_by, c.until)
@@ -74,7 +74,7 @@ WHERE r.id = $1 AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt 
     is_at_least_once!()
 );
 
-/// See `cronlatch_rerun_drained_v1` in the PostgreSQL migrations.
+/// See `cronlatch_rerun_drained_v1` in `postgres/functions`.
 pub const RERUN_DRAINED: &str = concat!("
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
                   wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)

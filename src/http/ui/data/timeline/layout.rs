@@ -9,7 +9,7 @@ use chrono::{DateTime, Utc};
 
 use super::palette::host_of;
 use super::span::{CHART_WIDTH, Span};
-use crate::contention::{Ended, Lane, LaneHold};
+use crate::contention::{HoldOutcome, Lane, LaneHold};
 use crate::store::BriefHolds;
 
 /// The minimum width of a bar, one or two pixels on a wide screen.
@@ -170,13 +170,13 @@ impl BarSource<'_> {
     }
 
     fn is_notable(&self) -> bool {
-        matches!(self, Self::Hold(_, hold) if hold.is_telling())
+        matches!(self, Self::Hold(_, hold) if hold.is_notable())
     }
 
     fn to_group(self, span: Span) -> HoldGroup {
         match self {
             Self::Hold(index, hold) => HoldGroup {
-                notable: Vec::from_iter(hold.is_telling().then_some(index)),
+                notable: Vec::from_iter(hold.is_notable().then_some(index)),
                 ..HoldGroup::single(hold, span)
             },
             Self::Group(BriefHolds { count, host, what, run, from, to, held, .. }) => {
@@ -192,7 +192,7 @@ impl HoldGroup {
     pub fn single(hold: &LaneHold, span: Span) -> Self {
         let (from, to) = (hold.holder.since, hold.to.unwrap_or(span.to));
         let (host, held) = (host_of(&hold.holder).map(str::to_owned), (to - from).to_std().unwrap_or_default());
-        let (what, run) = (hold.holder.what(), hold.holder.run.clone());
+        let (what, run) = (hold.holder.purpose(), hold.holder.run.clone());
         Self { count: 1, host, what, run, from, to, held, notable: Vec::new() }
     }
 
@@ -285,10 +285,10 @@ fn marks(lane: &Lane, span: Span, scale: u32) -> Vec<Mark> {
             add(hold.holder.since, MarkKind::TookOver, index);
         }
         let ended = match hold.ended {
-            Ended::Well => None,
-            Ended::Expired => Some(MarkKind::Expired),
-            Ended::Lost { .. } => Some(MarkKind::Lost),
-            Ended::TakenAway { .. } => Some(MarkKind::ForceReleased),
+            HoldOutcome::Well => None,
+            HoldOutcome::Expired => Some(MarkKind::Expired),
+            HoldOutcome::Lost { .. } => Some(MarkKind::Lost),
+            HoldOutcome::TakenAway { .. } => Some(MarkKind::ForceReleased),
         };
         if let Some((at, kind)) = hold.to.zip(ended) {
             add(at, kind, index);

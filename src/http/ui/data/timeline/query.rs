@@ -6,9 +6,9 @@ use chrono_tz::Tz;
 use super::span::Span;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::with_query;
-use crate::job::instant::{Side, typed};
+use crate::job::instant::{TimeDirection, parse};
 use crate::lock::Resource;
-use crate::operator::when;
+use crate::operator::timestamp;
 
 const DEFAULT_SINCE: &str = "24h";
 pub const TIMELINE_PATH: &str = "/timeline";
@@ -47,7 +47,7 @@ impl TimelineParams {
 
     /// Parses the parameters, using `zone` for times without an offset. An error is a message for the user.
     pub fn parse(&self, zone: Tz, now: DateTime<Utc>) -> Result<TimelineRequest, String> {
-        let parse_time = |text: &str| typed(text)?.at(zone, now, Side::Past);
+        let parse_time = |text: &str| parse(text)?.at(zone, now, TimeDirection::Past);
         let since = if self.since.is_empty() { DEFAULT_SINCE } else { &self.since };
         let from = parse_time(since).map_err(|error| format!("Invalid From time: {error}"))?;
         let until = Some(self.until.as_str()).filter(|until| !until.is_empty()).map(parse_time).transpose();
@@ -75,7 +75,7 @@ impl TimelineRequest {
             let length = humantime::format_duration(span.length()).to_string();
             return self.url(&length.replace(' ', ""), None);
         }
-        self.url(&when::json(span.from), Some(&when::json(span.to)))
+        self.url(&timestamp::json(span.from), Some(&timestamp::json(span.to)))
     }
 
     /// Returns the URL for the same span with one lock, or with all locks.

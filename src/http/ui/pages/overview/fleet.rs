@@ -7,8 +7,8 @@ use crate::fleet::{HostRow, Label};
 use crate::http::ui::html::components::{elapsed_time, job_link, pause_details, relative_time};
 use crate::http::ui::html::forms;
 use crate::http::ui::paths::run_path;
-use crate::operator::clock;
-use crate::operator::held::Held;
+use crate::operator::describe_clock_offset;
+use crate::operator::held_locks::HeldLock;
 
 const MAX_LOCKS: usize = 50;
 const MAX_PAUSED_JOBS: usize = 20;
@@ -52,7 +52,7 @@ fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
                 ", clock " span class=[(!is_in_sync).then_some("odd")] { (clock_offset(host.clock_offset_ms)) }
                 ", version " (host.version)
             }
-            @if let Some(drain) = drain { p.soft { "Accepts no new runs: " (drain.in_words()) } }
+            @if let Some(drain) = drain { p.soft { "Accepts no new runs: " (drain.describe()) } }
         }
     }
 }
@@ -61,7 +61,7 @@ fn live_host(view: &Overview<'_>, host: &HostRow) -> Markup {
 fn clock_offset(ms: Option<i64>) -> String {
     match ms {
         Some(ms) if ms.abs() < 1_000 => format!("{ms:+} ms"),
-        other => clock(other),
+        other => describe_clock_offset(other),
     }
 }
 
@@ -100,9 +100,9 @@ pub fn locks_section(view: &Overview<'_>) -> Markup {
     }
 }
 
-fn lock_item(view: &Overview<'_>, held: &Held) -> Markup {
+fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
     let holder = &held.row.holder;
-    let what = held.what();
+    let what = held.describe();
     html! {
         li data-lock=(holder.resource) {
             .line { strong { (holder.resource) } small.soft.more { "token " (holder.token) } }
@@ -111,7 +111,7 @@ fn lock_item(view: &Overview<'_>, held: &Held) -> Markup {
                     Some(run) => { a href=(run_path(run)) { @if what.is_empty() { "a run" } @else { (what) } } },
                     None => (what),
                 }
-                @if let Some(place) = held.place() { " on " (place) }
+                @if let Some(place) = held.location() { " on " (place) }
                 @if holder.owner.forced_by().is_some() {
                     "; acquired " (relative_time(holder.acquired_at.min(view.now), view.now))
                     ", free " (relative_time(holder.expires_at, view.now)) " at the latest"

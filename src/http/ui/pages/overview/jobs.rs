@@ -9,8 +9,8 @@ use crate::http::ui::html::components::{finish_time, job_link, relative_time, st
 use crate::http::ui::paths::{run_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::job::JobName;
-use crate::operator::fate::{explained, took};
-use crate::operator::when::people;
+use crate::operator::run_details::{explain_state, run_duration};
+use crate::operator::timestamp::utc;
 use crate::store::RunRow;
 
 const RECENT_RUNS: u32 = 16;
@@ -81,7 +81,7 @@ fn row(summary: &JobSummary<'_>, strip: Option<&Vec<&RunRow>>, now: DateTime<Utc
     html! {
         tr data-job=(summary.name) {
             th scope="row" { (job_link(summary.name.as_str())) }
-            td.ticks { @if let Some(job) = summary.job { (job.ticks_in_words()) } }
+            td.ticks { @if let Some(job) = summary.job { (job.describe_schedule()) } }
             td.last {
                 @if let Some(run) = summary.last_outcome() {
                     (state_link(run))
@@ -118,9 +118,9 @@ fn run_strip(runs: &[&RunRow]) -> Markup {
 }
 
 fn describe(run: &RunRow) -> String {
-    let took = took(run).map(|took| format!(" after {took}")).unwrap_or_default();
-    let why = explained(run, run.scheduled_at).map(|why| format!(": {why}")).unwrap_or_default();
-    format!("{}, {}{took}{why}", people(run.scheduled_at), run.state)
+    let took = run_duration(run).map(|took| format!(" after {took}")).unwrap_or_default();
+    let why = explain_state(run, run.scheduled_at).map(|why| format!(": {why}")).unwrap_or_default();
+    format!("{}, {}{took}{why}", utc(run.scheduled_at), run.state)
 }
 
 fn pagination(filter: &JobFilter, total: usize) -> Markup {

@@ -20,7 +20,7 @@ use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::live::Topic;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::verdict::Severity;
+use crate::operator::health::Severity;
 
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let latest = ui.data.poller.fresh().await;

@@ -130,7 +130,7 @@ fn request_item(view: &Overview<'_>, open: &OpenStart) -> Markup {
                 (job_link(&open.job))
                 span.soft {
                     (relative_time(open.at, view.now))
-                    " by " (by.in_words())
+                    " by " (by.describe())
                     @if let Some(host) = &open.host { ", on " (host) }
                 }
                 (forms::cancel_request(view.viewer, open, "/"))

@@ -10,7 +10,7 @@ use crate::http::ui::html::layout::severity_name;
 use crate::http::ui::paths::{job_path, run_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::verdict::{Finding, Severity, findings};
+use crate::operator::health::{Finding, Severity, findings};
 use crate::trigger::RunState;
 
 /// The job list shows the rest.

@@ -195,7 +195,7 @@ fn segment(lock: &LockModel, segment: &BlockedSegment) -> Markup {
     let (Some(first), Some(last)) = (triggers().next(), triggers().next_back()) else { return html! {} };
     let mut lines = describe_blocked(triggers());
     lines.push(format_range(first.at, last.at));
-    lines.push(format!("by {}", last.by.in_words()));
+    lines.push(format!("by {}", last.by.describe()));
     let (x, width) = (percent(segment.extent.x), percent(segment.extent.width));
     let run = Some(first.run.as_str()).filter(|_| segment.triggers.len() == 1);
     linked(

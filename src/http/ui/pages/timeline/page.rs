@@ -13,7 +13,7 @@ use super::chart::timeline_chart;
 use super::summary::format_range;
 use super::table::holds_table;
 use crate::clock::counted;
-use crate::daemon::Plan;
+use crate::daemon::JobSet;
 use crate::http::ui::data::jobs::with_suggestion;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
@@ -24,7 +24,7 @@ use crate::http::ui::live::Topic;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::lock::Resource;
-use crate::operator::when::people;
+use crate::operator::timestamp::utc;
 
 const TITLE: &str = "Lock timeline";
 
@@ -62,7 +62,7 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     })
 }
 
-fn content(model: &TimelineModel, plan: &Plan) -> Markup {
+fn content(model: &TimelineModel, plan: &JobSet) -> Markup {
     html! {
         nav #times .times data-part aria-label="Time range" { (navigation(model)) }
         section #picture .part data-part aria-label="Chart" {
@@ -80,7 +80,7 @@ fn content(model: &TimelineModel, plan: &Plan) -> Markup {
 }
 
 /// Explains an empty chart. An unknown lock name is pointed out, because a typo would otherwise look like an idle lock.
-fn empty_message(model: &TimelineModel, plan: &Plan) -> String {
+fn empty_message(model: &TimelineModel, plan: &JobSet) -> String {
     let Some(lock) = model.request.lock.as_ref().map(Resource::as_str) else {
         return "No locks were held and no triggers were blocked in this time range.".to_owned();
     };
@@ -124,7 +124,7 @@ fn truncation_notes(model: &TimelineModel) -> Markup {
     html! {
         @if let Some(cut_off) = model.cut_off {
             p.soft {
-                "This time range has too many runs. Data before " (people(cut_off)) " is incomplete. "
+                "This time range has too many runs. Data before " (utc(cut_off)) " is incomplete. "
                 "Choose a shorter range to see all of it."
             }
         }

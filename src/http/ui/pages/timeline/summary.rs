@@ -6,12 +6,12 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use crate::clock::{counted, human};
-use crate::contention::{Ended, HeldOffTrigger, Lane, LaneHold, fates, times, who};
+use crate::contention::{BlockedTrigger, HoldOutcome, Lane, LaneHold, format_holder, summarize_outcomes, times};
 use crate::http::ui::data::timeline::layout::{Bar, BarContent, HoldGroup};
 use crate::http::ui::data::timeline::model::LockModel;
 use crate::http::ui::data::timeline::span::Span;
-use crate::operator::when::people;
-use crate::operator::why::in_words;
+use crate::operator::timestamp::utc;
+use crate::operator::why::describe_reason;
 
 /// A description of one hold or one group of holds.
 #[derive(Debug)]
@@ -50,10 +50,10 @@ impl HoldSummary {
         let HoldGroup { count, host, what, from, to, held, .. } = &self.holds;
         let who = match (what, host) {
             (None, None) if *count > 1 => "several jobs on several hosts".to_owned(),
-            (what, host) => who(what.as_deref(), host.as_deref()),
+            (what, host) => format_holder(what.as_deref(), host.as_deref()),
         };
         let when = if self.is_open {
-            format!("since {}, {} so far", people(*from), human(*held))
+            format!("since {}, {} so far", utc(*from), human(*held))
         } else {
             format!("{}, {}", format_range(*from, *to), human((*to - *from).to_std().unwrap_or_default()))
         };
@@ -64,8 +64,8 @@ impl HoldSummary {
 /// Formats a time range and omits the second date if it equals the first.
 pub fn format_range(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
     let same_day = from.date_naive() == to.date_naive();
-    let until = if same_day { to.format("%H:%M:%SZ").to_string() } else { people(to) };
-    format!("{} to {until}", people(from))
+    let until = if same_day { to.format("%H:%M:%SZ").to_string() } else { utc(to) };
+    format!("{} to {until}", utc(from))
 }
 
 pub fn percentage(part: Duration, total: Duration) -> String {
@@ -84,23 +84,23 @@ pub fn hold_events(hold: &LaneHold) -> Vec<String> {
         None => "taken over after the previous owner's lease expired".to_owned(),
     });
     let ended = match &hold.ended {
-        Ended::Well => None,
-        Ended::Expired => Some("expired: not renewed in time".to_owned()),
-        Ended::Lost { reason } => Some(format!("run lost: {}", in_words(reason))),
-        Ended::TakenAway { why } if why.is_empty() => Some("force-released".to_owned()),
-        Ended::TakenAway { why } => Some(why.clone()),
+        HoldOutcome::Well => None,
+        HoldOutcome::Expired => Some("expired: not renewed in time".to_owned()),
+        HoldOutcome::Lost { reason } => Some(format!("run lost: {}", describe_reason(reason))),
+        HoldOutcome::TakenAway { why } if why.is_empty() => Some("force-released".to_owned()),
+        HoldOutcome::TakenAway { why } => Some(why.clone()),
     };
     taken.into_iter().chain(ended).collect()
 }
 
 /// Describes for each job how often it was blocked and with what outcome.
-pub fn describe_blocked<'a>(triggers: impl Iterator<Item = &'a HeldOffTrigger>) -> Vec<String> {
-    let mut jobs: BTreeMap<&str, Vec<&HeldOffTrigger>> = BTreeMap::new();
+pub fn describe_blocked<'a>(triggers: impl Iterator<Item = &'a BlockedTrigger>) -> Vec<String> {
+    let mut jobs: BTreeMap<&str, Vec<&BlockedTrigger>> = BTreeMap::new();
     triggers.for_each(|trigger| jobs.entry(&trigger.job).or_default().push(trigger));
-    let line = |(job, triggers): (&str, Vec<&HeldOffTrigger>)| {
+    let line = |(job, triggers): (&str, Vec<&BlockedTrigger>)| {
         let longest = triggers.iter().map(|trigger| trigger.waited).max().filter(|waited| !waited.is_zero());
         let waited = longest.map(|longest| format!(", longest wait {}", human(longest))).unwrap_or_default();
-        format!("blocked {job} {}: {}{waited}", times(triggers.len()), fates(triggers))
+        format!("blocked {job} {}: {}{waited}", times(triggers.len()), summarize_outcomes(triggers))
     };
     jobs.into_iter().map(line).collect()
 }
@@ -110,9 +110,9 @@ pub fn describe_blocked_by_others(lane: &Lane) -> Vec<String> {
     let covered: BTreeSet<usize> = lane.holds.iter().flat_map(|hold| hold.held_off.iter().copied()).collect();
     let others =
         || lane.held_off.iter().enumerate().filter(|(index, _)| !covered.contains(index)).map(|(_, trigger)| trigger);
-    let holders: BTreeSet<String> = others().map(|trigger| trigger.by.in_words()).collect();
+    let holders: BTreeSet<String> = others().map(|trigger| trigger.by.describe()).collect();
     let by = |holder: String| {
-        let lines = describe_blocked(others().filter(|trigger| trigger.by.in_words() == holder));
+        let lines = describe_blocked(others().filter(|trigger| trigger.by.describe() == holder));
         lines.into_iter().map(move |line| format!("{holder} {line}"))
     };
     holders.into_iter().flat_map(by).collect()

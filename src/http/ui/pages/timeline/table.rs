@@ -83,7 +83,7 @@ fn select_rows(lock: &LockModel, span: Span, limit: usize) -> (Vec<HoldSummary>,
 type Weight = (usize, bool, u32);
 
 fn weight(hold: &LaneHold, width: u32) -> Weight {
-    (hold.held_off.len(), hold.is_telling(), width)
+    (hold.held_off.len(), hold.is_notable(), width)
 }
 
 fn hold_row(HoldSummary { holds, is_open, events }: &HoldSummary) -> Markup {

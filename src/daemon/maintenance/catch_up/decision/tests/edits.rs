@@ -55,7 +55,8 @@ fn blackouts_and_pauses_before_an_edit_use_the_old_schedule() {
     let history = || edit_of(None, "00:00:00", "04:00:05");
     let dark = Blackout::between(clock("03:30:00"), clock("04:30:00"));
     let hourly = job(HOURLY, DAY);
-    let with_dark = Job { schedule: hourly.schedule.clone().without(vec![dark]).expect("it ticks"), ..hourly.clone() };
+    let with_dark =
+        Job { schedule: hourly.schedule.clone().with_blackouts(vec![dark]).expect("it ticks"), ..hourly.clone() };
     let edited = JobProgress { edited_at: Some(clock("04:00:05")), ..progress(clock("03:59:55"), &["05:00:00"]) };
     assert!(decided_after(&with_dark, &history(), &edited, clock("05:10:00")).is_none());
     let pauses = vec![Pause { from: clock("03:00:00"), until: Some(clock("04:05:00")) }];

@@ -61,7 +61,7 @@ fn only_the_triggers_before_an_open_pause_are_recorded() {
 fn triggers_in_a_blackout_are_recorded_and_never_run() {
     let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
     let mut job = job(HOURLY, DAY);
-    job.schedule = job.schedule.without(vec![dark]).expect("it leaves some");
+    job.schedule = job.schedule.with_blackouts(vec![dark]).expect("it leaves some");
     let progress = progress(clock("00:30:00"), &["01:00:00", "04:00:00"]);
     let plan = decided(&job, &progress, clock("04:30:00")).expect("there is something");
     assert!(plan.late.is_empty());
@@ -82,7 +82,7 @@ fn the_watermark_passes_an_ended_pause_without_triggers() {
 fn a_blackout_in_a_pause_is_recorded_once_it_has_ended() {
     let mut job = job(HOURLY, DAY);
     let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
-    job.schedule = job.schedule.without(vec![dark]).expect("it leaves some");
+    job.schedule = job.schedule.with_blackouts(vec![dark]).expect("it leaves some");
     let pauses = vec![Pause { from: clock("00:40:00"), until: Some(clock("05:30:00")) }];
     let paused = JobProgress { pauses, ..progress(clock("00:30:00"), &[]) };
     let plan = decided(&job, &paused, clock("06:10:00")).expect("there is something");
@@ -98,7 +98,7 @@ fn a_pause_that_ends_in_an_open_blackout_is_recorded_once_with_it() {
     let mut job = job(HOURLY, DAY);
     let dark = [("02:00:00", "03:30:00"), ("05:00:00", "09:00:00")];
     let dark = dark.map(|(from, until)| Blackout::between(clock(from), clock(until)));
-    job.schedule = job.schedule.without(dark.into()).expect("they leave some");
+    job.schedule = job.schedule.with_blackouts(dark.into()).expect("they leave some");
     let pauses = vec![Pause { from: clock("01:30:00"), until: Some(clock("06:30:00")) }];
     let before = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00"]) };
     let early = decided(&job, &before, clock("07:10:00"));

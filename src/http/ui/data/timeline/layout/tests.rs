@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::contention::{Became, Blocker, HeldOffTrigger, Holder, TakenFrom};
+use crate::contention::{BlockedTrigger, Blocker, Holder, PreviousHolder, WaitOutcome};
 use crate::trigger::RunState;
 
 const HOUR: i64 = 3_600;
@@ -25,22 +25,22 @@ fn hold(from: i64, to: Option<i64>, host: &str) -> LaneHold {
         run: Some(format!("r{from}")),
         since: at(from),
     };
-    LaneHold { token: from, holder, to: to.map(at), ended: Ended::Well, taken_from: None, held_off: Vec::new() }
+    LaneHold { token: from, holder, to: to.map(at), ended: HoldOutcome::Well, taken_from: None, held_off: Vec::new() }
 }
 
-fn blocked_trigger(job: &str, from: i64, waited: u64) -> HeldOffTrigger {
-    HeldOffTrigger {
+fn blocked_trigger(job: &str, from: i64, waited: u64) -> BlockedTrigger {
+    BlockedTrigger {
         run: format!("{job}{from}"),
         job: job.to_owned(),
         scheduled_at: None,
         at: at(from),
         by: Blocker::default(),
-        became: Became::Over { state: RunState::Skipped, reason: "lock_held".to_owned() },
+        became: WaitOutcome::Over { state: RunState::Skipped, reason: "lock_held".to_owned() },
         waited: Duration::from_secs(waited),
     }
 }
 
-fn row(holds: Vec<LaneHold>, held_off: Vec<HeldOffTrigger>, brief: Vec<BriefHolds>) -> LaneLayout {
+fn row(holds: Vec<LaneHold>, held_off: Vec<BlockedTrigger>, brief: Vec<BriefHolds>) -> LaneLayout {
     lay_out(&[(Lane { holds, held_off }, brief)], span()).remove(0)
 }
 
@@ -69,7 +69,7 @@ fn adjacent_thin_holds_are_grouped() {
 
 #[test]
 fn a_notable_thin_hold_keeps_its_own_bar_if_there_is_space() {
-    let lost = |from| LaneHold { ended: Ended::Expired, ..hold(from, Some(from + 30), "a") };
+    let lost = |from| LaneHold { ended: HoldOutcome::Expired, ..hold(from, Some(from + 30), "a") };
     let alone = row(vec![hold(1_000, Some(1_005), "b"), lost(1_010), hold(1_040, Some(1_070), "b")], vec![], vec![]);
     assert_eq!(extents(&alone), [(1_000, 1_020), (1_020, 1_040), (1_040, 1_070)]);
     let dense: Vec<_> = (0..10).map(|index| LaneHold { to: Some(at(1_002 + index)), ..lost(1_001 + index) }).collect();
@@ -87,13 +87,13 @@ fn a_new_hold_is_visible_at_the_right_edge() {
 #[test]
 fn expiries_and_takeovers_are_marked_and_nearby_marks_are_merged() {
     let mut lost = hold(1_000, Some(2_000), "a");
-    lost.ended = Ended::Expired;
+    lost.ended = HoldOutcome::Expired;
     let mut next = hold(2_000, Some(3_000), "b");
-    next.taken_from = Some(TakenFrom { token: 1_000, host: Some("a".to_owned()) });
+    next.taken_from = Some(PreviousHolder { token: 1_000, host: Some("a".to_owned()) });
     let mut second = hold(3_000, Some(3_050), "b");
-    second.ended = Ended::Expired;
-    let before = LaneHold { ended: Ended::Expired, ..hold(-90, Some(-10), "a") };
-    let last = LaneHold { ended: Ended::Expired, ..hold(3_060, Some(3_100), "b") };
+    second.ended = HoldOutcome::Expired;
+    let before = LaneHold { ended: HoldOutcome::Expired, ..hold(-90, Some(-10), "a") };
+    let last = LaneHold { ended: HoldOutcome::Expired, ..hold(3_060, Some(3_100), "b") };
     let row = row(vec![before, lost, next, second, last], vec![], vec![]);
     let marks: Vec<_> = row.marks.iter().map(|mark| (mark.x, mark.kind, mark.hold, mark.count)).collect();
     let expected =
@@ -139,7 +139,7 @@ fn any_lanes() -> impl Strategy<Value = Vec<(Lane, Vec<BriefHolds>)>> {
                     held,
                 });
             } else {
-                let ended = if length % 3 == 0 { Ended::Expired } else { Ended::Well };
+                let ended = if length % 3 == 0 { HoldOutcome::Expired } else { HoldOutcome::Well };
                 holds.push(LaneHold { ended, ..hold(from, Some(to), "a") });
                 held_off.push(blocked_trigger(["a", "b", "c", "d", "e"][(length % 5) as usize], from, length as u64));
             }

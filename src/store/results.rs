@@ -167,7 +167,7 @@ pub struct Recovered {
 }
 
 /// Encodes the downstream jobs as an SQL parameter. Returns `None` if there are none or the run did not succeed.
-pub(super) fn followers_json(
+pub(super) fn downstream_json(
     result: &RunResult,
     downstream: &[DownstreamJob],
     encode: impl Fn(&str) -> String,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use chrono::{DateTime, Utc};
 
 use super::{CommandHolder, HeldBy, HoldRow, LockUse};
-use crate::contention::{Blocker, Command, End, Fact, HeldOff, Hold, Loss, Tally};
+use crate::contention::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss, Tally};
 use crate::lock::FencingToken;
 use crate::trigger::{RunState, SkipReason};
 
@@ -40,7 +40,7 @@ fn run_facts(row: LockUse) -> Vec<Fact> {
                 command: None,
                 run: Some(run.clone()),
                 from: row.claimed_at,
-                end: ended.map(|at| End { at, held: None }),
+                end: ended.map(|at| HoldEnd { at, held: None }),
             }));
             if let Some(from) = row.taken_from {
                 facts.push(Fact::TakenOver { lock: row.resource.clone(), token, from: from.get() });
@@ -81,7 +81,7 @@ fn blocked_fact(row: LockUse, run: String) -> Option<Fact> {
     if row.reason.as_deref() == Some(SkipReason::Superseded.as_str()) && held.since.is_none() {
         return None;
     }
-    Some(Fact::HeldOff(HeldOff {
+    Some(Fact::HeldOff(LockConflict {
         lock: held.resource.clone().unwrap_or(row.resource),
         run,
         job: row.job,
@@ -138,7 +138,7 @@ fn hold_facts(row: HoldRow) -> Vec<Fact> {
         command: row.holding.map(command),
         run: None,
         from: Some(row.acquired_at),
-        end: row.ended_at.map(|at| End { at, held: None }),
+        end: row.ended_at.map(|at| HoldEnd { at, held: None }),
     });
     [held].into_iter().chain(ending).collect()
 }
