@@ -167,8 +167,7 @@ pub fn take_inherited_state<T: DeserializeOwned>() -> io::Result<Option<Inherite
 fn write_envelope<T: Serialize>(state: &InheritedState<T>) -> io::Result<File> {
     let mut file = File::from(memfd_create("cronlatch-handover", MemfdFlags::CLOEXEC)?);
     let envelope = Envelope { state: &state.told, descriptors: state.descriptors.0.keys().copied().collect() };
-    serde_json::to_writer(io::BufWriter::new(&mut file), &envelope)?;
-    file.flush()?;
+    file.write_all(&serde_json::to_vec(&envelope)?)?;
     Ok(file)
 }
 
