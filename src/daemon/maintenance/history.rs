@@ -40,7 +40,10 @@ pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegist
 
 /// Creates the history's indexes. Startup does not wait for this, because it takes minutes on a large history. Cancel safe.
 pub(crate) async fn index_history(ctx: &Context, db: &Database) {
-    while ctx.options.migrate {
+    if !ctx.options.migrate {
+        return;
+    }
+    loop {
         match db.store.index_history().await {
             Ok(true) => return,
             Ok(false) => {}
