@@ -23,7 +23,6 @@
 //! - `adhoc/` runs commands that have no row in the run history ([`LockedCommand`]).
 
 mod adhoc;
-mod alarm;
 mod assignment;
 mod compat;
 mod environment;
@@ -31,13 +30,13 @@ mod handover;
 mod notify;
 mod offline;
 mod output;
+mod precise_timer;
 mod supervisor;
 
 pub use adhoc::{
     CommandEvent, CommandOutcome, CommandProgram, CommandSpec, LockRelease, LockedCommand, run_unlocked,
     wait_for_success,
 };
-pub(crate) use alarm::Alarm;
 pub use assignment::Assignment;
 #[doc(hidden)]
 pub use compat::*;
@@ -46,6 +45,7 @@ pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnaps
 pub use notify::{NotificationEvent, Notifier, ping_once};
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;
+pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{
     CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
 };

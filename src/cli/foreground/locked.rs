@@ -105,7 +105,7 @@ impl ForegroundCommand<'_> {
                 return Err(Failure::bug(format!("cannot start a process: {error}")));
             }
         };
-        let errand = LockedCommand {
+        let locked = LockedCommand {
             store,
             keeper: &handle,
             spawner: &spawner,
@@ -120,7 +120,7 @@ impl ForegroundCommand<'_> {
         let (sender, mut forwarded) = mpsc::channel(64);
         let on_event = |event| print_notice(&describe_event(resource, &holding.command, &event));
         let (end, after) = tokio::select! {
-            result = errand.run(grant, command, &mut forwarded, on_event) => result,
+            result = locked.run(grant, command, &mut forwarded, on_event) => result,
             never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
         };
         self.report_release(&after);

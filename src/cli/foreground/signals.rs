@@ -137,7 +137,7 @@ pub(super) async fn forward_signals(
             *stop_signal = Some(signal.number);
         }
         if !(signal.from_terminal && has_terminal) {
-            // A full queue drops signals, as the kernel does for a process that does not handle them.
+            // A full queue drops signals, much as the kernel merges repeated signals while they are blocked.
             sender.try_send(signal.number).ok();
         } else if is_termination(signal.number) {
             sender.try_send(STOP_REQUESTED).ok();

@@ -48,6 +48,7 @@ impl RawProcess {
             group: section.field("group", |value| read_name(value, "group", "www-data")),
             umask: section.field("umask", read_umask),
             env_file: section.field("env_file", Value::absolute_path),
+            // The text may contain a password, so messages never show it.
             stdin: section.secret_field("stdin", read_stdin),
             nice: section.field("nice", |value| value.integer(NICE)),
             linger: section.field("linger", read_linger),

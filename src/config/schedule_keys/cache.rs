@@ -19,7 +19,7 @@ pub struct ScheduleCache {
 type Key = (Vec<String>, Tz, Option<GapRule>, Option<FoldRule>);
 
 impl ScheduleCache {
-    /// A cached [`Schedule::read`].
+    /// A cached [`Schedule::parse_with`].
     pub fn read<'a>(
         &self,
         texts: impl Iterator<Item = &'a str> + Clone,

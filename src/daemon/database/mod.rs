@@ -1,11 +1,11 @@
 //! The store, and what this daemon knows about the state of the database.
 //!
 //! `health` tracks whether it answers. `restore_guard` stops all claims if it has lost commits, with the evidence that
-//! `token_record` keeps on disk and `audit` checks.
+//! `token_record` keeps on disk and `grant_audit` checks.
 
-mod audit;
+mod grant_audit;
 mod health;
-mod receipts;
+mod recent_grants;
 mod restore_guard;
 mod token_record;
 

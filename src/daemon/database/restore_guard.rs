@@ -13,7 +13,7 @@ use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::audit::Auditor;
+use super::grant_audit::Auditor;
 use super::health::DatabaseHealth;
 use super::token_record::TokenRecord;
 use crate::clock::DatabaseClock;

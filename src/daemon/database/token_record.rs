@@ -22,7 +22,7 @@ use siphasher::sip::SipHasher13;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::timeout;
 
-use super::receipts::{LINE, Receipts};
+use super::recent_grants::{LINE, Receipts};
 use crate::events;
 use crate::lock::FencingToken;
 use crate::store::Receipt;
@@ -57,7 +57,7 @@ pub(super) struct TokenRecord {
     /// Set during a write, which can outlast the caller's timeout.
     is_writing: Arc<AtomicBool>,
     /// Callers that wait here find their token written, or share the next write.
-    turn: AsyncMutex<()>,
+    mutex: AsyncMutex<()>,
     is_failure_logged: AtomicBool,
 }
 
@@ -73,7 +73,7 @@ impl TokenRecord {
             added: AtomicU64::new(0),
             written: AtomicU64::new(0),
             is_writing: Arc::default(),
-            turn: AsyncMutex::default(),
+            mutex: AsyncMutex::default(),
             is_failure_logged: AtomicBool::new(false),
         }
     }
@@ -141,7 +141,7 @@ impl TokenRecord {
 
     /// Writes the highest token that any caller has requested.
     async fn write(&self, token: FencingToken, added: u64) -> io::Result<()> {
-        let _turn = self.turn.lock().await;
+        let _guard = self.mutex.lock().await;
         let Some((_, file)) = self.open.lock().clone().filter(|_| !self.is_persisted(token, added)) else {
             return Ok(());
         };

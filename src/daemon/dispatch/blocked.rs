@@ -100,7 +100,7 @@ impl BlockedRun {
 pub(super) fn log_blocked(label: RunLabel<'_>, holder: Option<&Holder>, outcome: BlockedOutcome) {
     if let Some(holder) = holder {
         let time = |at: DateTime<Utc>| at.to_rfc3339_opts(SecondsFormat::Secs, true);
-        let became = &match outcome {
+        let description = match outcome {
             BlockedOutcome::Skipped(reason) => format!("it is skipped ({reason})"),
             BlockedOutcome::Waiting { until } => format!("it waits until {}", time(until)),
             BlockedOutcome::Replacing { until } => {
@@ -108,7 +108,8 @@ pub(super) fn log_blocked(label: RunLabel<'_>, holder: Option<&Holder>, outcome:
             }
         };
         let Holder { ref owner, run, ref resource, held, remaining, .. } = *holder;
-        let contention = Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became };
+        let contention =
+            Contention { holder: owner, holder_run: run, held_lock: resource, held, remaining, became: &description };
         events::lock_contended(label, contention);
     }
     if let BlockedOutcome::Skipped(reason) = outcome {

@@ -1,13 +1,14 @@
 //! Sends a claim until the database answers, and handles the answer.
 //!
 //! A call that fails may still have committed. Every retry therefore sends the same claim, which the database recognizes,
-//! and a claim is abandoned only when no earlier attempt can be granted any more.
+//! and a stale claim is kept until no earlier attempt can be granted any more. The exceptions are a forced shutdown and a
+//! trigger that new time zone rules have removed; a run that was granted then is recovered as lost.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::blocked::{BlockedRuns, log_blocked};
-use super::turns::ClaimTurns;
+use super::claim_mutex::ClaimMutexes;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -33,7 +34,7 @@ pub(crate) struct Claimer {
     pub runs: Arc<dyn Runs>,
     pub jobs: Arc<JobRegistry>,
     pub zones: Arc<ZoneRules>,
-    pub turns: Arc<ClaimTurns>,
+    pub mutexes: Arc<ClaimMutexes>,
     pub blocked: Arc<BlockedRuns>,
 }
 
@@ -51,12 +52,21 @@ pub(super) struct PendingClaim {
 
 pub(super) enum ClaimOutcome {
     Answered(Claimed),
+    /// The trigger is not due for this long, according to the database or after a reload that added splay.
+    TooEarly(Duration),
     /// The claim was not granted and is not retried. Catch-up decides what becomes of the trigger.
-    Abandoned,
+    LeftToCatchUp,
     /// An upgrade began before the claim was granted. The trigger is dispatched again afterwards.
     Deferred,
     /// The database is unreachable and the job may run without it.
     RunOffline,
+}
+
+enum NextStep {
+    Send,
+    GiveUp,
+    /// The decision needs the database, which has not answered.
+    Wait,
 }
 
 impl Claimer {
@@ -97,7 +107,7 @@ impl Claimer {
     pub(super) async fn send_until_answered(&self, pending: &mut PendingClaim, due: &mut DueTrigger) -> ClaimOutcome {
         loop {
             if self.ctx.stop_level() >= StopLevel::Terminate {
-                return ClaimOutcome::Abandoned;
+                return ClaimOutcome::LeftToCatchUp;
             }
             // A claim that may have been granted can be neither deferred nor changed. The executor checks its definition.
             if pending.in_doubt_since.is_none() {
@@ -114,14 +124,14 @@ impl Claimer {
             {
                 return ClaimOutcome::RunOffline;
             }
-            match self.should_send(pending, due).await {
-                Some(false) => return ClaimOutcome::Abandoned,
-                Some(true) => {
-                    if let Some(answer) = self.send(pending).await {
-                        return ClaimOutcome::Answered(answer);
-                    }
-                }
-                None => {}
+            match self.next_step(pending, due).await {
+                NextStep::Send => match self.send(pending).await {
+                    Some(Claimed::TooEarly { by }) => return ClaimOutcome::TooEarly(by),
+                    Some(answer) => return ClaimOutcome::Answered(answer),
+                    None => {}
+                },
+                NextStep::GiveUp => return ClaimOutcome::LeftToCatchUp,
+                NextStep::Wait => {}
             }
             self.back_off(pending).await;
         }
@@ -136,11 +146,11 @@ impl Claimer {
     fn follow_reload(&self, pending: &mut PendingClaim, due: &mut DueTrigger) -> Option<ClaimOutcome> {
         if pending.claim.kind == TriggerKind::Manual {
             // The request stays open and is considered again, with its parameters, under the new definition.
-            return (!self.jobs.is_current(&due.job)).then_some(ClaimOutcome::Abandoned);
+            return (!self.jobs.is_current(&due.job)).then_some(ClaimOutcome::LeftToCatchUp);
         }
         let Some(current) = self.revalidate(due) else {
             events::trigger_dropped(&due.job.name, due.scheduled_at);
-            return Some(ClaimOutcome::Abandoned);
+            return Some(ClaimOutcome::LeftToCatchUp);
         };
         if Arc::ptr_eq(&current.job, &due.job) {
             return None;
@@ -151,18 +161,19 @@ impl Claimer {
         pending.late_from = pending.late_from + added_splay;
         *due = current;
         let by = due.time_until_due(self.ctx.clock.now());
-        (!added_splay.is_zero() && !by.is_zero()).then_some(ClaimOutcome::Answered(Claimed::TooEarly { by }))
+        (!added_splay.is_zero() && !by.is_zero()).then_some(ClaimOutcome::TooEarly(by))
     }
 
-    /// Whether to send the claim (again) or to abandon it; `None` if that cannot be decided yet.
-    async fn should_send(&self, pending: &PendingClaim, due: &DueTrigger) -> Option<bool> {
+    async fn next_step(&self, pending: &PendingClaim, due: &DueTrigger) -> NextStep {
         let is_wanted = !self.ctx.is_stopping() && !self.is_stale(pending, due);
-        if !is_wanted && !self.may_be_granted(pending).await? {
-            return Some(false);
+        let mut is_needed = if is_wanted { Some(true) } else { self.may_be_granted(pending).await };
+        if is_needed == Some(true) && pending.claim.kind == TriggerKind::Schedule {
+            is_needed = self.zones.confirm_trigger(&due.job, due.scheduled_at).await;
         }
-        match pending.claim.kind {
-            TriggerKind::Schedule => self.zones.confirm_trigger(&due.job, due.scheduled_at).await,
-            _ => Some(true),
+        match is_needed {
+            Some(true) => NextStep::Send,
+            Some(false) => NextStep::GiveUp,
+            None => NextStep::Wait,
         }
     }
 
@@ -175,7 +186,7 @@ impl Claimer {
         };
         BootInstant::now().since(pending.late_from) > due.job.start_deadline
             // Scheduled triggers do not supersede a manual one.
-            || pending.claim.kind != TriggerKind::Manual && is_held_up() && self.turns.is_superseded(due)
+            || pending.claim.kind != TriggerKind::Manual && is_held_up() && self.mutexes.is_superseded(due)
     }
 
     /// Whether the trigger is claimed, possibly by an unanswered attempt of this host; `None` if that is not known yet.

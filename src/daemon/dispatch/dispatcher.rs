@@ -16,7 +16,6 @@ use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::RunOn;
-use crate::store::Claimed;
 use crate::trigger::{claim_delay, rank};
 
 pub(crate) struct Dispatcher {
@@ -55,7 +54,7 @@ impl Dispatcher {
         let (peers, now) = (self.membership.eligible_peers(), self.ctx.clock.now());
         let mut by_delay: BTreeMap<Duration, Vec<DueTrigger>> = BTreeMap::new();
         for due in triggers {
-            self.claimer.turns.note_trigger(&due);
+            self.claimer.mutexes.note_trigger(&due);
             by_delay.entry(self.rank_delay(&due, &peers, now)).or_default().push(due);
         }
         for (delay, group) in by_delay {
@@ -107,18 +106,17 @@ impl Dispatcher {
             if due.job.start_delay.is_zero() { Duration::ZERO } else { due.time_until_due(self.ctx.clock.now()) };
         loop {
             let ready = self.until_ready(&due, early_by);
-            let Some(Some((turn, admitted))) = self.defer_on_upgrade(std::slice::from_ref(&due), ready).await else {
-                return;
-            };
+            let ready = self.defer_on_upgrade(std::slice::from_ref(&due), ready).await.flatten();
+            let Some((claim_guard, admitted)) = ready else { return };
             // The offline scheduler of a starting daemon may have run it meanwhile.
             if self.has_run_offline(&due) {
                 return;
             }
             let outcome = self.claimer.send_until_answered(&mut pending, &mut due).await;
-            drop(turn);
+            drop(claim_guard);
             match outcome {
                 // The slot is released, so that the trigger blocks nothing while it waits.
-                ClaimOutcome::Answered(Claimed::TooEarly { by }) => early_by = by,
+                ClaimOutcome::TooEarly(by) => early_by = by,
                 ClaimOutcome::Answered(answer) => {
                     if let Some((assignment, grant)) = self.claimer.handle_answer(&due, &pending.claim, answer)
                         && self.executor.verify(&assignment, &grant, pending.token_floor).await
@@ -127,7 +125,7 @@ impl Dispatcher {
                     }
                     return;
                 }
-                ClaimOutcome::Abandoned => return self.ctx.wakeups.catch_up.request(&due.job.name),
+                ClaimOutcome::LeftToCatchUp => return self.ctx.wakeups.catch_up.request(&due.job.name),
                 ClaimOutcome::Deferred => return self.deferred.lock().push(due),
                 ClaimOutcome::RunOffline => {
                     if self.executor.run_offline(&due, &pending.claim, admitted).await {
@@ -140,7 +138,7 @@ impl Dispatcher {
         }
     }
 
-    /// Waits until the trigger is due, has its job's turn and is admitted; `None` if it is given up. Cancel safe.
+    /// Waits until the trigger is due, holds its job's claim mutex and is admitted; `None` if it is given up. Cancel safe.
     async fn until_ready(&self, due: &DueTrigger, early_by: Duration) -> Option<(OwnedMutexGuard<()>, Admitted)> {
         if !self.admission.until_due(due, early_by).await {
             return None;
@@ -152,11 +150,11 @@ impl Dispatcher {
                 () = self.db.health.until_unreachable() => {}
             }
         };
-        let Some(turn) = self.claimer.turns.acquire(due, displaceable).await else {
+        let Some(claim_guard) = self.claimer.mutexes.acquire(due, displaceable).await else {
             self.ctx.wakeups.catch_up.request(&due.job.name);
             return None;
         };
-        Some((turn, self.admission.admit(due).await?))
+        Some((claim_guard, self.admission.admit(due).await?))
     }
 
     fn has_run_offline(&self, due: &DueTrigger) -> bool {

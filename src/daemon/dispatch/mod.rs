@@ -7,19 +7,19 @@
 mod admission;
 mod blocked;
 mod claim;
+mod claim_mutex;
 mod dispatcher;
 mod executor;
 mod manual;
-mod turns;
 mod waiting;
 
 pub(crate) use admission::Admission;
 pub(crate) use blocked::{BlockedRuns, BlockedRunsSnapshot};
 pub(crate) use claim::Claimer;
+pub(crate) use claim_mutex::ClaimMutexes;
 pub(crate) use dispatcher::Dispatcher;
 pub(crate) use executor::RunExecutor;
 pub(crate) use manual::ManualTriggers;
-pub(crate) use turns::ClaimTurns;
 pub(crate) use waiting::WaitingRuns;
 
 #[cfg(test)]

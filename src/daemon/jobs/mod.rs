@@ -3,15 +3,15 @@
 //! A `job_set` is one reading of the configuration. The `registry` holds the current one, and `registration` applies
 //! reloads and records the jobs in the database. `time_zones` keeps their schedules on the cluster's rules.
 
-mod definitions;
+mod definition_history;
 mod job_set;
 mod registration;
 mod registry;
 mod time_zones;
 
 #[cfg(test)]
-pub(crate) use definitions::PreviousDefinition;
-pub(crate) use definitions::{DefinitionHistory, DefinitionsSnapshot};
+pub(crate) use definition_history::PreviousDefinition;
+pub(crate) use definition_history::{DefinitionHistory, DefinitionsSnapshot};
 pub use job_set::JobSet;
 pub(crate) use job_set::max_reruns;
 pub(crate) use registration::Registrar;

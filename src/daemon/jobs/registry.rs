@@ -10,7 +10,7 @@ use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::definitions::{DefinitionHistory, Definitions, DefinitionsSnapshot};
+use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
 use crate::job::{Job, JobName, OnCrash, validate_parameters};

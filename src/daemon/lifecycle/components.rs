@@ -7,7 +7,7 @@ use crate::clock::LoopWatchdog;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::dispatch::{
-    Admission, BlockedRuns, ClaimTurns, Claimer, Dispatcher, ManualTriggers, RunExecutor, WaitingRuns,
+    Admission, BlockedRuns, ClaimMutexes, Claimer, Dispatcher, ManualTriggers, RunExecutor, WaitingRuns,
 };
 use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
 use crate::daemon::membership::{Heartbeat, Membership};
@@ -70,11 +70,11 @@ impl Components {
         let heartbeat = Heartbeat::new(registrar.clone(), membership.clone(), slots.clone());
         let scheduler = Arc::new(Scheduler::new(ctx.clone(), jobs.watch()));
 
-        let (runs, turns, blocked) = (store.clone(), Arc::<ClaimTurns>::default(), Arc::new(blocked));
+        let (runs, mutexes, blocked) = (store.clone(), Arc::<ClaimMutexes>::default(), Arc::new(blocked));
         let (notifier, waiting_runs) = (&runner.notices, Arc::<AtomicUsize>::default());
         let admission = Admission::new(ctx.clone(), db.health.clone(), store, slots.clone(), runner.exhaustion.clone());
         let admission = Arc::new(admission);
-        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, turns, blocked }));
+        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked }));
         let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner }));
         let manual =
             Arc::new(wire!(ManualTriggers { ctx, db, jobs, membership, admission, claimer, executor, notifier }));

@@ -20,8 +20,8 @@ use crate::job::JobName;
 use crate::run::{DetachedRun, RunSnapshot};
 use crate::shim::{DescriptorNumber, Descriptors, InheritedState, SpawnerSnapshot, Successor};
 
-/// The format version of [`HandoverState`]. Daemons with different versions refuse an in-place upgrade and must be
-/// restarted instead.
+/// The format version of [`HandoverState`]. Raise it whenever an older or a newer daemon could not read the state. Daemons
+/// with different versions refuse an in-place upgrade and must be restarted instead.
 pub const STATE_VERSION: u32 = 1;
 
 /// Everything that a daemon knows and the database does not.

@@ -20,7 +20,7 @@ use crate::daemon::maintenance::{
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
 use crate::events;
-use crate::run::Alarm;
+use crate::run::PreciseTimer;
 
 /// How long shutdown waits for a heartbeat in progress, which may never be answered.
 const LAST_HEARTBEAT: Duration = Duration::from_secs(2);
@@ -49,7 +49,7 @@ pub(super) async fn run(
     parts.ctx.tasks.spawn(parts.waiting.clone().run());
     let schedule = async {
         let dispatch = |due| parts.dispatcher.dispatch(due);
-        parts.scheduler.run(start.schedule_from, Alarm::new(), || parts.status.on_tick(), dispatch).await;
+        parts.scheduler.run(start.schedule_from, PreciseTimer::new(), || parts.status.on_tick(), dispatch).await;
         pending::<Infallible>().await
     };
     tokio::select! {
@@ -97,11 +97,11 @@ async fn run_background_tasks(
     reloads: &mut mpsc::Receiver<Arc<JobSet>>,
 ) -> Infallible {
     let Components { ctx, db, jobs, registrar, membership, runner, status, .. } = parts;
-    let (zones, turns, offline_runs, notifier) =
-        (&registrar.zones, &parts.claimer.turns, &runner.alone, &runner.notices);
+    let (zones, mutexes, offline_runs, notifier) =
+        (&registrar.zones, &parts.claimer.mutexes, &runner.alone, &runner.notices);
     let (requests, (manual_sender, manual_requests)) = (parts.request_poller(), watch::channel(Vec::new()));
     let recovery = Recovery { ctx, db, jobs, notifier };
-    let catch_up = CatchUp { ctx, db, jobs, zones, membership, turns, offline_runs, notifier };
+    let catch_up = CatchUp { ctx, db, jobs, zones, membership, mutexes, offline_runs, notifier };
     let offline_recorder = OfflineRecorder { db, jobs, runner };
     tokio::join!(
         parts.heartbeat.run(&status.watchdogs.heartbeat),

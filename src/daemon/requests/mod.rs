@@ -1,9 +1,9 @@
 //! Polls the database for cancellations, manual triggers and drains, and for whether any run is waiting or stuck.
 //!
-//! One query returns all of these, so an idle daemon sends no other. `listener` decides when to send it. The poller only
+//! One query returns all of these, so an idle daemon sends no other. `poll_timing` decides when to send it. The poller only
 //! passes the results on, because it must stay punctual while other tasks are busy or the daemon is shutting down.
 
-mod listener;
+mod poll_timing;
 
 use chrono::SecondsFormat;
 use tokio::sync::watch;
@@ -17,7 +17,7 @@ use crate::events;
 use crate::run::Cancellations;
 use crate::store::{HostDrain, OpenCancel, OpenStart};
 use crate::trigger::RequestOutcome;
-use listener::{RequestListener, needs_attention};
+use poll_timing::{RequestListener, needs_attention};
 
 pub(crate) struct RequestPoller<'a> {
     pub ctx: &'a Context,

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use super::context::Context;
 use super::jobs::JobSet;
 use crate::clock::BootInstant;
-use crate::run::{Alarm, HandoverPhase};
+use crate::run::{HandoverPhase, PreciseTimer};
 use queue::Queue;
 pub(crate) use queue::{DueTrigger, MAX_DISPATCH_DELAY, start_delay};
 use ticker::Ticker;
@@ -55,11 +55,11 @@ impl Scheduler {
     }
 
     /// Passes the triggers that are due after `from` to `dispatch`, until the daemon stops. Calls `on_tick` at least
-    /// every [`MAX_SLEEP`]. Cancel safe.
+    /// every [`MAX_SLEEP`]. `lifecycle::tasks` connects it to the dispatcher. Cancel safe.
     pub(crate) async fn run(
         &self,
         from: DateTime<Utc>,
-        alarm: Alarm,
+        precise_timer: PreciseTimer,
         on_tick: impl Fn(),
         dispatch: impl Fn(Vec<DueTrigger>),
     ) {
@@ -85,7 +85,7 @@ impl Scheduler {
             was_paused = is_paused;
             let next = ticker.next_dispatch().filter(|_| !is_paused);
             tokio::select! {
-                () = alarm.sleep(self.sleep_until(next)) => {}
+                () = precise_timer.sleep(self.sleep_until(next)) => {}
                 _ = stop.changed() => {}
                 Ok(()) = phase.changed() => {}
                 Ok(()) = jobs.changed() => ticker.reload(jobs.borrow_and_update().runnable_on(host), clock.now()),

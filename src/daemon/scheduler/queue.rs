@@ -17,7 +17,7 @@ const MIN_LEAD: TimeDelta = TimeDelta::milliseconds(100);
 /// Triggers that are due together need a longer lead: about this much for each claim.
 const LEAD_PER_CLAIM: TimeDelta = TimeDelta::milliseconds(1);
 /// Caps the lead at 800 ms. The database refuses a claim that is a second early, and this host only estimates its clock.
-const MAX_BATCH: i32 = 800;
+const MAX_LEAD_CLAIMS: i32 = 800;
 
 /// A trigger that is ready to be claimed.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl DueTrigger {
     }
 }
 
-/// Returns the job's splay: how long after their scheduled time its triggers are due.
+/// Returns the job's fixed share of its `splay`: how long after their scheduled time its triggers are due.
 pub(crate) fn start_delay(job: &Job) -> TimeDelta {
     TimeDelta::from_std(job.start_delay).unwrap_or(TimeDelta::zero())
 }
@@ -108,8 +108,9 @@ impl Queue {
 
     /// Returns the dispatch time and due time of the next triggers, as far as their claims can delay each other.
     fn next_batch(&self) -> impl Iterator<Item = (DateTime<Utc>, DateTime<Utc>)> {
-        let last = self.next_due().map(|first| first + LEAD_PER_CLAIM * MAX_BATCH);
-        let batch = self.0.keys().map(|(due, _)| *due).take_while(move |due| Some(*due) <= last).zip(1..=MAX_BATCH);
+        let last = self.next_due().map(|first| first + LEAD_PER_CLAIM * MAX_LEAD_CLAIMS);
+        let batch =
+            self.0.keys().map(|(due, _)| *due).take_while(move |due| Some(*due) <= last).zip(1..=MAX_LEAD_CLAIMS);
         batch.map(|(due, claims)| (due - (LEAD_PER_CLAIM * claims).max(MIN_LEAD), due))
     }
 

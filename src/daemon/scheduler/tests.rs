@@ -31,7 +31,7 @@ impl Fixture {
             script.await;
             self.ctx.set_stop_level(StopLevel::Draining);
         };
-        tokio::join!(self.scheduler.run(at_ms(0), Alarm::default(), on_tick, dispatch), script);
+        tokio::join!(self.scheduler.run(at_ms(0), PreciseTimer::default(), on_tick, dispatch), script);
         dispatched.into_inner()
     }
 

@@ -3,11 +3,11 @@
 //! `chrono_tz::Tz` only names a zone. Its offsets come from one of these sources:
 //!
 //! - [`installed`]: the host's tzdata or the bundled copy, whichever is newer.
-//! - [`shared`]: the [`History`] of the rules that the cluster has agreed on. Daemons schedule by it.
+//! - [`cluster_history`]: the [`History`] of the rules that the cluster has agreed on. Daemons schedule by it.
 //! - [`released`]: the rules compiled into release 238661b, which explain what its daemons have done.
 //!
 //! The rules are cached for the whole process, because public functions receive nothing but a `Tz`. The cache changes
-//! only in [`refresh`] and [`share`].
+//! only in [`refresh`] and [`set_cluster_histories`].
 
 mod history;
 mod host;

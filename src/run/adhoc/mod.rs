@@ -1,15 +1,15 @@
 //! Runs commands that have no row in the run history: under a lock, without one, or as a helper of the daemon.
 
+mod helper_process;
 mod locked;
 mod unlocked;
-mod wait;
 
 use std::time::Duration;
 
 use crate::shim::{Exit, SpawnError, Survivors};
+pub use helper_process::wait_for_success;
 pub use locked::{CommandProgram, CommandSpec, LockRelease, LockedCommand};
 pub use unlocked::run_unlocked;
-pub use wait::wait_for_success;
 
 /// An event that is reported to the caller while a command runs.
 #[derive(Debug)]

@@ -49,7 +49,9 @@ impl Runner {
         if !assignment.job.may_run_offline() {
             return None;
         }
-        let outcome = self.host_locks.take(&assignment.resource, &assignment.trigger, true).await;
+        // The database has granted the run, so it may repeat a trigger that already ran here, as a rerun does.
+        let allow_repeat = true;
+        let outcome = self.host_locks.take(&assignment.resource, &assignment.trigger, allow_repeat).await;
         outcome.inspect_err(|error| events::host_unlockable(assignment.label(None), &error.to_string())).ok()
     }
 

@@ -17,7 +17,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::{Deadline, LeaseState};
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
-use crate::run::{Alarm, Assignment, spawn_request};
+use crate::run::{Assignment, PreciseTimer, spawn_request};
 use crate::shim::SpawnError;
 use crate::store::CancelCause;
 use crate::trigger::RunState;
@@ -71,13 +71,13 @@ impl Runner {
     async fn wait_until_due(&self, assignment: &Assignment) {
         // Bounds the wait if a clock steps back: one allowance for the early claim, one for a host clock that lags.
         let latest = BootInstant::now() + 2 * MAX_EARLY_CLAIM;
-        let mut alarm = None;
+        let mut precise_timer = None;
         loop {
             let due = self.earliest_start(assignment).min(latest);
             if due.has_passed() {
                 return;
             }
-            alarm.get_or_insert_with(Alarm::new).sleep(due.remaining()).await;
+            precise_timer.get_or_insert_with(PreciseTimer::new).sleep(due.remaining()).await;
         }
     }
 

@@ -41,7 +41,7 @@ struct PostgresListener {
 impl fmt::Debug for PostgresListener {
     /// Omits the connection options, which contain the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Listening").finish_non_exhaustive()
+        f.debug_struct("PostgresListener").finish_non_exhaustive()
     }
 }
 

@@ -54,15 +54,15 @@ impl Runs for PostgresStore {
     async fn finish(
         &self,
         key: &RunKey,
-        ending: &RunResult,
+        result: &RunResult,
         followers: &[DownstreamJob],
     ) -> Result<Finished, StoreError> {
         let _wake = self.wake_on_drop();
         let row = with_fallback(|text| async move {
             let query = self
-                .result_query(sql::FINISH, key, ending, text)
+                .result_query(sql::FINISH, key, result, text)
                 .bind(*RunId::generate().as_uuid())
-                .bind(downstream_json(ending, followers, |lock| text.encode(lock)));
+                .bind(downstream_json(result, followers, |lock| text.encode(lock)));
             self.fetch_one("record a run's result", query).await
         })
         .await?;
@@ -79,13 +79,13 @@ impl Runs for PostgresStore {
     async fn retry(
         &self,
         key: &RunKey,
-        ending: &RunResult,
+        result: &RunResult,
         next: RunId,
         pause: Duration,
     ) -> Result<Retried, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
-            let query = self.result_query(sql::RETRY, key, ending, text).bind(*next.as_uuid()).bind(millis(pause));
+            let query = self.result_query(sql::RETRY, key, result, text).bind(*next.as_uuid()).bind(millis(pause));
             retried(&self.fetch_one("schedule a retry", query).await?)
         })
         .await
@@ -214,16 +214,16 @@ impl PostgresStore {
     }
 
     /// Like `key_query`, followed by the run's result.
-    fn result_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, ending: &RunResult, text: Text) -> Statement<'q> {
+    fn result_query<'q>(&'q self, sql: &'static str, key: &'q RunKey, result: &RunResult, text: Text) -> Statement<'q> {
         self.key_query(sql, key)
-            .bind(ending.state.as_str())
-            .bind(ending.exit_code)
-            .bind(ending.signal)
-            .bind(ending.reason.as_deref().map(|reason| text.encode(reason)))
-            .bind(ending.started_at)
-            .bind(ending.finished_at)
-            .bind(ending.output_tail.as_deref().map(|tail| text.encode(tail)))
-            .bind(ending.cpu.map(millis))
-            .bind(ending.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)))
+            .bind(result.state.as_str())
+            .bind(result.exit_code)
+            .bind(result.signal)
+            .bind(result.reason.as_deref().map(|reason| text.encode(reason)))
+            .bind(result.started_at)
+            .bind(result.finished_at)
+            .bind(result.output_tail.as_deref().map(|tail| text.encode(tail)))
+            .bind(result.cpu.map(millis))
+            .bind(result.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)))
     }
 }

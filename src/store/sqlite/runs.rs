@@ -54,18 +54,18 @@ impl Runs for SqliteStore {
     async fn finish(
         &self,
         key: &RunKey,
-        ending: &RunResult,
+        result: &RunResult,
         followers: &[DownstreamJob],
     ) -> Result<Finished, StoreError> {
         let mut transaction = self.begin("record a run's result").await?;
-        let written = transaction.record_result(key, ending).await?;
+        let written = transaction.record_result(key, result).await?;
         let mut followed = Vec::new();
-        if ending.state == RunState::Succeeded && !matches!(written, WriteOutcome::NotOurs | WriteOutcome::Conflict) {
-            for follower in followers {
+        if result.state == RunState::Succeeded && !matches!(written, WriteOutcome::NotOurs | WriteOutcome::Conflict) {
+            for downstream_job in followers {
                 if matches!(written, WriteOutcome::Recorded | WriteOutcome::AfterLoss) {
-                    transaction.queue_downstream(key.run, follower).await?;
+                    transaction.queue_downstream(key.run, downstream_job).await?;
                 }
-                followed.extend(transaction.downstream_run(key.run, &follower.job).await?);
+                followed.extend(transaction.downstream_run(key.run, &downstream_job.job).await?);
             }
         }
         let lookup = sqlx::query(sql::FINISH_LOCK_STATE)
@@ -92,12 +92,12 @@ impl Runs for SqliteStore {
     async fn retry(
         &self,
         key: &RunKey,
-        ending: &RunResult,
+        result: &RunResult,
         next: RunId,
         pause: Duration,
     ) -> Result<Retried, StoreError> {
         let mut transaction = self.begin("schedule a retry").await?;
-        let outcome = transaction.retry(key, ending, next, pause).await?;
+        let outcome = transaction.retry(key, result, next, pause).await?;
         transaction.commit_and_return(outcome).await
     }
 
@@ -202,59 +202,59 @@ enum WriteOutcome {
 
 impl Transaction<'_> {
     /// Records a run's result if the run is active or lost.
-    async fn record_result(&mut self, key: &RunKey, ending: &RunResult) -> Result<WriteOutcome, StoreError> {
+    async fn record_result(&mut self, key: &RunKey, result: &RunResult) -> Result<WriteOutcome, StoreError> {
         let row = self.one(key_query(sql::FINISH_STATE, key)).await?;
         if row.is_null("state")? {
             return Ok(WriteOutcome::NotOurs);
         }
         let state = column::<RunState>(&row, "state")?;
         if !matches!(state, RunState::Claimed | RunState::Running | RunState::Lost) {
-            return Ok(if state == ending.state { WriteOutcome::Repeated } else { WriteOutcome::Conflict });
+            return Ok(if state == result.state { WriteOutcome::Repeated } else { WriteOutcome::Conflict });
         }
-        self.write_result(key.run, ending, &row).await?;
-        if ending.state == RunState::Lost && state != RunState::Lost {
+        self.write_result(key.run, result, &row).await?;
+        if result.state == RunState::Lost && state != RunState::Lost {
             self.rerun(key.run).await?;
         }
-        if ending.state == RunState::Cancelled {
+        if result.state == RunState::Cancelled {
             let rerun = sqlx::query(sql::RERUN_DRAINED).bind(key.run.to_string()).bind(RunId::generate().to_string());
             self.all(rerun).await?;
         }
-        if ending.state == RunState::Succeeded && state == RunState::Lost {
+        if result.state == RunState::Succeeded && state == RunState::Lost {
             self.all(sqlx::query(sql::LATE_SUCCESS).bind(key.run.to_string())).await?;
         }
         if state != RunState::Lost {
             return Ok(WriteOutcome::Recorded);
         }
         // The finish time distinguishes a repeated report of our own loss from a loss that recovery recorded.
-        let own = ending.state == RunState::Lost
-            && column::<Option<&str>>(&row, "finished_at")? == Some(timestamp(ending.finished_at).as_str());
+        let own = result.state == RunState::Lost
+            && column::<Option<&str>>(&row, "finished_at")? == Some(timestamp(result.finished_at).as_str());
         Ok(if own { WriteOutcome::Repeated } else { WriteOutcome::AfterLoss })
     }
 
     /// Writes the result to the run's row and updates the job's last run and last success.
-    async fn write_result(&mut self, run: RunId, ending: &RunResult, row: &SqliteRow) -> Result<(), StoreError> {
+    async fn write_result(&mut self, run: RunId, result: &RunResult, row: &SqliteRow) -> Result<(), StoreError> {
         let query = sqlx::query(sql::FINISH)
             .bind(run.to_string())
-            .bind(ending.state.as_str())
-            .bind(ending.exit_code)
-            .bind(ending.signal)
-            .bind(&ending.reason)
-            .bind(timestamp(ending.finished_at))
-            .bind(ending.started_at.map(timestamp))
-            .bind(&ending.output_tail)
-            .bind(ending.cpu.map(millis))
-            .bind(ending.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)));
+            .bind(result.state.as_str())
+            .bind(result.exit_code)
+            .bind(result.signal)
+            .bind(&result.reason)
+            .bind(timestamp(result.finished_at))
+            .bind(result.started_at.map(timestamp))
+            .bind(&result.output_tail)
+            .bind(result.cpu.map(millis))
+            .bind(result.memory_peak_kib.map(|kib| i64::try_from(kib).unwrap_or(i64::MAX)));
         self.all(query).await?;
         let query = sqlx::query(sql::FINISH_JOB)
             .bind(column::<String>(row, "job")?)
             .bind(column::<String>(row, "scheduled_at")?)
-            .bind(ending.state == RunState::Succeeded);
+            .bind(result.state == RunState::Succeeded);
         self.all(query).await?;
-        if ending.state == RunState::Succeeded {
+        if result.state == RunState::Succeeded {
             let query = sqlx::query(sql::RECORD_SUCCESS)
                 .bind(column::<String>(row, "job")?)
                 .bind(column::<String>(row, "target")?)
-                .bind(timestamp(ending.finished_at));
+                .bind(timestamp(result.finished_at));
             self.all(query).await?;
         }
         Ok(())
@@ -264,7 +264,7 @@ impl Transaction<'_> {
     async fn retry(
         &mut self,
         key: &RunKey,
-        ending: &RunResult,
+        result: &RunResult,
         next: RunId,
         pause: Duration,
     ) -> Result<Retried, StoreError> {
@@ -285,7 +285,7 @@ impl Transaction<'_> {
         if column(&row, "cancelled")? {
             return Ok(Retried::Cancelled);
         }
-        self.write_result(key.run, ending, &row).await?;
+        self.write_result(key.run, result, &row).await?;
         let now = row.time("now")?;
         let query = sqlx::query(sql::RETRY)
             .bind(key.run.to_string())
@@ -297,16 +297,16 @@ impl Transaction<'_> {
     }
 
     /// Queues a downstream job if it is due.
-    async fn queue_downstream(&mut self, upstream: RunId, follower: &DownstreamJob) -> Result<(), StoreError> {
-        let upstreams: Vec<_> = follower.upstreams.iter().map(JobName::as_str).collect();
+    async fn queue_downstream(&mut self, upstream: RunId, downstream_job: &DownstreamJob) -> Result<(), StoreError> {
+        let upstreams: Vec<_> = downstream_job.upstreams.iter().map(JobName::as_str).collect();
         let query = sqlx::query(sql::QUEUE_DOWNSTREAM)
             .bind(upstream.to_string())
-            .bind(follower.run.to_string())
-            .bind(follower.job.as_str())
+            .bind(downstream_job.run.to_string())
+            .bind(downstream_job.job.as_str())
             .bind(json(&upstreams))
-            .bind(follower.resource.as_str())
-            .bind(millis(follower.start_deadline))
-            .bind(i64::from(follower.reruns_left));
+            .bind(downstream_job.resource.as_str())
+            .bind(millis(downstream_job.start_deadline))
+            .bind(i64::from(downstream_job.reruns_left));
         self.all(query).await.map(drop)
     }
 

@@ -49,8 +49,8 @@ impl HttpTask {
             // This fails after a panic of the server, which the panic hook has logged.
             self.stop.send(end).ok();
             let listener = self.task.join_next().await.and_then(Result::ok).flatten();
-            if let (DaemonExit::Departs(departure), Some(listener)) = (exit, listener) {
-                departure.pass_listener(listener.listen, listener.socket);
+            if let (DaemonExit::Departs(upgrade), Some(listener)) = (exit, listener) {
+                upgrade.pass_listener(listener.listen, listener.socket);
             }
         }
         self.task.shutdown().await;

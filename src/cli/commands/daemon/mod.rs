@@ -58,7 +58,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let result = loop {
         match block_on_workers(workers, serve(path, &settings, &jobs, &executable, handover.take())) {
             Ok(DaemonExit::Stopped) => break Ok(()),
-            Ok(DaemonExit::Departs(departure)) => handover = Some(exec_new_binary(*departure, &log)),
+            Ok(DaemonExit::Departs(upgrade)) => handover = Some(exec_new_binary(*upgrade, &log)),
             Err(failure) => break Err(failure),
         }
     };
@@ -79,19 +79,19 @@ async fn serve(
     executable: &Executable,
     mut handover: Option<InheritedState<HandoverState>>,
 ) -> Result<DaemonExit, Failure> {
-    let plan = jobs.plan.borrow().clone();
-    let (store, http_store) = open_stores(settings, &plan)?;
+    let job_set = jobs.job_set.borrow().clone();
+    let (store, http_store) = open_stores(settings, &job_set)?;
     let server = http_server::bind(settings, handover.as_mut())?;
     let executable = executable.copy().map_err(internal_error("cannot duplicate the executable's file descriptor"))?;
     let options = options::daemon_options(path, settings);
     let daemon = match handover {
-        None => Daemon::new(options, store, plan, executable)?,
-        Some(handover) => Daemon::from_handover(options, store, plan, executable, handover)?,
+        None => Daemon::new(options, store, job_set, executable)?,
+        Some(handover) => Daemon::from_handover(options, store, job_set, executable, handover)?,
     };
     let http = server.zip(http_store).map(|(server, store)| HttpTask::spawn(server, store, settings, &daemon));
 
     let (control_sender, control) = mpsc::channel(8);
-    let (plan_sender, plans) = mpsc::channel(8);
+    let (job_set_sender, job_sets) = mpsc::channel(8);
     let signals = Signals::listen().map_err(internal_error("cannot listen for signals"))?;
     let reload_requested = Notify::new();
     let (systemd, config_valid) = (daemon.systemd(), daemon.config_validity());
@@ -100,9 +100,9 @@ async fn serve(
     let mut exit = tokio::select! {
         // The daemon is polled first, because a signal that is read after it has handed over would be lost.
         biased;
-        exit = daemon.run(control, plans) => exit.map_err(Failure::from),
+        exit = daemon.run(control, job_sets) => exit.map_err(Failure::from),
         result = handle_signals(signals, &reload_requested, control_sender) => result.map(|never| match never {}),
-        () = reloader.run(&reload_requested, plan_sender) => Ok(DaemonExit::Stopped),
+        () = reloader.run(&reload_requested, job_set_sender) => Ok(DaemonExit::Stopped),
     };
     jobs.is_config_valid.set(config_valid.get());
     if let Some(http) = http {
@@ -121,12 +121,12 @@ fn require_access(url: &DatabaseUrl) -> Result<(), Failure> {
 }
 
 /// Executes the new binary. Returns only on failure, with the state from which this process resumes.
-fn exec_new_binary(departure: PreparedUpgrade, log: &telemetry::Log) -> InheritedState<HandoverState> {
+fn exec_new_binary(upgrade: PreparedUpgrade, log: &telemetry::Log) -> InheritedState<HandoverState> {
     if !log.flush() {
         events::daemon_upgrade_refused("cannot flush the log, so queued log lines would be lost");
-        return departure.abort();
+        return upgrade.abort();
     }
-    let (error, handover) = departure.exec();
+    let (error, handover) = upgrade.exec();
     events::daemon_upgrade_refused(&format!("cannot execute the new binary: {error}"));
     handover
 }
@@ -139,9 +139,9 @@ fn startup_failure(loaded: &Loaded) -> Failure {
 
 /// Opens the daemon's store and, if HTTP is enabled, a second one so that requests cannot use up the connections that
 /// renewals need.
-fn open_stores(settings: &Settings, plan: &JobSet) -> Result<(SharedStore, Option<SharedStore>), Failure> {
+fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<(SharedStore, Option<SharedStore>), Failure> {
     // A renewal has to finish within the time that the job with the shortest heartbeat allows.
-    let job_timeouts = plan.jobs().map(|job| job.timing.call_timeout());
+    let job_timeouts = job_set.jobs().map(|job| job.timing.call_timeout());
     let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
     let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout, IfMissing::Create)?;
     let options = OpenOptions { listens: true, ..options };

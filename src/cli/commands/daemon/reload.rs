@@ -13,7 +13,7 @@ use crate::shim;
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a failed upgrade.
 pub(super) struct LoadedJobs {
-    pub(super) plan: RefCell<Arc<JobSet>>,
+    pub(super) job_set: RefCell<Arc<JobSet>>,
     /// Whether the configuration files were free of problems.
     pub(super) is_config_valid: Cell<bool>,
 }
@@ -21,7 +21,7 @@ pub(super) struct LoadedJobs {
 impl LoadedJobs {
     pub(super) fn new(loaded: Loaded) -> Self {
         let is_config_valid = Cell::new(loaded.problems.is_empty());
-        Self { plan: RefCell::new(Arc::new(into_plan(loaded))), is_config_valid }
+        Self { job_set: RefCell::new(Arc::new(into_job_set(loaded))), is_config_valid }
     }
 }
 
@@ -36,20 +36,20 @@ pub(super) struct Reloader<'a> {
 
 impl Reloader<'_> {
     /// Reloads after each notification, until dropped. Any number of requests during a reload cause one more reload.
-    pub(super) async fn run(&self, requested: &Notify, plans: mpsc::Sender<Arc<JobSet>>) {
+    pub(super) async fn run(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
         loop {
             requested.notified().await;
             self.systemd.reloading();
             let path = self.path.to_owned();
             // The panic hook has already logged a panic of this task.
             let loaded = tokio::task::spawn_blocking(move || config::load_to_run(&path)).await.ok();
-            let plan = loaded.and_then(|loaded| validate(loaded, self.settings)).map(Arc::new);
-            self.config_valid.set(plan.is_some());
-            match plan {
+            let job_set = loaded.and_then(|loaded| validate(loaded, self.settings)).map(Arc::new);
+            self.config_valid.set(job_set.is_some());
+            match job_set {
                 // The daemon notifies systemd once it uses the new jobs. The channel is closed only during shutdown.
-                Some(plan) => {
-                    self.jobs.plan.replace(plan.clone());
-                    plans.send(plan).await.ok();
+                Some(job_set) => {
+                    self.jobs.job_set.replace(job_set.clone());
+                    job_sets.send(job_set).await.ok();
                     shim::trim_heap();
                 }
                 None => self.systemd.ready(),
@@ -73,7 +73,7 @@ fn validate(loaded: Loaded, current: &Settings) -> Option<JobSet> {
     if !changed.is_empty() {
         events::daemon_reload_ignored(&changed.join(", "));
     }
-    Some(into_plan(loaded))
+    Some(into_job_set(loaded))
 }
 
 /// Lists the changed sections that a reload ignores. `[daemon] timezone` is exempt because it is a job default, which a
@@ -90,7 +90,7 @@ fn changed_sections(new: &Settings, current: &Settings) -> Vec<&'static str> {
     changed.into_iter().filter(|(_, changed)| *changed).map(|(section, _)| section).collect()
 }
 
-fn into_plan(loaded: Loaded) -> JobSet {
+fn into_job_set(loaded: Loaded) -> JobSet {
     let digest = loaded.schedule_digest().to_string();
     JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest)
 }

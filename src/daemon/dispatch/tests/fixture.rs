@@ -52,7 +52,7 @@ impl Fixture {
             runs: fake.clone(),
             jobs: jobs.clone(),
             zones: Arc::new(ZoneRules::new(ctx.clone(), db.clone(), jobs.clone())),
-            turns: Arc::default(),
+            mutexes: Arc::default(),
             blocked: Arc::default(),
         };
         let admission =

@@ -11,7 +11,7 @@ use super::decision::{Bounds, ScanKind, decide};
 use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::dispatch::ClaimTurns;
+use crate::daemon::dispatch::ClaimMutexes;
 use crate::daemon::host::Host;
 use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
@@ -40,7 +40,7 @@ pub(crate) struct CatchUp<'a> {
     pub jobs: &'a JobRegistry,
     pub zones: &'a ZoneRules,
     pub membership: &'a Membership,
-    pub turns: &'a ClaimTurns,
+    pub mutexes: &'a ClaimMutexes,
     pub offline_runs: &'a OfflineRuns,
     pub notifier: &'a Notifier,
 }
@@ -184,7 +184,7 @@ impl CatchUp<'_> {
         let may_hold_it =
             |peer: &Peer| peer.instance != self.ctx.instance && peer.started_at <= due && peer.host.may_run(job);
         self.ctx.clock.now() < due + job.start_deadline + MAX_DISPATCH_DELAY
-            && (self.turns.is_taken(&job.name)
+            && (self.mutexes.is_taken(&job.name)
                 || job.placement.run_on == RunOn::One && self.membership.eligible_peers().iter().any(may_hold_it))
     }
 

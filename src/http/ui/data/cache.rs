@@ -17,6 +17,7 @@ const MAX_ENTRIES: usize = 64;
 /// Runs each distinct query at most once per snapshot, however many viewers request it.
 pub struct QueryCache<K, V> {
     entries: Mutex<HashMap<K, Cached<V>>>,
+    /// How long a page waits for its query before it uses the previous result.
     query_timeout: Duration,
     /// A result stays valid for this multiple of its query's duration, even if there is a newer snapshot.
     reuse_factor: u32,

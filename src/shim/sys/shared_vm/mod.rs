@@ -187,7 +187,8 @@ impl ChildData {
         rustix::process::umask(self.plan.umask);
         rustix::process::chdir(&*self.plan.directory)?;
         let stdin = rustix::fs::open(&*self.plan.stdin, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
-        rustix::stdio::dup2_stdin(&stdin)?;
+        // Dropping it would call the C library. It is closed by `execve` or on exit.
+        rustix::stdio::dup2_stdin(&*std::mem::ManuallyDrop::new(stdin))?;
         rustix::stdio::dup2_stdout(stdout)?;
         rustix::stdio::dup2_stderr(stderr)?;
         let empty_set = 0_u64;

@@ -15,15 +15,15 @@ const MAX_PAUSED_JOBS: usize = 20;
 
 /// Lists live hosts and hosts that stopped sending heartbeats.
 pub fn hosts_section(view: &Overview<'_>) -> Markup {
-    let roll = &view.snapshot.situation.roll;
-    let mut live: Vec<_> = roll.live.iter().collect();
+    let roster = &view.snapshot.situation.roll;
+    let mut live: Vec<_> = roster.live.iter().collect();
     live.sort_by_key(|host| (&host.name, host.started_at));
     html! {
         section #hosts .part data-part aria-labelledby="hosts-title" {
             h2 #hosts-title { "Hosts" }
             ul.plain {
                 @for host in live { (live_host(view, host)) }
-                @for host in &roll.gone {
+                @for host in &roster.gone {
                     li data-host=(host.name) {
                         span.state data-state="dead" { "dead" } " " strong { (host.name) }
                         p.soft { "Stopped responding; last seen " (relative_time(host.seen_at.min(view.now), view.now)) }

@@ -1,4 +1,4 @@
-//! How far a sweep looks, and whose rows it heeds.
+//! The limits of a scan, and which runs count.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What lay before an edit.
+//! Triggers before an edit.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn triggers_before_an_edit_are_missed_and_never_run_late() {
     assert_eq!(only_range(&plan), missed);
 }
 
-/// Edited at `at`, after the former definition had been in force since `from`.
+/// Edited at `at`, after the previous definition had applied since `from`.
 fn edit_of(former: Option<Job>, from: &str, at: &str) -> DefinitionHistory {
     DefinitionHistory {
         since: clock(at),
@@ -53,10 +53,10 @@ fn triggers_between_a_reload_and_its_registration_are_missed() {
 #[test]
 fn blackouts_and_pauses_before_an_edit_use_the_old_schedule() {
     let history = || edit_of(None, "00:00:00", "04:00:05");
-    let dark = Blackout::between(clock("03:30:00"), clock("04:30:00"));
+    let blackout = Blackout::between(clock("03:30:00"), clock("04:30:00"));
     let hourly = job(HOURLY, DAY);
     let with_dark =
-        Job { schedule: hourly.schedule.clone().with_blackouts(vec![dark]).expect("it ticks"), ..hourly.clone() };
+        Job { schedule: hourly.schedule.clone().with_blackouts(vec![blackout]).expect("it ticks"), ..hourly.clone() };
     let edited = JobProgress { edited_at: Some(clock("04:00:05")), ..progress(clock("03:59:55"), &["05:00:00"]) };
     assert!(decided_after(&with_dark, &history(), &edited, clock("05:10:00")).is_none());
     let pauses = vec![Pause { from: clock("03:00:00"), until: Some(clock("04:05:00")) }];

@@ -1,4 +1,4 @@
-//! What pauses and blackouts took.
+//! Triggers that pauses and blackouts exclude.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn triggers_during_a_pause_are_recorded_as_paused_and_never_run() {
     assert!(plan.late.is_empty());
     let paused = (RangeKind::Paused, clock("02:00:00"), clock("05:00:00"), 4, MissedReason::Paused);
     assert_eq!(only_range(&plan), paused);
-    // What is missing after it is caught up as ever.
+    // Triggers that are missing after it are caught up as usual.
     let plan = decided(&job, &progress, clock("08:10:00")).expect("there are gaps");
     assert_eq!(late(&plan), [clock("08:00:00")]);
     let kinds: Vec<_> = plan.ranges.iter().map(|range| (range.kind, range.count)).collect();
@@ -59,9 +59,9 @@ fn only_the_triggers_before_an_open_pause_are_recorded() {
 
 #[test]
 fn triggers_in_a_blackout_are_recorded_and_never_run() {
-    let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
+    let blackout = Blackout::between(clock("02:00:00"), clock("04:00:00"));
     let mut job = job(HOURLY, DAY);
-    job.schedule = job.schedule.with_blackouts(vec![dark]).expect("it leaves some");
+    job.schedule = job.schedule.with_blackouts(vec![blackout]).expect("it leaves some");
     let progress = progress(clock("00:30:00"), &["01:00:00", "04:00:00"]);
     let plan = decided(&job, &progress, clock("04:30:00")).expect("there is something");
     assert!(plan.late.is_empty());
@@ -81,8 +81,8 @@ fn the_watermark_passes_an_ended_pause_without_triggers() {
 #[test]
 fn a_blackout_in_a_pause_is_recorded_once_it_has_ended() {
     let mut job = job(HOURLY, DAY);
-    let dark = Blackout::between(clock("02:00:00"), clock("04:00:00"));
-    job.schedule = job.schedule.with_blackouts(vec![dark]).expect("it leaves some");
+    let blackout = Blackout::between(clock("02:00:00"), clock("04:00:00"));
+    job.schedule = job.schedule.with_blackouts(vec![blackout]).expect("it leaves some");
     let pauses = vec![Pause { from: clock("00:40:00"), until: Some(clock("05:30:00")) }];
     let paused = JobProgress { pauses, ..progress(clock("00:30:00"), &[]) };
     let plan = decided(&job, &paused, clock("06:10:00")).expect("there is something");
@@ -96,9 +96,9 @@ fn a_blackout_in_a_pause_is_recorded_once_it_has_ended() {
 #[test]
 fn a_pause_that_ends_in_an_open_blackout_is_recorded_once_with_it() {
     let mut job = job(HOURLY, DAY);
-    let dark = [("02:00:00", "03:30:00"), ("05:00:00", "09:00:00")];
-    let dark = dark.map(|(from, until)| Blackout::between(clock(from), clock(until)));
-    job.schedule = job.schedule.with_blackouts(dark.into()).expect("they leave some");
+    let blackout = [("02:00:00", "03:30:00"), ("05:00:00", "09:00:00")];
+    let blackout = blackout.map(|(from, until)| Blackout::between(clock(from), clock(until)));
+    job.schedule = job.schedule.with_blackouts(blackout.into()).expect("they leave some");
     let pauses = vec![Pause { from: clock("01:30:00"), until: Some(clock("06:30:00")) }];
     let before = JobProgress { pauses, ..progress(clock("00:30:00"), &["01:00:00"]) };
     let early = decided(&job, &before, clock("07:10:00"));

@@ -10,14 +10,14 @@ use crate::shim;
 
 /// Sleeps on a kernel timer. Tokio's timers round up to whole milliseconds and fire up to 2 ms late.
 ///
-/// `Alarm::default()` uses only tokio's timers, which a test can pause.
+/// `PreciseTimer::default()` uses only tokio's timers, which a test can pause.
 #[derive(Debug, Default)]
-pub(crate) struct Alarm {
+pub(crate) struct PreciseTimer {
     /// `None` if the kernel timer could not be created.
     timer: Option<AsyncFd<OwnedFd>>,
 }
 
-impl Alarm {
+impl PreciseTimer {
     /// Must be called within a tokio runtime.
     pub fn new() -> Self {
         let timer = Timer::new().and_then(|timer| shim::register(timer.into()));
@@ -48,14 +48,15 @@ mod tests {
 
     #[tokio::test]
     async fn sleep_never_returns_early_and_works_after_a_cancelled_sleep() {
-        let alarm = Alarm::new();
+        let precise_timer = PreciseTimer::new();
         for _ in 0..3 {
             let start = BootInstant::now();
-            alarm.sleep(Duration::from_millis(3)).await;
+            precise_timer.sleep(Duration::from_millis(3)).await;
             assert!(BootInstant::now().since(start) >= Duration::from_millis(3));
-            let cancelled = tokio::time::timeout(Duration::from_millis(1), alarm.sleep(Duration::from_secs(600))).await;
+            let cancelled =
+                tokio::time::timeout(Duration::from_millis(1), precise_timer.sleep(Duration::from_secs(600))).await;
             assert!(cancelled.is_err());
-            alarm.sleep(Duration::ZERO).await;
+            precise_timer.sleep(Duration::ZERO).await;
         }
     }
 }

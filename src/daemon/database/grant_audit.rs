@@ -15,7 +15,7 @@ use super::token_record::TokenRecord;
 use crate::store::{Audit, Receipt, SharedStore, StoreError};
 
 /// How long a granted run waits for the audits of other runs. Equal to the timeout of one call.
-const TURN_TIMEOUT: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Auditor {
@@ -24,12 +24,12 @@ pub(super) struct Auditor {
     /// The store's connection epoch before the last audit that found every receipt.
     verified_epoch: AtomicU64,
     /// Lets grants that arrive together share one audit.
-    turn: Mutex<()>,
+    mutex: Mutex<()>,
 }
 
 impl Auditor {
     pub(super) fn new(store: SharedStore, record: Arc<TokenRecord>) -> Self {
-        Self { store, record, verified_epoch: AtomicU64::new(0), turn: Mutex::default() }
+        Self { store, record, verified_epoch: AtomicU64::new(0), mutex: Mutex::default() }
     }
 
     fn has_verified(&self, epoch: u64) -> bool {
@@ -49,8 +49,8 @@ impl Auditor {
         let Some(epoch) = self.store.connection_epoch().filter(|epoch| !self.has_verified(*epoch)) else {
             return Ok(None);
         };
-        let timed_out = |_| StoreError::TimedOut { operation: "check for lost commits", after: TURN_TIMEOUT };
-        let _turn = timeout(TURN_TIMEOUT, self.turn.lock()).await.map_err(timed_out)?;
+        let timed_out = |_| StoreError::TimedOut { operation: "check for lost commits", after: LOCK_TIMEOUT };
+        let _guard = timeout(LOCK_TIMEOUT, self.mutex.lock()).await.map_err(timed_out)?;
         if self.has_verified(epoch) {
             return Ok(None);
         }

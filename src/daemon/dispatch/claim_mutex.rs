@@ -14,16 +14,16 @@ use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::JobName;
 
 #[derive(Debug, Default)]
-pub(crate) struct ClaimTurns(Mutex<HashMap<JobName, JobTurn>>);
+pub(crate) struct ClaimMutexes(Mutex<HashMap<JobName, JobMutex>>);
 
 #[derive(Clone, Debug, Default)]
-struct JobTurn {
+struct JobMutex {
     mutex: Arc<AsyncMutex<()>>,
     newest: watch::Sender<DateTime<Utc>>,
 }
 
-impl ClaimTurns {
-    fn of(&self, job: &JobName) -> JobTurn {
+impl ClaimMutexes {
+    fn of(&self, job: &JobName) -> JobMutex {
         self.0.lock().entry(job.clone()).or_default().clone()
     }
 
@@ -47,13 +47,13 @@ impl ClaimTurns {
         *self.of(&due.job.name).newest.borrow() > due.scheduled_at
     }
 
-    /// Waits for the job's turn; `None` once `displaceable` has completed and a newer trigger exists. Cancel safe.
+    /// Locks the job's mutex; `None` once `displaceable` has completed and a newer trigger exists. Cancel safe.
     pub(super) async fn acquire(
         &self,
         due: &DueTrigger,
         displaceable: impl Future<Output = ()>,
     ) -> Option<OwnedMutexGuard<()>> {
-        let JobTurn { mutex, newest } = self.of(&due.job.name);
+        let JobMutex { mutex, newest } = self.of(&due.job.name);
         let superseded = async {
             displaceable.await;
             newest.subscribe().wait_for(|newest| *newest > due.scheduled_at).await.map(drop).ok();
