@@ -34,6 +34,7 @@ mod state;
 pub use compat::*;
 pub use id::{Origin, RunId, RunIdSuffix, Target, Trigger};
 pub use manual::{ManualDetails, RerunOf};
+pub(crate) use rank::is_standby;
 pub use rank::{claim_delay, rank};
 pub use signal::TerminationSignal;
 pub use state::{MissedReason, RangeKind, RequestOutcome, RunState, SkipReason, TriggerKind};

@@ -32,12 +32,17 @@ pub fn rank(trigger: &Trigger, me: InstanceId, live: &[InstanceId]) -> usize {
     live.iter().filter(|other| **other != me && (score(trigger, **other), **other) < mine).count()
 }
 
+/// Whether a daemon of this rank is one of the many that share the last place in a large fleet.
+pub(crate) fn is_standby(rank: usize, live: usize) -> bool {
+    live > SMALL_FLEET && rank >= LEADING_RANKS
+}
+
 /// Returns how long a daemon of this rank waits before it claims, in a fleet of `live` daemons.
 ///
 /// In a large fleet, all but the first two ranks use a delay that depends only on the daemon. One query then checks all
 /// of its simultaneous triggers, and the daemons do not all query at the same moment.
 pub fn claim_delay(rank: usize, live: usize, me: InstanceId) -> Duration {
-    if live <= SMALL_FLEET || rank < LEADING_RANKS {
+    if !is_standby(rank, live) {
         return STEP.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)).min(MAX_DELAY);
     }
     let base = STEP * 2;

@@ -6,17 +6,18 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, Semaphore};
 
 use super::admission::{Admission, Admitted};
 use super::claim::{ClaimOutcome, Claimer, log_unclaimed};
 use super::executor::Execute;
+use super::standby::{MAX_STANDBY_CLAIMS, StandbyGroup};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::job::RunOn;
-use crate::trigger::{claim_delay, rank};
+use crate::trigger::{claim_delay, is_standby, rank};
 
 pub(crate) struct Dispatcher {
     ctx: Arc<Context>,
@@ -25,8 +26,17 @@ pub(crate) struct Dispatcher {
     admission: Arc<Admission>,
     claimer: Arc<Claimer>,
     executor: Arc<dyn Execute>,
+    standby_permits: Arc<Semaphore>,
     /// Triggers that an upgrade interrupted before their claim. They are dispatched again afterwards.
     deferred: Mutex<Vec<DueTrigger>>,
+}
+
+/// This host's place among the hosts that may run a trigger.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// How long this host leaves the trigger to the hosts before it.
+    delay: Duration,
+    is_standby: bool,
 }
 
 impl Dispatcher {
@@ -38,7 +48,8 @@ impl Dispatcher {
         claimer: Arc<Claimer>,
         executor: Arc<dyn Execute>,
     ) -> Self {
-        Self { ctx, db, membership, admission, claimer, executor, deferred: Mutex::default() }
+        let standby_permits = Arc::new(Semaphore::new(MAX_STANDBY_CLAIMS));
+        Self { ctx, db, membership, admission, claimer, executor, standby_permits, deferred: Mutex::default() }
     }
 
     /// Starts a task for each trigger that this host ranks first for. The others get one after the delay of their rank,
@@ -52,55 +63,64 @@ impl Dispatcher {
             return self.ctx.wakeups.catch_up.request_all(triggers.iter().map(|due| &due.job.name));
         }
         let (peers, now) = (self.membership.eligible_peers(), self.ctx.clock.now());
-        let mut by_delay: BTreeMap<Duration, Vec<DueTrigger>> = BTreeMap::new();
+        let mut by_rank: BTreeMap<Rank, Vec<DueTrigger>> = BTreeMap::new();
         for due in triggers {
             self.claimer.mutexes.note_trigger(&due);
-            by_delay.entry(self.rank_delay(&due, &peers, now)).or_default().push(due);
+            by_rank.entry(self.rank(&due, &peers, now)).or_default().push(due);
         }
-        for (delay, group) in by_delay {
-            self.ctx.tasks.spawn(self.clone().dispatch_after(delay, group));
+        for (rank, group) in by_rank {
+            self.ctx.tasks.spawn(self.clone().dispatch_group(rank, group));
         }
     }
 
-    /// Returns how long this host leaves a trigger to the hosts that rank before it. Those may dispatch it with a shorter
-    /// lead, so the delay counts from when all hosts have.
-    fn rank_delay(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>) -> Duration {
+    fn rank(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>) -> Rank {
         if due.job.placement.run_on == RunOn::Every {
-            return Duration::ZERO;
+            return Rank::default();
         }
         let Context { host, instance, .. } = &*self.ctx;
         let rivals: Vec<_> =
             peers.iter().filter(|peer| peer.host.may_run(&due.job)).map(|peer| peer.instance).collect();
-        match claim_delay(rank(&host.trigger(&due.job, due.scheduled_at), *instance, &rivals), rivals.len(), *instance)
-        {
+        let place = rank(&host.trigger(&due.job, due.scheduled_at), *instance, &rivals);
+        let delay = match claim_delay(place, rivals.len(), *instance) {
             Duration::ZERO => Duration::ZERO,
+            // Other hosts may dispatch the trigger with a shorter lead, so the delay counts from when all have.
             delay => due.time_until_all_dispatch(now) + delay,
-        }
+        };
+        Rank { delay, is_standby: is_standby(place, rivals.len()) }
     }
 
-    async fn dispatch_after(self: Arc<Self>, delay: Duration, group: Vec<DueTrigger>) {
+    async fn dispatch_group(self: Arc<Self>, rank: Rank, group: Vec<DueTrigger>) {
         let unclaimed = async {
-            if delay.is_zero() {
+            if rank.delay.is_zero() {
                 return group.clone();
             }
-            tokio::time::sleep(delay).await;
+            tokio::time::sleep(rank.delay).await;
             self.claimer.unclaimed(&group).await
         };
         let Some(mut group) = self.defer_on_upgrade(&group, unclaimed).await else { return };
         // Of jobs that share a lock and a scheduled time, the same one would otherwise win every time.
         fastrand::shuffle(&mut group);
         group.sort_by_key(|due| due.scheduled_at);
+        let standby = rank.is_standby.then(|| Arc::new(StandbyGroup::new(self.standby_permits.clone(), group.clone())));
         for due in group {
-            self.ctx.tasks.spawn(self.clone().claim_and_run(due));
+            self.ctx.tasks.spawn(self.clone().claim_and_run(due, standby.clone()));
         }
     }
 
     /// Claims a trigger and, if the claim is granted, runs the job to its end.
-    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger) {
+    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger, standby: Option<Arc<StandbyGroup>>) {
         if self.has_run_offline(&due) {
             return;
         }
         let mut pending = self.claimer.begin_scheduled(&due);
+        let mut standby_permit = None;
+        if let Some(group) = standby {
+            let permit = group.wait(&self.claimer, &due);
+            standby_permit = self.defer_on_upgrade(std::slice::from_ref(&due), permit).await.flatten();
+            if standby_permit.is_none() {
+                return;
+            }
+        }
         // The database refuses a claim that is too early, but it does not know the splay, so that is waited for here.
         let mut early_by =
             if due.job.start_delay.is_zero() { Duration::ZERO } else { due.time_until_due(self.ctx.clock.now()) };
@@ -113,7 +133,7 @@ impl Dispatcher {
                 return;
             }
             let outcome = self.claimer.send_until_answered(&mut pending, &mut due).await;
-            drop(claim_guard);
+            drop((claim_guard, standby_permit.take()));
             match outcome {
                 // The slot is released, so that the trigger blocks nothing while it waits.
                 ClaimOutcome::TooEarly(by) => early_by = by,

@@ -11,6 +11,7 @@ mod claim_mutex;
 mod dispatcher;
 mod executor;
 mod manual;
+mod standby;
 mod waiting;
 
 pub(crate) use admission::Admission;

@@ -42,9 +42,13 @@ pub(super) struct Fixture {
 impl Fixture {
     /// Returns a host with one run slot.
     pub(super) fn new(jobs: impl IntoIterator<Item = Job>) -> Self {
+        Self::with_slots(1, jobs)
+    }
+
+    pub(super) fn with_slots(slots: u32, jobs: impl IntoIterator<Item = Job>) -> Self {
         let ctx = context();
         let (db, jobs) = (database(&ctx), Arc::new(JobRegistry::new(ctx.clone(), job_set(jobs))));
-        let (membership, slots) = (Arc::new(Membership::new(ctx.clone())), Arc::new(RunSlots::new(1)));
+        let (membership, slots) = (Arc::new(Membership::new(ctx.clone())), Arc::new(RunSlots::new(slots)));
         let fake = Arc::new(Fake { ctx: ctx.clone(), script: Mutex::default() });
         let claimer = Claimer {
             ctx: ctx.clone(),
@@ -109,6 +113,7 @@ pub(super) struct Script {
     pub is_down: bool,
     /// Whether the lookup finds every trigger claimed.
     pub is_claimed: bool,
+    pub claim_latency: Duration,
     pub held_lock: Option<Resource>,
     pub rejects_grants: bool,
     pub refuses_offline_runs: bool,
@@ -163,7 +168,10 @@ impl Execute for Fake {
 #[async_trait]
 impl Runs for Fake {
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
-        let now = self.ctx.clock.now();
+        let (now, latency) = (self.ctx.clock.now(), self.script.lock().claim_latency);
+        if !latency.is_zero() {
+            tokio::time::sleep(latency).await;
+        }
         let mut script = self.connect()?;
         script.claims.push((ms_of(now), claim.clone()));
         let (token, valid_until) = (FencingToken::new(1), BootInstant::NEVER);

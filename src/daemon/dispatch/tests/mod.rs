@@ -4,6 +4,7 @@ mod claims;
 mod fixture;
 mod ranking;
 mod slots;
+mod standby;
 
 use std::time::Duration;
 
