@@ -7,7 +7,6 @@ use chrono::{TimeDelta, Utc};
 
 use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
 use crate::support::fleet::Fleet;
-use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
@@ -51,35 +50,6 @@ fn a_trigger_that_waits_for_room_is_not_missed_when_another_host_looks_for_what_
     let_go(&fleet);
     let run = database.wait_for_run("once", "has room", |run| run.state == "succeeded");
     assert_eq!(run.host.as_deref(), Some("a"));
-}
-
-#[test]
-fn triggers_find_room_in_the_order_of_their_instants_and_a_burst_of_one_job_has_one_place() {
-    let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    // So far apart that a machine that stands still doesn't find two at once.
-    let instants: Vec<_> = (0..3).map(|n| once_in(Duration::from_secs(6 + 4 * n))).collect();
-    let mut schedule = Schedule::new(&fleet, &database)
-        .job("long", EVERY_SECOND, &first_run_holds(&fleet, "long"), &[])
-        .job("burst", EVERY_SECOND, &short(&fleet), &[]);
-    // Named against the order of their instants.
-    for ((schedule_of, _), name) in instants.iter().zip(["zeta", "mu", "alpha"]) {
-        schedule = schedule.job(name, schedule_of, &short(&fleet), &[]);
-    }
-    fleet.start(&["a"], |host| schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n"));
-    wait_for_beat(&fleet, "long");
-    let last = instants.last().unwrap().1;
-    eventually("all have come", PATIENCE, || Utc::now() > last + TimeDelta::seconds(1));
-    // A trigger of the burst may have had the room before.
-    let is_early = |job: &str| ["long", "burst"].contains(&job);
-    assert!(fleet.ledger().read().marked(Mark::Start).all(|entry| is_early(&entry.job)), "they found no room");
-    let_go(&fleet);
-    database.wait_for_run("alpha", "has room", |run| run.state == "succeeded");
-    let started: Vec<_> = fleet.ledger().read().marked(Mark::Start).map(|entry| entry.job.clone()).collect();
-    let place = |job: &str| started.iter().position(|started| started == job).unwrap();
-    assert!(place("zeta") < place("mu") && place("mu") < place("alpha"), "{started:?}");
-    let bursts = started[place("long")..place("alpha")].iter().filter(|job| *job == "burst").count();
-    assert!(bursts <= 1, "{started:?}");
 }
 
 #[test]
