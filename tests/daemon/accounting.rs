@@ -1,12 +1,12 @@
-//! Whether every trigger is accounted for: by a run that is over, or in a range; and which runs are odd.
+//! Checks that every trigger has a finished run or is in a missed range, and finds unexpected runs.
 
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually_some};
 
-/// Waits until each full second from the first run or missed trigger of a job up to `to` has a run that is over, or
-/// is counted in a range of missed triggers, and returns the seconds without a run.
+/// Waits until every second from the job's first trigger to `to` has a finished run or is counted in a missed range.
+/// Returns the seconds without a run.
 #[track_caller]
 pub fn wait_until_accounted(database: &Database, job: &str, to: DateTime<Utc>) -> Vec<DateTime<Utc>> {
     let account = || Account::of(database, job, to);
@@ -14,15 +14,15 @@ pub fn wait_until_accounted(database: &Database, job: &str, to: DateTime<Utc>) -
     eventually_some(what, PATIENCE, || Some(account()).filter(Account::is_settled)).without_run
 }
 
-/// How many triggers of one test may come at once with others because the machine stood still.
-const STANDSTILLS: usize = 3;
+/// How many triggers per test may coincide with another one because the machine stalled.
+const MAX_STALLS: usize = 3;
 
-/// The runs of a job that are odd, but for a few triggers that were held off by a run of their own job.
+/// Returns the runs that match `is_odd`, tolerating a few that were blocked by a run of the same job.
 pub fn odd_runs(runs: &[Run], is_odd: impl Fn(&Run) -> bool) -> Vec<&Run> {
-    let (behind, mut odd): (Vec<_>, Vec<_>) =
+    let (self_blocked, mut odd): (Vec<_>, Vec<_>) =
         runs.iter().filter(|run| is_odd(run)).partition(|run| run.is_behind_itself(runs));
-    if behind.len() > STANDSTILLS {
-        odd.extend(behind);
+    if self_blocked.len() > MAX_STALLS {
+        odd.extend(self_blocked);
     }
     odd
 }
@@ -31,9 +31,9 @@ pub fn odd_runs(runs: &[Run], is_odd: impl Fn(&Run) -> bool) -> Vec<&Run> {
 struct Account {
     open: Vec<Run>,
     without_run: Vec<DateTime<Utc>>,
-    /// Those of `without_run` that no range covers.
+    /// The times in `without_run` that no range covers.
     lost: Vec<DateTime<Utc>>,
-    /// How many triggers the ranges say they count.
+    /// The sum of the ranges' counts.
     counted: i64,
 }
 
@@ -41,7 +41,7 @@ impl Account {
     fn of(database: &Database, job: &str, to: DateTime<Utc>) -> Self {
         let runs: Vec<_> = database.runs_of(job).into_iter().filter(|run| run.scheduled_at <= to).collect();
         let ranges = database.missed_ranges(job);
-        // What was missed right after the start lies before the first run.
+        // Triggers missed right after startup precede the first run.
         let first_run = runs.first().map_or(to, |run| run.scheduled_at);
         let first = ranges.iter().map(|range| range.from).fold(first_run, std::cmp::min);
         let seconds = std::iter::successors(Some(first), |at| Some(*at + TimeDelta::seconds(1)));

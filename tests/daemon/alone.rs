@@ -1,5 +1,4 @@
-//! Jobs of every host that run though the database is away (`when_unreachable = "run"`), and what the tables are told
-//! when it is back.
+//! Offline runs (`when_unreachable = "run"`), and how they are recorded when the database is reachable again.
 
 use std::fs;
 
@@ -20,25 +19,25 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-const ALONE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
+const OFFLINE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
 
-/// Runs that began without the database: their token is none that it has drawn.
-fn begun_alone(fleet: &Fleet) -> Vec<Entry> {
+/// Returns the start entries of offline runs, which have negative tokens.
+fn offline_starts(fleet: &Fleet) -> Vec<Entry> {
     let entries = fleet.ledger().read();
     entries.marked(Mark::Start).filter(|entry| entry.token < 0).cloned().collect()
 }
 
-fn instant_of(entry: &Entry) -> DateTime<Utc> {
+fn scheduled_time(entry: &Entry) -> DateTime<Utc> {
     entry.scheduled_at.parse().unwrap()
 }
 
-/// How long after its instant it began.
+/// How long after its scheduled time the run started.
 fn lateness(entry: &Entry) -> TimeDelta {
-    Utc::now() - (BootInstant::now().since_boot() - entry.at) - instant_of(entry)
+    Utc::now() - (BootInstant::now().since_boot() - entry.at) - scheduled_time(entry)
 }
 
-/// A job whose first run without the database goes on until it is killed; the others end at once.
-fn first_run_alone_holds(fleet: &Fleet) -> String {
+/// A job whose first offline run continues until it is killed. Other runs exit at once.
+fn first_offline_run_holds(fleet: &Fleet) -> String {
     let holds = "trap '' TERM; while :; do mark beat; sleep 0.02; done";
     format!(
         "{}; mark start; if [ $CRONLATCH_FENCING_TOKEN -lt 0 ] && mkdir alone 2>/dev/null; then {holds}; fi; mark end",
@@ -52,141 +51,141 @@ fn first_run_alone_holds(fleet: &Fleet) -> String {
 fn wait_until_recorded(fleet: &Fleet, database: &Database) {
     eventually("all offline runs are recorded", PATIENCE, || {
         let rows = database.runs();
-        begun_alone(fleet).iter().all(|entry| rows.iter().any(|run| run.id == entry.run && run.is_final()))
+        offline_starts(fleet).iter().all(|entry| rows.iter().any(|run| run.id == entry.run && run.is_final()))
     });
 }
 
-/// Whatever ran did so once for each trigger, never beside another, and has one row. Of what ran without the database that
-/// says how it ended, and has a token that it has drawn.
+/// Asserts that each trigger ran once, without overlap, and has one row. The row of an offline run must be final and
+/// have a token from the database.
 #[track_caller]
-fn assert_told(fleet: &Fleet, database: &Database) {
+fn assert_recorded(fleet: &Fleet, database: &Database) {
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
     assert!(entries.overlaps_per_lock().is_empty(), "{:#?}", entries.overlaps_per_lock());
     let rows = database.runs();
     for entry in entries.marked(Mark::Start) {
-        let of_it: Vec<&Run> = rows.iter().filter(|run| run.id == entry.run).collect();
-        let [run] = of_it[..] else { panic!("{entry:?} has these rows: {of_it:#?}") };
-        let is_told = entry.token > 0 || run.is_final() && run.token > Some(0);
-        assert!(is_told && run.attempt == 1, "{entry:?}: {run:#?}");
+        let matching: Vec<&Run> = rows.iter().filter(|run| run.id == entry.run).collect();
+        let [run] = matching[..] else { panic!("{entry:?} has these rows: {matching:#?}") };
+        let is_recorded = entry.token > 0 || run.is_final() && run.token > Some(0);
+        assert!(is_recorded && run.attempt == 1, "{entry:?}: {run:#?}");
     }
 }
 
 #[test]
-fn they_run_once_for_each_trigger_and_the_tables_know_it_when_they_are_back() {
+fn offline_runs_happen_once_per_trigger_and_are_recorded_after_the_outage() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     let schedule = Schedule::new(&fleet, &database)
         .url(proxy.url(database.url()))
-        .job("rotate", EVERY_SECOND, &short(&fleet), &ALONE)
+        .job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE)
         .job("tick", EVERY_SECOND, &short(&fleet), &["run_on = \"every\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("rotate", "ends", |run| run.state == "succeeded");
     proxy.set(Mode::Reset);
-    eventually("it goes on alone", PATIENCE, || begun_alone(&fleet).len() >= 4);
+    eventually("offline runs start", PATIENCE, || offline_starts(&fleet).len() >= 4);
     proxy.set(Mode::Ok);
-    let alone = begun_alone(&fleet);
-    assert!(alone.iter().all(|entry| entry.job == "rotate"), "{alone:#?}");
-    let run = database.wait_for_run("rotate", "is told", |run| run.id == alone[0].run && run.is_final());
+    let offline = offline_starts(&fleet);
+    assert!(offline.iter().all(|entry| entry.job == "rotate"), "{offline:#?}");
+    let run = database.wait_for_run("rotate", "is recorded", |run| run.id == offline[0].run && run.is_final());
     assert_eq!((run.state.as_str(), run.exit_code, run.trigger.as_str()), ("succeeded", Some(0), "schedule"));
-    let last = instant_of(alone.last().unwrap());
-    let next = database.wait_for_run("rotate", "runs as before", |run| run.scheduled_at > last && run.is_final());
+    let last = scheduled_time(offline.last().unwrap());
+    let next = database.wait_for_run("rotate", "runs normally again", |run| run.scheduled_at > last && run.is_final());
     wait_until_accounted(&database, "rotate", next.scheduled_at);
-    let why = || ask(&fleet.config_path("a"), &["why", "rotate", &alone[1].scheduled_at]);
-    eventually("the outage is told", PATIENCE, || why().stdout.contains("while the database was unreachable"));
+    let why = || ask(&fleet.config_path("a"), &["why", "rotate", &offline[1].scheduled_at]);
+    eventually("`why` reports the outage", PATIENCE, || why().stdout.contains("while the database was unreachable"));
     wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
-    assert_told(&fleet, &database);
+    assert_recorded(&fleet, &database);
 }
 
 #[test]
-fn one_that_goes_on_is_under_way_in_the_tables_and_has_held_off_what_came_meanwhile() {
+fn an_active_offline_run_is_adopted_and_the_triggers_it_blocked_are_recorded() {
     let fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
-    let schedule = schedule.job("long", EVERY_SECOND, &first_run_alone_holds(&fleet), &ALONE);
+    let schedule = schedule.job("long", EVERY_SECOND, &first_offline_run_holds(&fleet), &OFFLINE);
     let mut a = launch(&fleet, "a", &schedule.on("a"));
     database.wait_for_run("long", "ends", |run| run.state == "succeeded");
     proxy.set(Mode::Reset);
-    let held_off = a.wait_for_event("run.skipped", |event| event["reason"] == "lock_held");
-    let holder = begun_alone(&fleet).remove(0);
-    // Longer than any lease from before would have let it live.
+    let skip_event = a.wait_for_event("run.skipped", |event| event["reason"] == "lock_held");
+    let holder = offline_starts(&fleet).remove(0);
+    // No lease from before the outage would have let it run this long.
     let beats = || fleet.ledger().read().of_run(&holder.run).last().unwrap().at - holder.at;
-    eventually("it goes on for longer than a lease", PATIENCE, || beats() > schedule.ttl());
+    eventually("the run outlives a lease", PATIENCE, || beats() > schedule.ttl());
     proxy.set(Mode::Ok);
-    let run = database.wait_for_run("long", "is taken up", |run| run.id == holder.run && run.state == "running");
+    let run = database.wait_for_run("long", "is adopted", |run| run.id == holder.run && run.state == "running");
     assert!(database.lock("job:long@a").is_some_and(|lock| Some(lock.token) == run.token && !lock.is_released));
-    let skipped = database.wait_for_run("long", "is skipped", |run| held_off["run"] == run.id.as_str());
+    let skipped = database.wait_for_run("long", "is skipped", |run| skip_event["run"] == run.id.as_str());
     assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")));
     assert_eq!(skipped.blocked_by.as_ref(), Some(&run.id));
-    assert_eq!(upgrade(&fleet, &a)["runs"], 1, "the next version has it, too");
+    assert_eq!(upgrade(&fleet, &a)["runs"], 1, "the upgraded daemon inherits the run");
     let cancelled = ask(&fleet.config_path("a"), &["cancel", "long", "--reason", "enough"]);
     assert_eq!(cancelled.code, 0, "{cancelled:?}");
     let run = database.wait_for_run("long", "is cancelled", |run| run.id == holder.run && run.is_final());
     assert_eq!(run.state, "cancelled", "{run:#?}");
     a.signal(Signal::TERM);
     assert!(a.wait_exit(PATIENCE).success());
-    assert_told(&fleet, &database);
+    assert_recorded(&fleet, &database);
 }
 
 #[test]
-fn of_a_daemon_that_was_killed_meanwhile_the_next_one_tells_what_is_known_and_goes_on_alone() {
+fn a_restarted_daemon_continues_offline_and_records_its_predecessors_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
-    // What the daemon leaves lives for longer than the next one takes to start.
+    // The killed daemon's job survives for longer than the next daemon takes to start.
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(12_000, 2_000, 4_500);
-    let schedule = schedule.job("long", EVERY_SECOND, &first_run_alone_holds(&fleet), &ALONE);
-    let schedule = schedule.job("rotate", EVERY_SECOND, &short(&fleet), &ALONE);
+    let schedule = schedule.job("long", EVERY_SECOND, &first_offline_run_holds(&fleet), &OFFLINE);
+    let schedule = schedule.job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("long", "ends", |run| run.state == "succeeded");
     proxy.set(Mode::Reset);
-    let killed = eventually_some("one is under way, others have ended", PATIENCE, || {
-        let alone = begun_alone(&fleet);
-        let is_told = alone.iter().any(|entry| entry.job == "rotate");
-        fleet.ledger().read().marked(Mark::Beat).find(|entry| is_told && entry.token < 0).cloned()
+    let killed = eventually_some("both jobs have started offline", PATIENCE, || {
+        let offline = offline_starts(&fleet);
+        let rotate_started = offline.iter().any(|entry| entry.job == "rotate");
+        fleet.ledger().read().marked(Mark::Beat).find(|entry| rotate_started && entry.token < 0).cloned()
     });
     fleet["a"].kill9();
-    let before = begun_alone(&fleet).len();
+    let before = offline_starts(&fleet).len();
     fleet.launch("a");
-    eventually("the next daemon goes on, though it has never reached the database", PATIENCE, || {
-        begun_alone(&fleet)[before..].iter().filter(|entry| entry.job == "long").count() >= 2
+    eventually("the new daemon runs jobs without ever reaching the database", PATIENCE, || {
+        offline_starts(&fleet)[before..].iter().filter(|entry| entry.job == "long").count() >= 2
     });
-    // One at least, however busy the machine is.
-    eventually("it begins one at its instant", PATIENCE, || {
-        begun_alone(&fleet)[before..].iter().any(|entry| lateness(entry) < TimeDelta::milliseconds(500))
+    // At least one run must be punctual, however busy the machine is.
+    eventually("a run starts on time", PATIENCE, || {
+        offline_starts(&fleet)[before..].iter().any(|entry| lateness(entry) < TimeDelta::milliseconds(500))
     });
     assert!(fleet["a"].log().events("daemon.started").is_empty());
     proxy.set(Mode::Ok);
-    let run = database.wait_for_run("long", "is told", |run| run.id == killed.run && run.is_final());
+    let run = database.wait_for_run("long", "is recorded", |run| run.id == killed.run && run.is_final());
     assert_eq!((run.state.as_str(), run.reason.as_deref()), ("lost", Some("not_seen_out")));
     fleet["a"].wait_for_event("daemon.started", |_| true);
-    let last = instant_of(begun_alone(&fleet).last().unwrap());
-    database.wait_for_run("rotate", "runs as before", |run| run.scheduled_at > last && run.is_final());
+    let last = scheduled_time(offline_starts(&fleet).last().unwrap());
+    database.wait_for_run("rotate", "runs normally again", |run| run.scheduled_at > last && run.is_final());
     wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
-    assert_told(&fleet, &database);
+    assert_recorded(&fleet, &database);
 }
 
 #[test]
-fn behind_a_writer_of_sqlite_that_stands_still_they_run_too() {
+fn jobs_run_offline_behind_a_stalled_sqlite_writer() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).job("rotate", EVERY_SECOND, &short(&fleet), &ALONE);
+    let schedule = Schedule::new(&fleet, &database).job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("rotate", "ends", |run| run.state == "succeeded");
     let gate = fs::File::open(fleet.folder().join("cronlatch.db-gate")).unwrap();
     flock(&gate, FlockOperation::LockExclusive).unwrap();
-    eventually("it goes on alone", PATIENCE, || begun_alone(&fleet).len() >= 2);
-    let alone = begun_alone(&fleet);
+    eventually("offline runs start", PATIENCE, || offline_starts(&fleet).len() >= 2);
+    let offline = offline_starts(&fleet);
     drop(gate);
-    for entry in &alone {
-        let run = database.wait_for_run("rotate", "is told", |run| run.id == entry.run && run.is_final());
+    for entry in &offline {
+        let run = database.wait_for_run("rotate", "is recorded", |run| run.id == entry.run && run.is_final());
         assert_eq!(run.state, "succeeded", "{run:#?}");
     }
     wait_until_recorded(&fleet, &database);
     fleet.drain(PATIENCE);
-    assert_told(&fleet, &database);
+    assert_recorded(&fleet, &database);
 }

@@ -1,4 +1,4 @@
-//! Somebody wants a run stopped.
+//! Cancelling runs.
 
 use std::time::{Duration, Instant};
 
@@ -18,25 +18,25 @@ use crate::support::wait::{PATIENCE, eventually};
 /// Far below the 30 s start timeout, which would end a hanging start even if the cancel had no effect.
 const CANCEL_BOUND: Duration = Duration::from_secs(8);
 
-/// The run of a job that is under way, told by its first beat.
-fn under_way(fleet: &Fleet, database: &Database, job: &str) -> Run {
+/// Waits for the job's first beat and returns the run that wrote it.
+fn wait_for_active_run(fleet: &Fleet, database: &Database, job: &str) -> Run {
     let beat = wait_for_beat(fleet, job);
-    database.wait_for_run(job, "is under way", |run| run.id == beat.run)
+    database.wait_for_run(job, "is running", |run| run.id == beat.run)
 }
 
 #[test]
-fn a_cancel_from_another_host_stops_the_run_by_term() {
+fn a_cancel_from_another_host_stops_the_run_with_sigterm() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let run = under_way(&fleet, &database, "job");
+    let run = wait_for_active_run(&fleet, &database, "job");
     let other = if run.host.as_deref() == Some("a") { "b" } else { "a" };
-    let asked = Instant::now();
-    let said = cronlatch(&fleet.config_path(other), &["cancel", &run.id, "--reason", "it hangs", "--wait"]);
-    let took = asked.elapsed();
-    assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    assert!(said.stdout.contains(&run.id) && said.stdout.contains("has ended: cancelled by "), "{said:?}");
+    let requested_at = Instant::now();
+    let answer = cronlatch(&fleet.config_path(other), &["cancel", &run.id, "--reason", "it hangs", "--wait"]);
+    let took = requested_at.elapsed();
+    assert_eq!((answer.code, answer.stderr.as_str()), (0, ""), "{answer:?}");
+    assert!(answer.stdout.contains(&run.id) && answer.stdout.contains("has ended: cancelled by "), "{answer:?}");
     assert!(took < CANCEL_BOUND, "it took {took:?}");
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");
@@ -46,7 +46,7 @@ fn a_cancel_from_another_host_stops_the_run_by_term() {
     fleet[host].wait_for_event("run.stop_asked", |event| event["run"] == run.id.as_str());
     let cancelled = fleet[host].wait_for_event("run.cancelled", |event| event["run"] == run.id.as_str());
     assert_eq!(cancelled["reason"], reason);
-    database.wait_for_run("job", "goes on ticking", |next| next.state == "succeeded");
+    database.wait_for_run("job", "runs again", |next| next.state == "succeeded");
     let answered = || database.rows("requests").iter().all(|request| request["outcome"] == "told");
     eventually("the request is answered", PATIENCE, answered);
     let again = cronlatch(&fleet.config_path(other), &["cancel", &run.id]);
@@ -56,13 +56,13 @@ fn a_cancel_from_another_host_stops_the_run_by_term() {
 }
 
 #[test]
-fn a_run_that_is_cancelled_before_its_process_is_started_executes_nothing() {
+fn a_run_cancelled_before_its_process_starts_executes_nothing() {
     let held = HeldStart::new();
-    let asked = Instant::now();
-    let said = cronlatch(&held.config(), &["cancel", &held.run.id, "--wait"]);
-    assert_eq!(said.code, 0, "{said:?}");
-    let took = asked.elapsed();
-    assert!(took < CANCEL_BOUND, "it took {took:?}, as long as the start was waited for");
+    let requested_at = Instant::now();
+    let answer = cronlatch(&held.config(), &["cancel", &held.run.id, "--wait"]);
+    assert_eq!(answer.code, 0, "{answer:?}");
+    let took = requested_at.elapsed();
+    assert!(took < CANCEL_BOUND, "it took {took:?}, so the cancel waited for the start");
     held.executes_nothing();
 }
 
@@ -78,18 +78,18 @@ fn a_run_whose_preparation_hangs_is_cancelled_and_executes_nothing() {
     fleet.trigger("a", "job");
     let run = database.wait_for_run("job", "is claimed", |run| run.state == "claimed");
     unexecuted(&fleet["a"]);
-    let asked = Instant::now();
-    let said = cronlatch(&fleet.config_path("a"), &["cancel", &run.id, "--wait"]);
-    let took = asked.elapsed();
-    assert!(said.code == 0 && took < CANCEL_BOUND, "it took {took:?}: {said:?}");
-    let ended = database.wait_for_run("job", "is over", Run::is_final);
+    let requested_at = Instant::now();
+    let answer = cronlatch(&fleet.config_path("a"), &["cancel", &run.id, "--wait"]);
+    let took = requested_at.elapsed();
+    assert!(answer.code == 0 && took < CANCEL_BOUND, "it took {took:?}: {answer:?}");
+    let ended = database.wait_for_run("job", "ends", Run::is_final);
     assert_eq!((ended.state.as_str(), ended.started_at), ("cancelled", None), "{ended:#?}");
     fleet.drain(PATIENCE);
     assert!(!fleet.folder().join("happened").exists());
 }
 
 #[test]
-fn a_job_is_a_name_for_its_only_run_under_way() {
+fn a_job_name_selects_its_only_active_run() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database)
@@ -97,53 +97,53 @@ fn a_job_is_a_name_for_its_only_run_under_way() {
         .job("each", EVERY_SECOND, "sleep 60", &["run_on = \"every\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let config = fleet.config_path("a");
-    let run = under_way(&fleet, &database, "job");
+    let run = wait_for_active_run(&fleet, &database, "job");
     database.wait_for_run("job", "waits", |run| run.state == "waiting");
-    let said = cronlatch(&config, &["cancel", "job", "--wait"]);
-    assert_eq!(said.code, 0, "{said:?}");
+    let answer = cronlatch(&config, &["cancel", "job", "--wait"]);
+    assert_eq!(answer.code, 0, "{answer:?}");
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id && other.is_final());
     assert_eq!(ended.state, "cancelled", "{ended:#?}");
 
     let on = |host: &str| {
-        let is_there = |run: &Run| run.state == "running" && run.host.as_deref() == Some(host);
-        database.wait_for_run("each", &format!("runs on {host}"), is_there)
+        let is_running_on_host = |run: &Run| run.state == "running" && run.host.as_deref() == Some(host);
+        database.wait_for_run("each", &format!("runs on {host}"), is_running_on_host)
     };
     let each = [on("a"), on("b")];
-    let said = cronlatch(&config, &["cancel", "each"]);
-    assert_eq!(said.code, 64, "{said:?}");
+    let answer = cronlatch(&config, &["cancel", "each"]);
+    assert_eq!(answer.code, 64, "{answer:?}");
     for run in &each {
-        assert!(said.stderr.contains(&format!("\n  {}  each at ", run.id)), "{said:?}");
+        assert!(answer.stderr.contains(&format!("\n  {}  each at ", run.id)), "{answer:?}");
     }
-    let said = cronlatch(&config, &["cancel", &each[1].id[28..], "--wait"]);
-    assert_eq!(said.code, 0, "{said:?}");
+    let answer = cronlatch(&config, &["cancel", &each[1].id[28..], "--wait"]);
+    assert_eq!(answer.code, 0, "{answer:?}");
     database.wait_for_run("each", "is cancelled", |run| run.id == each[1].id && run.state == "cancelled");
 
-    let said = cronlatch(&config, &["cancel", "nobody"]);
-    assert!(said.code == 64 && said.stderr.contains("no run or job \"nobody\" in the history"), "{said:?}");
+    let answer = cronlatch(&config, &["cancel", "nobody"]);
+    assert!(answer.code == 64 && answer.stderr.contains("no run or job \"nobody\" in the history"), "{answer:?}");
 }
 
 #[test]
-fn a_job_of_which_nothing_runs_or_waits_is_not_cancelled() {
+fn cancelling_a_job_without_an_active_or_waiting_run_fails() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");
     database.wait_for_run("job", "ends", Run::is_final);
-    let said = cronlatch(&fleet.config_path("a"), &["cancel", "job"]);
-    assert!(said.code == 1 && said.stderr.contains("job job has no active or waiting run"), "{said:?}");
+    let answer = cronlatch(&fleet.config_path("a"), &["cancel", "job"]);
+    assert!(answer.code == 1 && answer.stderr.contains("job job has no active or waiting run"), "{answer:?}");
 }
 
 #[test]
-fn a_run_that_ignores_term_is_killed_after_its_grace() {
+fn a_run_that_ignores_sigterm_is_killed_after_the_grace_period() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).timing(12_000, 2_000, 4_000);
     let schedule = schedule.job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "job");
-    let said = cronlatch(&fleet.config_path("a"), &["cancel", &beat.run]);
-    assert_eq!(said.code, 0, "{said:?}");
+    let answer = cronlatch(&fleet.config_path("a"), &["cancel", &beat.run]);
+    assert_eq!(answer.code, 0, "{answer:?}");
     let ended = database.wait_for_run("job", "is killed", |run| run.id == beat.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(9)), "{ended:#?}");
     assert!(!is_alive(beat.pid));
@@ -164,7 +164,7 @@ fn a_run_is_cancelled_while_its_daemon_drains() {
         &[],
     );
     fleet.start(&["a"], |host| schedule.on(host));
-    let run = under_way(&fleet, &database, "job");
+    let run = wait_for_active_run(&fleet, &database, "job");
     fleet["a"].signal(Signal::TERM);
     fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert_eq!(cronlatch(&fleet.config_path("a"), &["cancel", &run.id]).code, 0);
@@ -174,7 +174,7 @@ fn a_run_is_cancelled_while_its_daemon_drains() {
 }
 
 #[test]
-fn a_run_that_waits_is_cancelled_without_any_host() {
+fn a_waiting_run_is_cancelled_without_a_daemon() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let shared = "lock = \"shared\"";
@@ -185,32 +185,32 @@ fn a_run_that_waits_is_cancelled_without_any_host() {
     wait_for_beat(&fleet, "holder");
     let waiting = database.wait_for_run("patient", "waits", |run| run.state == "waiting");
     fleet["a"].kill9();
-    let said = cronlatch(&fleet.config_path("a"), &["cancel", &waiting.id]);
-    assert!(said.code == 0 && said.stdout.contains("Cancelled waiting run"), "{said:?}");
-    let over = database.wait_for_run("patient", "is over", |run| run.id == waiting.id);
-    assert_eq!(over.state, "cancelled");
+    let answer = cronlatch(&fleet.config_path("a"), &["cancel", &waiting.id]);
+    assert!(answer.code == 0 && answer.stdout.contains("Cancelled waiting run"), "{answer:?}");
+    let ended = database.wait_for_run("patient", "ends", |run| run.id == waiting.id);
+    assert_eq!(ended.state, "cancelled");
     assert!(database.rows("requests").is_empty());
 }
 
 #[test]
-fn a_part_of_an_id_is_enough_if_no_other_run_has_it() {
+fn a_unique_id_prefix_selects_a_run() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let run = under_way(&fleet, &database, "job");
-    database.wait_for_run("job", "is held off", |run| run.state == "skipped");
+    let run = wait_for_active_run(&fleet, &database, "job");
+    database.wait_for_run("job", "is blocked", |run| run.state == "skipped");
     let config = fleet.config_path("a");
     let cancel = |id: &str| cronlatch(&config, &["cancel", id, "--wait"]);
     let whole: &str = &run.id;
     let several = cancel(&whole[..6]);
     assert!(several.code == 64 && several.stderr.contains("several runs"), "{several:?}");
     for unknown in ["ffffffff", &whole[..5], "not-an-id"] {
-        let said = cancel(unknown);
-        assert!(said.code == 64 && said.stderr.contains("no run"), "{said:?}");
+        let answer = cancel(unknown);
+        assert!(answer.code == 64 && answer.stderr.contains("no run"), "{answer:?}");
     }
-    let said = cancel(&whole[..whole.len() - 4]);
-    assert!(said.code == 0 && said.stdout.contains("has ended: cancelled"), "{said:?}");
+    let answer = cancel(&whole[..whole.len() - 4]);
+    assert!(answer.code == 0 && answer.stdout.contains("has ended: cancelled"), "{answer:?}");
     let shown = cronlatch(&config, &["runs", "show", &whole[..whole.len() - 4], "--json"]).objects();
     assert_eq!(shown[0]["state"], "cancelled");
 }

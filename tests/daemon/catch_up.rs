@@ -1,4 +1,4 @@
-//! No daemon was there for a while.
+//! Catch-up after a period in which no daemon was running.
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Timelike, Utc};
 use rustix::process::Signal;
@@ -12,12 +12,12 @@ use crate::support::wait::{PATIENCE, eventually};
 
 const HOSTS: [&str; 2] = ["a", "b"];
 
-/// How many triggers a burst has, one a second; the rest of each half a minute is quiet, so that there
-/// is a newest one to catch up with.
+/// The number of triggers in a burst, one per second. The rest of each half minute has none, so that the newest missed
+/// trigger is well defined.
 const BURST: i64 = 10;
 
 #[test]
-fn after_a_stop_of_all_daemons_the_newest_trigger_runs_late_and_the_others_are_recorded_once() {
+fn after_a_full_stop_the_newest_trigger_runs_late_and_the_rest_are_missed() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let last = start(&mut fleet, &database);
@@ -27,26 +27,26 @@ fn after_a_stop_of_all_daemons_the_newest_trigger_runs_late_and_the_others_are_r
     for host in HOSTS {
         assert!(fleet[host].wait_exit(PATIENCE).success());
     }
-    come_back(&mut fleet, &database, last);
+    restart_and_check_catch_up(&mut fleet, &database, last);
 }
 
 #[test]
-fn after_a_crash_of_all_daemons_on_sqlite_the_newest_trigger_runs_late_and_the_others_are_recorded_once() {
+fn after_a_full_crash_the_newest_trigger_runs_late_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let last = start(&mut fleet, &database);
     for host in HOSTS {
         fleet[host].kill9();
     }
-    come_back(&mut fleet, &database, last);
+    restart_and_check_catch_up(&mut fleet, &database, last);
 }
 
 #[test]
-fn after_a_year_without_a_daemon_a_job_of_every_minute_is_back_at_once() {
+fn a_minutely_job_catches_up_quickly_after_a_year_of_downtime() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let all = ["catch_up = \"all\"", "catch_up_max_runs = 3"];
-    // Far from the seconds in which the daemons start.
+    // Keep the triggers away from the seconds in which the daemon starts.
     let each_minute = format!("{} * * * * *", (Utc::now() + TimeDelta::seconds(30)).second());
     let schedule = Schedule::new(&fleet, &database)
         .job("latest", &each_minute, &short(&fleet), &["catch_up_max_age = \"1h\""])
@@ -55,7 +55,7 @@ fn after_a_year_without_a_daemon_a_job_of_every_minute_is_back_at_once() {
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     fleet.drain(PATIENCE);
-    // A year goes by.
+    // Simulate a year of downtime.
     database.query("DELETE FROM runs");
     database.query("UPDATE job_progress SET caught_up_through = caught_up_through - interval '365 days'");
     database.query("DELETE FROM trigger_ranges");
@@ -68,7 +68,7 @@ fn after_a_year_without_a_daemon_a_job_of_every_minute_is_back_at_once() {
             || database.runs_of(job).into_iter().filter(|run| run.trigger == "catch_up" && run.is_final()).count();
         eventually(format!("the late runs of {job} have ended"), PATIENCE, || ended() == late);
     }
-    let tick = database.wait_for_run("tick", "runs in time", |run| run.scheduled_at > started && run.has_run());
+    let tick = database.wait_for_run("tick", "runs on time", |run| run.scheduled_at > started && run.has_run());
     let first = tick.scheduled_at - started;
     assert!(first <= TimeDelta::seconds(1), "the first run is for {first} after the start");
     fleet.drain(PATIENCE);
@@ -84,14 +84,14 @@ fn after_a_year_without_a_daemon_a_job_of_every_minute_is_back_at_once() {
         assert_eq!(range.to, first.scheduled_at - TimeDelta::minutes(1));
         assert_eq!(range.count, (range.to - range.from).num_minutes() + 1, "{range:#?}");
         assert!(range.count > 365 * 24 * 60 - 10, "{range:#?}");
-        // A daemon that is not alone waits for the others' claims first, six seconds.
+        // A daemon with peers would first wait six seconds for their claims.
         let waited = runs.iter().filter_map(|run| run.claimed_at).min().unwrap() - started;
         assert!(waited < TimeDelta::seconds(5), "{job} ran {waited} after the start");
     }
 }
 
-/// Starts jobs with a burst of triggers each half a minute, of which the first is about to come;
-/// returns the last instant of that.
+/// Starts jobs that have a burst of triggers every half minute. Returns the last scheduled time of the first burst,
+/// which begins in a few seconds.
 fn start(fleet: &mut Fleet, database: &Database) -> DateTime<Utc> {
     let first = Utc::now().trunc_subsecs(0) + TimeDelta::seconds(3);
     let second = |n: i64| (first + TimeDelta::seconds(n)).second().to_string();
@@ -111,14 +111,14 @@ fn start(fleet: &mut Fleet, database: &Database) -> DateTime<Utc> {
     first + TimeDelta::seconds(BURST - 1)
 }
 
-fn come_back(fleet: &mut Fleet, database: &Database, last: DateTime<Utc>) {
+fn restart_and_check_catch_up(fleet: &mut Fleet, database: &Database, last: DateTime<Utc>) {
     let gone_at = Utc::now();
-    eventually("nobody was there for the rest of the burst", PATIENCE, || Utc::now() > last);
+    eventually("the burst has passed", PATIENCE, || Utc::now() > last);
     for host in HOSTS {
         fleet.launch(host);
     }
     fleet.wait_until_up();
-    // Past everything that could still be swept up.
+    // Wait until no further catch-up can happen.
     let later = Utc::now() + TimeDelta::seconds(9);
     for job in ["late", "never"] {
         database.wait_for_run(job, "is on time again", |run| run.scheduled_at > later && run.state == "succeeded");
@@ -135,10 +135,10 @@ fn come_back(fleet: &mut Fleet, database: &Database, last: DateTime<Utc>) {
     assert_eq!(ranges[0].to, late[0].scheduled_at - TimeDelta::seconds(1));
     assert!(ranges[0].from < gone_at + TimeDelta::seconds(1), "{ranges:#?}");
     assert_eq!(ranges[0].reason, "superseded");
-    let said = fleet.daemons().flat_map(|daemon| daemon.log().events("run.missed"));
-    let said: Vec<_> = said.filter(|event| event["job"] == "late").collect();
-    assert_eq!(said.len(), 1, "told by one host: {said:#?}");
-    assert_eq!(said[0]["count"], without_run.len());
+    let events = fleet.daemons().flat_map(|daemon| daemon.log().events("run.missed"));
+    let events: Vec<_> = events.filter(|event| event["job"] == "late").collect();
+    assert_eq!(events.len(), 1, "logged by one host: {events:#?}");
+    assert_eq!(events[0]["count"], without_run.len());
 
     let without_run = wait_until_accounted(database, "never", last);
     assert!(database.runs_of("never").iter().all(|run| run.trigger == "schedule"));
@@ -150,7 +150,7 @@ fn come_back(fleet: &mut Fleet, database: &Database, last: DateTime<Utc>) {
 }
 
 #[test]
-fn the_last_trigger_of_a_year_that_came_while_the_daemon_was_away_runs_late_and_nothing_is_refused() {
+fn a_schedules_final_trigger_is_caught_up_after_a_restart() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let at = Utc::now() + TimeDelta::seconds(15);
@@ -166,7 +166,7 @@ fn the_last_trigger_of_a_year_that_came_while_the_daemon_was_away_runs_late_and_
     fleet["a"].signal(Signal::TERM);
     assert!(fleet["a"].wait_exit(PATIENCE).success());
     assert!(Utc::now() < at, "the machine is too slow for this test: it was to stop before {at}");
-    eventually("the instant has come and gone", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    eventually("the scheduled time has passed", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
     fleet.launch("a");
     let late = database.wait_for_run("last", "runs late", |run| run.state == "succeeded");
     assert_eq!((late.trigger.as_str(), late.scheduled_at.timestamp()), ("catch_up", at.timestamp()));

@@ -1,4 +1,4 @@
-//! Where the service manager has delegated a cgroup, each run has one, and the kernel kills it whole.
+//! In a delegated cgroup, each run gets its own cgroup, which the kernel kills as a whole.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A cgroup that is marked as delegated, as systemd does with `Delegate=yes`; gone when dropped.
+/// A cgroup marked as delegated, as by systemd's `Delegate=yes`. Removed on drop.
 struct Cgroup {
     mounted: Option<PathBuf>,
     path: PathBuf,
@@ -46,7 +46,7 @@ impl Cgroup {
         Daemon::from_command("a", Command::new("/bin/sh").args(["-c", &script]).current_dir(fleet.folder()))
     }
 
-    /// The groups of shims.
+    /// Returns the names of the shims' cgroups.
     fn groups(&self) -> Vec<String> {
         let entries = fs::read_dir(&self.path).unwrap().filter_map(Result::ok);
         entries.map(|entry| entry.file_name().into_string().unwrap()).filter(|name| name.starts_with("shim-")).collect()
@@ -55,7 +55,7 @@ impl Cgroup {
 
 impl Drop for Cgroup {
     fn drop(&mut self) {
-        // What is left of them ends with the test's folder; a mount of its own can go before.
+        // Remaining processes are killed with the test's directory. A private mount can be detached before that.
         fs::remove_dir(&self.path).ok();
         if let Some(point) = &self.mounted {
             unmount(point, UnmountFlags::DETACH).ok();
@@ -65,7 +65,7 @@ impl Drop for Cgroup {
 
 #[test]
 #[ignore = "needs root with containers"]
-fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
+fn each_run_has_a_cgroup_that_is_removed_when_the_daemon_exits() {
     let fleet = Fleet::new();
     let cgroup = Cgroup::new(fleet.folder());
     let database = Database::sqlite_in(fleet.folder());
@@ -83,7 +83,7 @@ fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
     let ended = database.wait_for_run("job", "is stopped", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.reason.as_deref(), ended.signal), (Some("timeout"), Some(9)));
     assert!(!is_alive(running.pid));
-    // A shim that is killed leaves its group's processes to the fork server.
+    // If the shim is killed, the fork server kills the processes in its cgroup.
     let next = || fleet.ledger().read().iter().find(|entry| entry.run != running.run && is_alive(entry.pid)).cloned();
     let next = crate::support::wait::eventually_some("another run", PATIENCE, next);
     let shim = fs::read_to_string(format!("/proc/{}/cgroup", next.pid)).unwrap();
@@ -92,7 +92,7 @@ fn each_run_has_a_cgroup_that_is_gone_with_the_daemon() {
     eventually("its tree is dead", PATIENCE, || !is_alive(next.pid));
     daemon.signal(Signal::TERM);
     assert!(daemon.wait_exit(PATIENCE).success());
-    eventually("the groups are gone", PATIENCE, || cgroup.groups().is_empty());
+    eventually("the cgroups are removed", PATIENCE, || cgroup.groups().is_empty());
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Hosts whose wall clocks differ, on PostgreSQL, whose clock is a third one.
+//! Hosts whose wall clocks differ from each other and from PostgreSQL's.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by_three_seconds() {
+fn a_short_job_runs_once_per_trigger_despite_three_seconds_of_clock_skew() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let line = format!("{}; mark start; sleep 0.01; mark end", fleet.ledger().prelude());
@@ -22,9 +22,9 @@ fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by
     }
     fleet.wait_until_up();
     for (host, least, most) in [("ahead", 2_900, 3_100), ("behind", -3_100, -2_900)] {
-        let said = fleet[host].wait_for_event("clock.skewed", |_| true);
-        let offset = said["offset_ms"].as_i64().unwrap();
-        assert!((least..=most).contains(&offset), "{said}");
+        let event = fleet[host].wait_for_event("clock.skewed", |_| true);
+        let offset = event["offset_ms"].as_i64().unwrap();
+        assert!((least..=most).contains(&offset), "{event}");
     }
     let each_ran = || {
         let by_host = fleet.ledger().read().runs_by_host();
@@ -39,7 +39,7 @@ fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by
     // The shutdown may requeue a later trigger, and no daemon remains to run it.
     fleet.drain(PATIENCE);
     let runs = database.runs_of("job");
-    let odd = odd_runs(&runs, |run| is_odd(run) && !(run.scheduled_at > last && run.state == "waiting"));
+    let odd = odd_runs(&runs, |run| is_unexpected(run) && !(run.scheduled_at > last && run.state == "waiting"));
     assert!(odd.is_empty(), "{odd:#?}");
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
@@ -48,18 +48,18 @@ fn a_job_of_ten_milliseconds_runs_once_a_trigger_on_hosts_whose_clocks_differ_by
 }
 
 #[test]
-fn a_job_finds_its_instant_come_by_the_clock_of_its_host() {
+fn a_job_does_not_start_before_its_scheduled_time_on_the_hosts_clock() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &[]);
     launch(&mut fleet, "behind", &schedule, "-0.4s");
     fleet.wait_until_up();
-    eventually("it ran", PATIENCE, || fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4);
+    eventually("the job has run four times", PATIENCE, || fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4);
     fleet.drain(PATIENCE);
     assert_none_starts_before(&fleet.ledger().read(), Duration::from_millis(400));
 }
 
-/// Starts a daemon whose wall clock is off.
+/// Starts a daemon whose wall clock is shifted by `offset`.
 fn launch(fleet: &mut Fleet, host: &str, schedule: &Schedule, offset: &str) {
     let library = libfaketime();
     fleet.configure(host, &schedule.on(host));
@@ -68,17 +68,17 @@ fn launch(fleet: &mut Fleet, host: &str, schedule: &Schedule, offset: &str) {
         &[
             ("LD_PRELOAD", library.to_str().unwrap()),
             ("FAKETIME", offset),
-            // Without it no thread of the daemon would ever wake up.
+            // Without this, the daemon's threads would never wake up.
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
             ("NO_FAKE_STAT", "1"),
         ],
     );
 }
 
-/// That no job has started sooner than so long after its instant.
+/// Asserts that no job started earlier than `after` past its scheduled time.
 #[track_caller]
 fn assert_none_starts_before(entries: &Entries, after: Duration) {
-    // The ledger's clock and its hundredths of a second allow for a little.
+    // The ledger's clock has a resolution of only 10 ms.
     let early = Duration::from_millis(50);
     for start in entries.marked(Mark::Start) {
         let due = uptime_of(start.scheduled_at.parse().unwrap()) + after;
@@ -86,7 +86,7 @@ fn assert_none_starts_before(entries: &Entries, after: Duration) {
     }
 }
 
-/// Anything but a success that the schedule itself brought.
-fn is_odd(run: &Run) -> bool {
+/// Whether the run is anything other than a successful scheduled run.
+fn is_unexpected(run: &Run) -> bool {
     run.state != "succeeded" || run.trigger != "schedule"
 }

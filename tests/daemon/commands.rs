@@ -1,4 +1,4 @@
-//! The commands that ask: their JSON, their tables, their exit codes.
+//! Query commands: their JSON, tables and exit codes.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 
-/// The objects of a command that has nothing to complain about.
+/// Asserts that the command succeeded without warnings, and returns its JSON objects.
 #[track_caller]
 fn objects(answer: &Answer) -> Vec<Value> {
     assert_eq!((answer.code, answer.stderr.as_str()), (0, ""), "{answer:?}");
@@ -22,7 +22,7 @@ fn objects(answer: &Answer) -> Vec<Value> {
 }
 
 #[test]
-fn locks_and_runs_tell_what_the_daemons_are_at() {
+fn locks_and_runs_show_the_current_state() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database)
@@ -30,12 +30,12 @@ fn locks_and_runs_tell_what_the_daemons_are_at() {
         .job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "holder");
-    database.wait_for_run("holder", "is held off", |run| run.state == "skipped");
+    database.wait_for_run("holder", "is blocked", |run| run.state == "skipped");
     let ticked = database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
     let config = fleet.config_path("a");
-    let ask = |arguments: &[&str]| cronlatch(&config, arguments);
+    let cli = |arguments: &[&str]| cronlatch(&config, arguments);
 
-    let locks = objects(&ask(&["locks", "shared", "--json"]));
+    let locks = objects(&cli(&["locks", "shared", "--json"]));
     let lock = &locks[0];
     assert_eq!((locks.len(), &lock["resource"], &lock["host"]), (1, &"shared".into(), &"a".into()));
     assert_eq!(
@@ -45,29 +45,29 @@ fn locks_and_runs_tell_what_the_daemons_are_at() {
     let (held_ms, remaining_ms) = (lock["held_ms"].as_u64().unwrap(), lock["remaining_ms"].as_u64().unwrap());
     assert!(held_ms > 0 && remaining_ms > 0 && remaining_ms <= 8_000, "{lock}");
     for name in ["acquired_at", "renewed_at", "expires_at"] {
-        is_instant(&lock[name]);
+        parse_timestamp(&lock[name]);
     }
-    assert!(objects(&ask(&["locks", "--json"])).iter().any(|lock| lock["resource"] == "shared"));
-    let table = ask(&["locks", "shared"]).stdout;
+    assert!(objects(&cli(&["locks", "--json"])).iter().any(|lock| lock["resource"] == "shared"));
+    let table = cli(&["locks", "shared"]).stdout;
     assert!(table.starts_with("LOCK") && table.contains("shared") && !table.contains('\x1b'), "{table}");
 
-    let runs = objects(&ask(&["runs", "tick", "--json", "-n", "1000"]));
+    let runs = objects(&cli(&["runs", "tick", "--json", "-n", "1000"]));
     let run = runs.iter().find(|run| run["id"] == ticked.id.as_str()).unwrap();
     assert_eq!((&run["job"], &run["state"], &run["host"]), (&"tick".into(), &"succeeded".into(), &"a".into()));
     assert_eq!((&run["attempt"], &run["exit_code"], &run["trigger"]), (&1.into(), &0.into(), &"schedule".into()));
-    assert_eq!(is_instant(&run["scheduled_at"]), ticked.scheduled_at);
+    assert_eq!(parse_timestamp(&run["scheduled_at"]), ticked.scheduled_at);
     assert!(runs.iter().all(|run| run["job"] == "tick"));
     assert!(runs.is_sorted_by(|a, b| a["id"].as_str() > b["id"].as_str()), "newest first");
-    let skipped = objects(&ask(&["runs", "holder", "--state", "skipped", "--json"]));
+    let skipped = objects(&cli(&["runs", "holder", "--state", "skipped", "--json"]));
     assert!(!skipped.is_empty() && skipped.iter().all(|run| run["blocked_by"] == held.run.as_str()), "{skipped:?}");
-    assert_eq!(objects(&ask(&["runs", "--json", "-n", "2"])).len(), 2);
-    assert_eq!(objects(&ask(&["runs", "tick", "--since", "2999-01-01T00:00:00Z", "--json"])), Vec::<Value>::new());
-    assert!(ask(&["runs"]).stdout.starts_with("JOB"));
-    assert_eq!(ask(&["runs", "--state", "odd"]).code, 64);
+    assert_eq!(objects(&cli(&["runs", "--json", "-n", "2"])).len(), 2);
+    assert_eq!(objects(&cli(&["runs", "tick", "--since", "2999-01-01T00:00:00Z", "--json"])), Vec::<Value>::new());
+    assert!(cli(&["runs"]).stdout.starts_with("JOB"));
+    assert_eq!(cli(&["runs", "--state", "odd"]).code, 64);
 }
 
 #[test]
-fn next_tells_coming_instants_with_a_file_and_without() {
+fn next_lists_scheduled_times_with_and_without_a_config_file() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).job(
@@ -77,58 +77,58 @@ fn next_tells_coming_instants_with_a_file_and_without() {
         &["timezone = \"Europe/Berlin\""],
     );
     fleet.configure("a", &schedule.on("a"));
-    let ask = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
+    let cli = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
 
     let before = Utc::now();
-    let ticks = objects(&ask(&["next", "tick", "-n", "3", "--json"]));
-    let instants: Vec<_> = ticks.iter().map(|tick| is_instant(&tick["at"])).collect();
-    assert_eq!(instants.len(), 3);
-    assert!(instants[0] > before && instants[0] <= Utc::now() + TimeDelta::seconds(1), "{instants:?}");
-    assert!(instants.windows(2).all(|pair| pair[1] - pair[0] == TimeDelta::seconds(1)), "{instants:?}");
+    let ticks = objects(&cli(&["next", "tick", "-n", "3", "--json"]));
+    let times: Vec<_> = ticks.iter().map(|tick| parse_timestamp(&tick["at"])).collect();
+    assert_eq!(times.len(), 3);
+    assert!(times[0] > before && times[0] <= Utc::now() + TimeDelta::seconds(1), "{times:?}");
+    assert!(times.windows(2).all(|pair| pair[1] - pair[0] == TimeDelta::seconds(1)), "{times:?}");
     let from = ["next", "daily", "-n", "1", "--from", "2026-07-01T12:00:00Z", "--json"];
-    assert_eq!(objects(&ask(&from))[0]["at"], "2026-07-02T01:00:00Z");
+    assert_eq!(objects(&cli(&from))[0]["at"], "2026-07-02T01:00:00Z");
     let expression = ["next", "--expr", "30 4 * * 1", "--from", "2026-12-02T00:00:00Z", "-n", "1", "--json"];
     assert_eq!(objects(&cronlatch(Path::new("/no/such/file"), &expression))[0]["at"], "2026-12-07T04:30:00Z");
     for wrong in [&["next", "unknown"][..], &["next", "--expr", "61 * * * *"], &["next", "-n", "0"]] {
-        let said = ask(wrong);
-        assert_eq!((said.code, said.stdout.as_str()), (64, ""), "{wrong:?}: {said:?}");
-        assert!(!said.stderr.is_empty());
+        let answer = cli(wrong);
+        assert_eq!((answer.code, answer.stdout.as_str()), (64, ""), "{wrong:?}: {answer:?}");
+        assert!(!answer.stderr.is_empty());
     }
 }
 
 #[test]
-fn check_tells_all_problems_and_needs_no_database() {
+fn check_reports_all_problems_without_a_database() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let good = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &good.on("a"));
     let good = fleet.config_path("a");
-    let said = cronlatch(&good, &["check"]);
-    assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
-    assert!(said.stdout.contains("1 job, no problems"), "{said:?}");
-    let said = objects(&cronlatch(&good, &["check", "--json"]));
-    assert!(said.iter().all(|object| object["severity"] == "info") && said.len() == 1, "{said:?}");
+    let answer = cronlatch(&good, &["check"]);
+    assert_eq!((answer.code, answer.stderr.as_str()), (0, ""), "{answer:?}");
+    assert!(answer.stdout.contains("1 job, no problems"), "{answer:?}");
+    let findings = objects(&cronlatch(&good, &["check", "--json"]));
+    assert!(findings.iter().all(|object| object["severity"] == "info") && findings.len() == 1, "{findings:?}");
 
     fleet.configure("b", "[jobs.one]\nschedule = \"61 * * * *\"\ncomand = [\"true\"]\n");
     for config in [fleet.config_path("b"), fleet.folder().join("missing.toml")] {
-        let said = cronlatch(&config, &["check", "--json"]);
-        assert_eq!(said.code, 78, "{said:?}");
-        let problems = said.objects();
-        assert!(!problems.is_empty() && problems.iter().all(|problem| problem["problem"].is_string()), "{said:?}");
+        let answer = cronlatch(&config, &["check", "--json"]);
+        assert_eq!(answer.code, 78, "{answer:?}");
+        let problems = answer.objects();
+        assert!(!problems.is_empty() && problems.iter().all(|problem| problem["problem"].is_string()), "{answer:?}");
         let text = cronlatch(&config, &["check"]);
         assert_eq!((text.code, text.stdout.lines().count()), (78, problems.len()), "{text:?}");
         assert_eq!(cronlatch(&config, &["runs"]).code, 78);
     }
-    assert!(!fleet.folder().join("cronlatch.db").exists(), "nobody needed the database");
+    assert!(!fleet.folder().join("cronlatch.db").exists(), "no command opened the database");
 }
 
 #[test]
-fn migrate_makes_the_tables_of_postgresql_once_and_says_what_it_did() {
+fn migrate_creates_the_schema_once_on_postgresql() {
     migrate_twice(&Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn migrate_makes_the_tables_of_sqlite_once_and_says_what_it_did() {
+fn migrate_creates_the_schema_once_on_sqlite() {
     let fleet = Fleet::new();
     migrate_twice(&fleet, &Database::sqlite_in(fleet.folder()));
 }
@@ -136,41 +136,41 @@ fn migrate_makes_the_tables_of_sqlite_once_and_says_what_it_did() {
 fn migrate_twice(fleet: &Fleet, database: &Database) {
     let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &schedule.on("a"));
-    let ask = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
-    let without_tables = ask(&["runs"]);
+    let cli = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
+    let without_tables = cli(&["runs"]);
     assert_eq!(without_tables.code, 69, "{without_tables:?}");
     assert!(without_tables.stderr.contains("cronlatch migrate"), "{without_tables:?}");
-    let first = ask(&["migrate"]);
+    let first = cli(&["migrate"]);
     assert_eq!((first.code, first.stderr.as_str()), (0, ""), "{first:?}");
     assert!(first.stdout.contains(&format!("Created the schema (version {SCHEMA_VERSION})")), "{first:?}");
-    assert!(ask(&["migrate"]).stdout.contains("is up to date"));
-    assert_eq!(objects(&ask(&["runs", "--json"])), Vec::<Value>::new());
+    assert!(cli(&["migrate"]).stdout.contains("is up to date"));
+    assert_eq!(objects(&cli(&["runs", "--json"])), Vec::<Value>::new());
 }
 
 #[test]
-fn commands_that_need_the_database_say_so_when_it_is_away() {
+fn commands_that_need_the_database_report_that_it_is_unreachable() {
     let mut cluster = Cluster::start();
     let fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &schedule.on("a"));
-    let ask = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
+    let cli = |arguments: &[&str]| cronlatch(&fleet.config_path("a"), arguments);
     cluster.stop(Shutdown::Fast);
     for arguments in [&["locks", "--json"][..], &["runs", "--json"], &["migrate"]] {
-        let said = ask(arguments);
-        assert_eq!((said.code, said.stdout.as_str()), (69, ""), "{arguments:?}: {said:?}");
-        assert!(said.stderr.starts_with("cronlatch: "), "{said:?}");
+        let answer = cli(arguments);
+        assert_eq!((answer.code, answer.stdout.as_str()), (69, ""), "{arguments:?}: {answer:?}");
+        assert!(answer.stderr.starts_with("cronlatch: "), "{answer:?}");
     }
-    assert_eq!(ask(&["next", "--json"]).code, 0);
-    assert_eq!(ask(&["check", "--json"]).code, 0);
-    assert_eq!(ask(&["no-such-command"]).code, 64);
-    assert_eq!(ask(&["--version"]).code, 0);
+    assert_eq!(cli(&["next", "--json"]).code, 0);
+    assert_eq!(cli(&["check", "--json"]).code, 0);
+    assert_eq!(cli(&["no-such-command"]).code, 64);
+    assert_eq!(cli(&["--version"]).code, 0);
 }
 
-/// An instant in UTC, as RFC 3339 has it.
+/// Parses an RFC 3339 timestamp, which must be in UTC.
 #[track_caller]
-fn is_instant(value: &Value) -> DateTime<Utc> {
-    let text = value.as_str().unwrap_or_else(|| panic!("{value} is no text"));
+fn parse_timestamp(value: &Value) -> DateTime<Utc> {
+    let text = value.as_str().unwrap_or_else(|| panic!("{value} is not a string"));
     assert!(text.ends_with('Z'), "{text}");
     text.parse().unwrap_or_else(|error| panic!("{text}: {error}"))
 }

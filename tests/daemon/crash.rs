@@ -13,17 +13,17 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// How soon the kernel has killed a process whose parent died, on a loaded machine too. Its lease would be over later.
-const AT_ONCE: Duration = Duration::from_secs(5);
+/// How soon a job dies with its daemon, even on a loaded machine. Its lease would expire later than this.
+const KILL_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
-fn the_lock_of_a_killed_daemon_is_taken_over_after_its_ttl_and_not_before() {
+fn a_killed_daemons_lock_is_taken_over_only_after_its_ttl() {
     let fleet = Fleet::new();
     take_over(fleet, &Database::postgres());
 }
 
 #[test]
-fn the_lock_of_a_killed_daemon_on_sqlite_is_taken_over_after_its_ttl_and_not_before() {
+fn a_killed_daemons_lock_is_taken_over_only_after_its_ttl_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     take_over(fleet, &database);
@@ -38,8 +38,8 @@ fn take_over(mut fleet: Fleet, database: &Database) {
     let killed_at = Utc::now();
     let row = database.lock("job:job").unwrap();
     assert_eq!((row.token, row.is_released), (held.token, false));
-    eventually("the job has died with its daemon", AT_ONCE, || !is_alive(held.pid));
-    // A renewal may have been on its way when the daemon died.
+    eventually("the job has died with its daemon", KILL_BOUND, || !is_alive(held.pid));
+    // A renewal may have been in flight when the daemon died.
     let renewed = database.lock("job:job").filter(|lock| lock.token == held.token && !lock.is_released);
     let expires_at = renewed.map_or(row.expires_at, |lock| lock.expires_at);
 
@@ -55,12 +55,12 @@ fn take_over(mut fleet: Fleet, database: &Database) {
     assert!(lost.finished_at.unwrap() >= expires_at, "lost before its lock had expired: {lost:#?}");
     let is_late = |run: &Run| run.blocked_by.as_ref() == Some(&held.run) && run.finished_at > Some(expires_at);
     let late: Vec<_> = database.runs_of("job").into_iter().filter(is_late).collect();
-    assert!(late.is_empty(), "held off by a lock that was free from {expires_at} on: {late:#?}");
+    assert!(late.is_empty(), "blocked by a lock that expired at {expires_at}: {late:#?}");
     let attempts = attempts_of(database, &lost);
-    assert_eq!(attempts.len(), 1, "not to be run again: {attempts:#?}");
+    assert_eq!(attempts.len(), 1, "the run must not be rerun: {attempts:#?}");
     let survivor = if held.host == "a" { "b" } else { "a" };
-    let said = fleet[survivor].wait_for_event("run.lost", |event| event["run"] == lost.id.as_str());
-    assert_eq!((&said["holder_host"], &said["rerun"]), (&held.host.as_str().into(), &serde_json::Value::Null));
+    let event = fleet[survivor].wait_for_event("run.lost", |event| event["run"] == lost.id.as_str());
+    assert_eq!((&event["holder_host"], &event["rerun"]), (&held.host.as_str().into(), &serde_json::Value::Null));
 
     fleet[survivor].signal(rustix::process::Signal::TERM);
     assert!(fleet[survivor].wait_exit(PATIENCE).success());
@@ -69,10 +69,10 @@ fn take_over(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_lost_run_is_run_again_on_another_host_as_often_as_its_job_says() {
+fn a_lost_run_is_rerun_on_another_host_up_to_max_reruns() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    // The first trigger's attempts endure; other triggers end at once.
+    // Attempts of the first trigger run until killed. Other triggers exit at once.
     let line = format!(
         "{}; mark start; if mkdir first 2>/dev/null || test $CRONLATCH_ATTEMPT != 1; then endure; fi; mark end",
         fleet.ledger().prelude()
@@ -97,32 +97,32 @@ fn a_lost_run_is_run_again_on_another_host_as_often_as_its_job_says() {
     let lost = database.wait_for_run("job", "lost again", lost);
     let attempts = attempts_of(&database, &lost);
     assert_eq!(attempts.len(), 2, "max_reruns is 1: {attempts:#?}");
-    let is_said = |daemon: &Daemon| {
-        let said = daemon.log().events("run.lost").into_iter().find(|event| event["run"] == lost.id.as_str())?;
-        said["message"].as_str().map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
+    let logs_limit = |daemon: &Daemon| {
+        let logged = daemon.log().events("run.lost").into_iter().find(|event| event["run"] == lost.id.as_str())?;
+        logged["message"].as_str().map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
     };
-    assert!(eventually_some("its loss is told", PATIENCE, || fleet.daemons().find_map(is_said)));
+    assert!(eventually_some("the loss is logged", PATIENCE, || fleet.daemons().find_map(logs_limit)));
     assert!(attempts.iter().all(|run| run.state == "lost"), "{attempts:#?}");
     database.wait_for_run("job", "of a later trigger", |run| run.scheduled_at > lost.finished_at.unwrap());
     fleet.ledger().read().assert_locks_held();
 }
 
-/// All attempts at the trigger of a run.
+/// Returns all attempts of the run's trigger.
 fn attempts_of(database: &Database, run: &Run) -> Vec<Run> {
     database.runs_of(&run.job).into_iter().filter(|other| other.scheduled_at == run.scheduled_at).collect()
 }
 
 #[test]
-fn in_a_large_fleet_every_trigger_runs_though_those_who_go_first_have_just_died() {
+fn every_trigger_runs_although_the_highest_ranked_hosts_just_died() {
     const HOSTS: [&str; 7] = ["a", "b", "c", "d", "e", "f", "g"];
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    // The dead are taken for living for half a minute.
+    // Dead hosts count as alive for 30 seconds.
     let schedule = Schedule::new(&fleet, &database).timing(40_000, 10_000, 2_000).job("idle", NEVER, "true", &[]);
     fleet.start(&HOSTS, |host| schedule.on(host));
     fleet.wait_until_up();
-    let know_all = "SELECT count(*)::text FROM hosts WHERE seen_at > (SELECT max(started_at) FROM hosts)";
-    eventually("all know all", PATIENCE, || database.query(know_all)[0] == "7");
+    let count_refreshed = "SELECT count(*)::text FROM hosts WHERE seen_at > (SELECT max(started_at) FROM hosts)";
+    eventually("every host has seen all the others", PATIENCE, || database.query(count_refreshed)[0] == "7");
     let (survivors, dead) = HOSTS.split_at(2);
     dead.iter().for_each(|host| fleet[*host].kill9());
 

@@ -42,7 +42,7 @@ fn a_lease_is_renewed_over_a_link_that_is_slower_than_the_first_timeout() {
 }
 
 #[test]
-fn a_lease_that_runs_out_without_an_answer_is_counted_as_lost() {
+fn a_lease_that_expires_without_a_response_is_counted_as_lost() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());

@@ -9,10 +9,10 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn each_trigger_runs_once_and_the_log_and_status_name_the_hosts_that_disagree() {
+fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    // No host is to be taken for dead when the others look: what they have said is not said again for a minute.
+    // No host may count as dead during the comparison, because the warning is not repeated for a minute.
     let patient = Schedule::new(&fleet, &database).timing(12_000, 3_000, 500);
     let empty = patient.job("same", EVERY_SECOND, &short(&fleet), &[]);
     let new = empty.clone().job("edited", EVERY_SECOND, &short(&fleet), &["lock = \"other\"", "env = { V = \"2\" }"]);
@@ -23,18 +23,18 @@ fn each_trigger_runs_once_and_the_log_and_status_name_the_hosts_that_disagree() 
         _ => empty.on(host),
     });
     fleet.wait_until_up();
-    let said = fleet["a"].wait_for_event("schedule.disagreement", |event| {
-        // It may be said before all three are known.
+    let warning = fleet["a"].wait_for_event("schedule.disagreement", |event| {
+        // The warning may be logged before all three hosts are known.
         let names_all = |hosts: &str| ["a (", "b (", "not defined on c"].iter().all(|part| hosts.contains(part));
         event["job"] == "edited" && event["hosts"].as_str().is_some_and(names_all)
     });
-    assert_eq!(said["level"], "WARN", "{said}");
+    assert_eq!(warning["level"], "WARN", "{warning}");
     let by_both = || {
         let runs = database.runs_of("edited");
         let hosts: BTreeSet<_> = runs.iter().filter(|run| run.state == "succeeded").map(|run| &run.host).collect();
         hosts.len() == 2 && runs.len() >= 8
     };
-    eventually("both have run it", PATIENCE, by_both);
+    eventually("both hosts have run the job", PATIENCE, by_both);
 
     let status = std::process::Command::new(crate::support::daemon::BINARY)
         .args(["status", "--json", "--config"])
@@ -51,6 +51,6 @@ fn each_trigger_runs_once_and_the_log_and_status_name_the_hosts_that_disagree() 
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
     let runs = database.runs_of("edited");
-    let instants: BTreeSet<_> = runs.iter().map(|run| run.scheduled_at).collect();
-    assert_eq!(instants.len(), runs.len(), "one run a trigger: {runs:#?}");
+    let times: BTreeSet<_> = runs.iter().map(|run| run.scheduled_at).collect();
+    assert_eq!(times.len(), runs.len(), "one run per trigger: {runs:#?}");
 }

@@ -1,4 +1,4 @@
-//! A machine that has no descriptor or process left for a job says so; what it could not start waits, and runs once.
+//! A host that runs out of file descriptors or processes logs the cause and requeues the run, which later runs once.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,8 +13,9 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::PATIENCE;
 
-/// A command of somebody who is not root, which has no limit of processes; who may read and write what is root's.
-fn mortal(program: &str) -> Command {
+/// Builds a command that runs as a non-root user, because root is exempt from the process limit. The user keeps access
+/// to root's files.
+fn unprivileged(program: &str) -> Command {
     if !geteuid().is_root() {
         return Command::new(program);
     }
@@ -24,90 +25,90 @@ fn mortal(program: &str) -> Command {
     command
 }
 
-/// Sets the limit that a process of theirs has now; `None` for the one that it was started with.
-fn limit(pid: i32, resource: Resource, most: Option<u64>) {
-    let most = most.or(getrlimit(resource).current).map_or("unlimited".to_owned(), |most| most.to_string());
+/// Sets a soft limit of an unprivileged process. `None` restores the initial limit.
+fn limit(pid: i32, resource: Resource, value: Option<u64>) {
+    let value = value.or(getrlimit(resource).current).map_or("unlimited".to_owned(), |value| value.to_string());
     let name = if resource == Resource::Nofile { "nofile" } else { "nproc" };
-    let done = mortal("prlimit").args(["--pid", &pid.to_string(), &format!("--{name}={most}:")]).status();
+    let done = unprivileged("prlimit").args(["--pid", &pid.to_string(), &format!("--{name}={value}:")]).status();
     assert!(done.unwrap().success());
 }
 
-/// A daemon whose job runs each second.
-struct Stage {
+/// A daemon with a job that runs every second.
+struct Fixture {
     fleet: Fleet,
     database: Database,
     daemon: Daemon,
 }
 
-impl Stage {
+impl Fixture {
     fn new() -> Self {
         let fleet = Fleet::new();
         let database = Database::postgres();
         let keys = ["overlap = \"wait\"", "wait_for = \"2m\""];
         let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &keys);
         fleet.configure("a", &schedule.on("a"));
-        let mut command = mortal(BINARY);
+        let mut command = unprivileged(BINARY);
         command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
         let daemon = Daemon::from_command("a", &command);
-        let stage = Self { fleet, database, daemon };
-        stage.runs();
-        stage
+        let fixture = Self { fleet, database, daemon };
+        fixture.wait_for_success();
+        fixture
     }
 
     #[track_caller]
-    fn runs(&self) {
+    fn wait_for_success(&self) {
         let now = chrono::Utc::now();
         self.database.wait_for_run("job", "runs", |run| run.finished_at > Some(now) && run.state == "succeeded");
     }
 
-    /// Waits until a run is given back for this reason.
+    /// Waits until a run is requeued for `reason`.
     #[track_caller]
-    fn gives_back(&self, reason: &str) {
+    fn wait_for_requeue(&self, reason: &str) {
         let mark = self.daemon.log().mark();
-        let is_it = |event: &serde_json::Value| event["reason"].as_str().unwrap().contains(reason);
-        self.daemon.wait_for_event_after(mark, "run.given_back", is_it);
+        let has_reason = |event: &serde_json::Value| event["reason"].as_str().unwrap().contains(reason);
+        self.daemon.wait_for_event_after(mark, "run.given_back", has_reason);
     }
 
-    fn all_ran_once(mut self) {
-        self.runs();
+    fn assert_all_ran_once(mut self) {
+        self.wait_for_success();
         self.daemon.signal(Signal::TERM);
         assert!(self.daemon.wait_exit(PATIENCE).success());
-        let odd: Vec<_> = self
+        let unexpected: Vec<_> = self
             .database
             .runs()
             .into_iter()
             .filter(|run| run.started_at.is_some() && run.state != "succeeded")
             .collect();
-        assert!(odd.is_empty(), "{odd:#?}");
+        assert!(unexpected.is_empty(), "{unexpected:#?}");
         self.fleet.ledger().read().assert_each_trigger_ran_once();
     }
 }
 
 #[test]
-fn a_run_for_which_no_descriptor_is_left_waits_for_one() {
-    let stage = Stage::new();
-    let pid = stage.daemon.pid();
+fn a_run_is_requeued_until_a_file_descriptor_is_available() {
+    let fixture = Fixture::new();
+    let pid = fixture.daemon.pid();
     let is_free = |number: &u64| !Path::new(&format!("/proc/{pid}/fd/{number}")).exists();
     limit(pid, Resource::Nofile, (0..).find(is_free));
-    stage.gives_back(
+    fixture.wait_for_requeue(
         "Too many open files (os error 24); the daemon reached its open file limit, so raise `LimitNOFILE`",
     );
     limit(pid, Resource::Nofile, None);
-    stage.all_ran_once();
+    fixture.assert_all_ran_once();
 }
 
 #[test]
-fn a_run_for_which_no_process_is_left_waits_for_one() {
-    let stage = Stage::new();
-    let server = children_of(stage.daemon.pid())[0];
+fn a_run_is_requeued_until_a_process_can_be_created() {
+    let fixture = Fixture::new();
+    let server = children_of(fixture.daemon.pid())[0];
     limit(server, Resource::Nproc, Some(1));
     children_of(server).into_iter().for_each(|shim| limit(shim, Resource::Nproc, Some(1)));
-    stage.gives_back("cannot start a process: Resource temporarily unavailable");
+    fixture.wait_for_requeue("cannot start a process: Resource temporarily unavailable");
     for shim in children_of(server) {
         kill_process(Pid::from_raw(shim).unwrap(), Signal::KILL).unwrap();
     }
-    // Now it lacks the process that would guard the job's.
-    stage.gives_back("cannot start a process: Resource temporarily unavailable");
+    // Now the shim itself cannot be forked.
+    fixture.wait_for_requeue("cannot start a process: Resource temporarily unavailable");
     limit(server, Resource::Nproc, None);
-    stage.all_ran_once();
+    fixture.assert_all_ran_once();
 }

@@ -158,7 +158,7 @@ fn jobs_continue_after_a_synchronous_failover() {
 
 #[test]
 #[ignore = "needs --long"]
-fn forty_jobs_continue_after_the_synchronous_standby_was_down_for_35_seconds() {
+fn forty_jobs_continue_after_a_35_second_synchronous_standby_outage() {
     synchronous_failover(40, "*/10 * * * * *", |fleet, _| {
         stays("no alarm", Duration::from_secs(35), || fleet["a"].log().events("database.behind").is_empty());
     });

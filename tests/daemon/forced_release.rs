@@ -1,4 +1,4 @@
-//! Somebody takes a lock away.
+//! Forced release of a lock.
 
 use std::time::Instant;
 
@@ -15,8 +15,8 @@ use crate::support::wait::{PATIENCE, eventually};
 
 const RELEASE: [&str; 6] = ["locks", "release", "job:job", "--force", "--reason", "the disk hangs"];
 
-fn a_release_stops_the_run_and_frees_the_lock(fleet: &mut Fleet, database: &Database) {
-    // The TTL is long, so that nothing but the run's end frees the lock in time.
+fn assert_release_stops_the_run(fleet: &mut Fleet, database: &Database) {
+    // The TTL is long, so only the end of the run can free the lock in time.
     let schedule = Schedule::new(fleet, database).timing(60_000, 2_000, 500).job(
         "job",
         EVERY_SECOND,
@@ -25,28 +25,28 @@ fn a_release_stops_the_run_and_frees_the_lock(fleet: &mut Fleet, database: &Data
     );
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let beat = wait_for_beat(fleet, "job");
-    let run = database.wait_for_run("job", "is under way", |run| run.id == beat.run);
+    let run = database.wait_for_run("job", "is running", |run| run.id == beat.run);
     let host = run.host.as_deref().unwrap();
     let other = fleet.config_path(if host == "a" { "b" } else { "a" });
-    let asked = Instant::now();
-    let said = cronlatch(&other, &[&RELEASE[..], &["--wait"]].concat());
-    let took = asked.elapsed();
-    assert_eq!((said.code, said.stderr.as_str()), (0, ""), "{said:?}");
+    let requested_at = Instant::now();
+    let answer = cronlatch(&other, &[&RELEASE[..], &["--wait"]].concat());
+    let took = requested_at.elapsed();
+    assert_eq!((answer.code, answer.stderr.as_str()), (0, ""), "{answer:?}");
     for part in [&format!("Force-released lock job:job, held by {host} since "), &run.id, "Lock job:job is free.\n"] {
-        assert!(said.stdout.contains(part), "{part}: {said:?}");
+        assert!(answer.stdout.contains(part), "{part}: {answer:?}");
     }
     assert!(took < PATIENCE, "it took {took:?}");
-    let ended = database.wait_for_run("job", "is over", |other| other.id == run.id && other.is_final());
+    let ended = database.wait_for_run("job", "ends", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");
     let reason = ended.reason.as_deref().unwrap();
     assert!(reason.starts_with("its lock was released by force by "), "{reason}");
     assert!(!is_alive(beat.pid));
     let forced = fleet[host].wait_for_event("lock.forced", |event| event["run"] == run.id.as_str());
     assert_eq!((&forced["lock"], &forced["level"]), (&"job:job".into(), &"WARN".into()), "{forced}");
-    let next = database.wait_for_run("job", "goes on ticking", |next| next.state == "succeeded");
+    let next = database.wait_for_run("job", "runs again", |next| next.state == "succeeded");
     assert!(next.token > run.token && next.attempt == 1, "{next:#?}");
     let of_trigger = |other: &&Run| other.scheduled_at == run.scheduled_at;
-    assert_eq!(database.runs_of("job").iter().filter(of_trigger).count(), 1, "nothing runs in its place");
+    assert_eq!(database.runs_of("job").iter().filter(of_trigger).count(), 1, "the trigger is not retried or rerun");
     let taken_over = fleet.daemons().flat_map(|daemon| daemon.log().events("lock.taken_over")).count();
     assert_eq!(taken_over, 0);
     let record = &database.rows("forced_releases")[0];
@@ -56,21 +56,21 @@ fn a_release_stops_the_run_and_frees_the_lock(fleet: &mut Fleet, database: &Data
 
 #[test]
 fn a_forced_release_stops_the_run_and_frees_the_lock_on_postgres() {
-    a_release_stops_the_run_and_frees_the_lock(&mut Fleet::new(), &Database::postgres());
+    assert_release_stops_the_run(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
 fn a_forced_release_stops_the_run_and_frees_the_lock_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    a_release_stops_the_run_and_frees_the_lock(&mut fleet, &database);
+    assert_release_stops_the_run(&mut fleet, &database);
 }
 
 #[test]
-fn a_run_that_does_not_stop_at_once_keeps_the_lock_until_it_has() {
+fn a_force_released_lock_stays_blocked_until_the_run_has_stopped() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    // Heartbeats come while the run is being stopped, and each is refused.
+    // Several renewals are attempted and refused while the run is being stopped.
     let schedule = Schedule::new(&fleet, &database).timing(30_000, 2_000, 12_000).job(
         "job",
         EVERY_SECOND,
@@ -91,12 +91,12 @@ fn a_run_that_does_not_stop_at_once_keeps_the_lock_until_it_has() {
     let ended = database.wait_for_run("job", "is killed", |run| run.id == beat.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(9)), "{ended:#?}");
     fleet["a"].wait_for_event("lock.forced", |event| event["run"] == beat.run.as_str());
-    database.wait_for_run("job", "goes on ticking", |next| next.state == "succeeded");
+    database.wait_for_run("job", "runs again", |next| next.state == "succeeded");
     fleet.ledger().read().assert_locks_held();
 }
 
 #[test]
-fn of_a_host_that_is_dead_the_lock_runs_out_and_nothing_is_run_again() {
+fn a_dead_hosts_force_released_lock_expires_without_a_rerun() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job(
@@ -107,17 +107,17 @@ fn of_a_host_that_is_dead_the_lock_runs_out_and_nothing_is_run_again() {
     );
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "job");
-    let run = database.wait_for_run("job", "is under way", |run| run.id == beat.run);
+    let run = database.wait_for_run("job", "is running", |run| run.id == beat.run);
     let host = run.host.clone().unwrap();
     let other = if host == "a" { "b" } else { "a" };
     fleet[host.as_str()].kill9();
-    let said = cronlatch(&fleet.config_path(other), &RELEASE);
-    assert_eq!(said.code, 0, "{said:?}");
+    let answer = cronlatch(&fleet.config_path(other), &RELEASE);
+    assert_eq!(answer.code, 0, "{answer:?}");
     let expires_at = database.lock("job:job").unwrap().expires_at;
     let lost = database.wait_for_run("job", "is lost", |other| other.id == run.id && other.is_final());
     assert_eq!(lost.state, "lost", "{lost:#?}");
     assert!(lost.finished_at.unwrap() >= expires_at && Utc::now() >= expires_at);
-    database.wait_for_run("job", "goes on ticking", |next| next.state == "succeeded");
+    database.wait_for_run("job", "runs again", |next| next.state == "succeeded");
     assert!(!database.runs_of("job").iter().any(|run| run.trigger == "rerun"));
     let forced = fleet[other].wait_for_event("lock.forced", |event| event["run"] == run.id.as_str());
     let reason = forced["reason"].as_str().unwrap();
@@ -132,22 +132,22 @@ fn of_a_host_that_is_dead_the_lock_runs_out_and_nothing_is_run_again() {
     for shown in
         [&["runs", "show", &run.id][..], &["runs", "--json"], &["why", "job", &at], &["why", "job", &at, "--json"]]
     {
-        let said = cronlatch(&config, shown);
-        assert!(said.stdout.contains("the disk hangs"), "{shown:?}: {said:?}");
+        let answer = cronlatch(&config, shown);
+        assert!(answer.stdout.contains("the disk hangs"), "{shown:?}: {answer:?}");
     }
     fleet.ledger().read().assert_locks_held();
 }
 
 #[test]
-fn a_run_whose_lock_is_taken_away_before_its_process_is_there_executes_nothing() {
+fn a_run_whose_lock_is_released_before_it_starts_executes_nothing() {
     let held = HeldStart::new();
-    let said = cronlatch(&held.config(), &[&RELEASE[..], &["--wait"]].concat());
-    assert!(said.code == 0 && said.stdout.ends_with("Lock job:job is free.\n"), "{said:?}");
+    let answer = cronlatch(&held.config(), &[&RELEASE[..], &["--wait"]].concat());
+    assert!(answer.code == 0 && answer.stdout.ends_with("Lock job:job is free.\n"), "{answer:?}");
     held.executes_nothing();
 }
 
 #[test]
-fn only_a_lock_that_is_held_is_released_and_only_by_force_and_with_a_reason() {
+fn a_release_requires_a_held_lock_force_and_a_reason() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
@@ -161,8 +161,8 @@ fn only_a_lock_that_is_held_is_released_and_only_by_force_and_with_a_reason() {
         &["locks", "release", "--force", "--reason", "x"],
         &["locks", "release", "job:other", "--force", "--reason", "x"],
     ] {
-        let said = cronlatch(&config, wrong);
-        assert_eq!((said.code, said.stdout.as_str()), (64, ""), "{wrong:?}: {said:?}");
+        let answer = cronlatch(&config, wrong);
+        assert_eq!((answer.code, answer.stdout.as_str()), (64, ""), "{wrong:?}: {answer:?}");
     }
     assert!(database.rows("forced_releases").is_empty());
     let now = cronlatch(&config, &[&RELEASE[..], &["--now"]].concat());
@@ -171,5 +171,5 @@ fn only_a_lock_that_is_held_is_released_and_only_by_force_and_with_a_reason() {
         "{now:?}"
     );
     fleet["a"].wait_for_event("lock.forced", |event| event["reason"].to_string().contains("the disk hangs"));
-    eventually("another run has it", PATIENCE, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
+    eventually("another run acquires the lock", PATIENCE, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
 }

@@ -1,4 +1,4 @@
-//! A host has as many runs as it may.
+//! A host that has reached `max_running_jobs`.
 
 use std::fs;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// By then a daemon has settled what it found at its start.
-const SETTLED: Duration = Duration::from_secs(9);
+/// Long enough for a daemon to finish its initial catch-up scan.
+const INITIAL_SCAN: Duration = Duration::from_secs(9);
 
 #[test]
-fn a_full_host_says_so_once_and_its_triggers_wait_for_room() {
+fn a_full_host_logs_once_and_queues_its_triggers() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database)
@@ -23,37 +23,37 @@ fn a_full_host_says_so_once_and_its_triggers_wait_for_room() {
         .job("short", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n"));
     let running = wait_for_beat(&fleet, "long");
-    let said = fleet["a"].wait_for_event("host.filled", |_| true);
-    assert_eq!((&said["level"], &said["max_running_jobs"]), (&"WARN".into(), &1.into()), "{said}");
+    let event = fleet["a"].wait_for_event("host.filled", |_| true);
+    assert_eq!((&event["level"], &event["max_running_jobs"]), (&"WARN".into(), &1.into()), "{event}");
     let full_until = Utc::now();
     let_go(&fleet);
     database.wait_for_run("long", "ends", |run| run.id == running.run && run.state == "succeeded");
-    database.wait_for_run("short", "has room", |run| run.claimed_at > Some(full_until) && run.state == "succeeded");
-    assert_eq!(fleet["a"].log().events("host.filled").len(), 1, "it is said once");
+    database.wait_for_run("short", "gets a run slot", |run| run.claimed_at > Some(full_until) && run.state == "succeeded");
+    assert_eq!(fleet["a"].log().events("host.filled").len(), 1, "it is logged once");
 }
 
 #[test]
-fn a_trigger_that_waits_for_room_is_not_missed_when_another_host_looks_for_what_is() {
+fn a_queued_trigger_is_not_marked_missed_by_another_hosts_catch_up() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let (instant, at) = once_in(Duration::ZERO);
+    let (cron, at) = once_in(Duration::ZERO);
     let schedule = Schedule::new(&fleet, &database)
         .job("long", EVERY_SECOND, &first_run_holds(&fleet, "long"), &["hosts = [\"a\"]"])
-        .job("once", &instant, &short(&fleet), &["catch_up = \"none\""]);
+        .job("once", &cron, &short(&fleet), &["catch_up = \"none\""]);
     fleet.start(&["a"], |host| schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n"));
     wait_for_beat(&fleet, "long");
-    eventually("the trigger has come", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
-    // It settles what nobody has taken, some seconds after its start.
+    eventually("the trigger is due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    // Host b scans for unclaimed triggers a few seconds after it starts.
     fleet.start(&["b"], |host| schedule.on(host));
     fleet["b"].wait_for_event("daemon.started", |_| true);
-    stays("it may yet have room", SETTLED, || database.missed_ranges("once").is_empty());
+    stays("the trigger is not marked missed", INITIAL_SCAN, || database.missed_ranges("once").is_empty());
     let_go(&fleet);
-    let run = database.wait_for_run("once", "has room", |run| run.state == "succeeded");
+    let run = database.wait_for_run("once", "gets a run slot", |run| run.state == "succeeded");
     assert_eq!(run.host.as_deref(), Some("a"));
 }
 
 #[test]
-fn a_run_that_waits_in_the_tables_has_its_turn_though_one_before_it_waits_for_a_lock() {
+fn a_waiting_run_gets_a_slot_although_an_earlier_one_waits_for_a_lock() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (on_a, on_b) = ("hosts = [\"a\"]", "hosts = [\"b\"]");
@@ -73,7 +73,7 @@ fn a_run_that_waits_in_the_tables_has_its_turn_though_one_before_it_waits_for_a_
     database.wait_for_run("patient", "waits", |run| run.state == "waiting");
     fleet["a"].wait_for_event("host.filled", |_| true);
     fs::write(fleet.folder().join("upstream"), "").unwrap();
-    let follows = database.wait_for_run("follower", "waits or runs", |run| !run.state.is_empty());
-    database.wait_for_run("follower", "has its turn", |run| run.id == follows.id && run.state == "succeeded");
-    assert!(database.runs_of("patient").iter().any(|run| run.state == "waiting"), "it waited all the time");
+    let downstream = database.wait_for_run("follower", "waits or runs", |run| !run.state.is_empty());
+    database.wait_for_run("follower", "gets a run slot", |run| run.id == downstream.id && run.state == "succeeded");
+    assert!(database.runs_of("patient").iter().any(|run| run.state == "waiting"), "the earlier run is still waiting");
 }

@@ -1,4 +1,4 @@
-//! A run that is claimed, and whose process can't be started yet.
+//! A fixture with a claimed run whose process cannot start yet.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::PATIENCE;
 
-/// A daemon whose fork server stands still, with a claimed run that waits for it.
+/// A daemon with a suspended fork server and a claimed run that waits for it.
 pub struct HeldStart {
     fleet: Fleet,
     database: Database,
@@ -24,10 +24,10 @@ impl HeldStart {
     pub fn new() -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
-        // The process that writes its files is started before it, by a fork server that stands still.
+        // The output writer is started before the job, so its start is the one that hangs.
         let output = format!("output = \"{}/job.log\"", fleet.folder().display());
         let keys = [output.as_str()];
-        // The TTL is long, so that nothing but what is asked for ends it in time.
+        // The TTL is long, so only the action under test can end the run in time.
         let timed = Schedule::new(&fleet, &database).timing(60_000, 2_000, 500);
         let schedule = timed.job("job", NEVER, "touch happened", &keys);
         fleet.start(&["a"], |host| schedule.on(host));
@@ -44,7 +44,7 @@ impl HeldStart {
         self.fleet.config_path("a")
     }
 
-    /// Lets the fork server go on: the run is cancelled, and nothing of it was executed.
+    /// Asserts that the run is cancelled, and that it executes nothing once the fork server resumes.
     #[track_caller]
     pub fn executes_nothing(mut self) {
         let ended = self.database.wait_for_run("job", "is cancelled", Run::is_final);

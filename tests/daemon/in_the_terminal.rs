@@ -1,4 +1,4 @@
-//! A job once, in the terminal: `cronlatch run`; and what it would see: `cronlatch env`.
+//! `cronlatch run`, which runs a job once in the terminal, and `cronlatch env`, which prints its environment.
 
 use std::process::{Child, Command, Stdio};
 
@@ -13,11 +13,11 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// Everything that a process has of whoever starts it, but for what differs from run to run.
-const SELF: &str = "env | grep -Ev '^(CRONLATCH_(RUN_ID|SCHEDULED_AT|FENCING_TOKEN|HOST)|_)=' | sort; pwd; umask; \
+/// Prints the state that a process inherits, except for values that differ between runs.
+const PRINT_STATE: &str = "env | grep -Ev '^(CRONLATCH_(RUN_ID|SCHEDULED_AT|FENCING_TOKEN|HOST)|_)=' | sort; pwd; umask; \
                     ulimit -n; ulimit -v; cat";
 
-fn asks(fleet: &Fleet, arguments: &[&str]) -> Command {
+fn cli_command(fleet: &Fleet, arguments: &[&str]) -> Command {
     let mut command = Command::new(BINARY);
     command.arg("--config").arg(fleet.config_path("a")).args(arguments).current_dir("/");
     command.env("ODD", "the caller's").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -30,11 +30,11 @@ fn input(fleet: &Fleet, text: &str) -> std::fs::File {
     std::fs::File::open(path).unwrap()
 }
 
-fn end(child: Child) -> Answer {
+fn wait_for_exit(child: Child) -> Answer {
     child.wait_with_output().unwrap().into()
 }
 
-fn it_sees_what_it_sees_below_a_daemon(fleet: &mut Fleet, database: &Database) {
+fn assert_same_environment_as_under_a_daemon(fleet: &mut Fleet, database: &Database) {
     std::fs::write(fleet.folder().join("secrets"), "PGPASSWORD=hunter2\nMODE=of the file\n").unwrap();
     let env_file = format!("env_file = {:?}", fleet.folder().join("secrets"));
     let keys = [
@@ -43,41 +43,41 @@ fn it_sees_what_it_sees_below_a_daemon(fleet: &mut Fleet, database: &Database) {
         "umask = \"027\"",
         "limits = { open_files = 99, memory = \"2G\" }",
     ];
-    let schedule = Schedule::new(fleet, database).job("job", NEVER, SELF, &keys);
-    let schedule = schedule.job("other", NEVER, &format!("({SELF}) > seen"), &keys);
+    let schedule = Schedule::new(fleet, database).job("job", NEVER, PRINT_STATE, &keys);
+    let schedule = schedule.job("other", NEVER, &format!("({PRINT_STATE}) > seen"), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
     assert_eq!(cronlatch(&config, &["start", "other", "--wait"]).code, 0);
     let seen = std::fs::read_to_string(fleet.folder().join("seen")).unwrap().replace("other", "job");
-    let said = end(asks(fleet, &["run", "job"]).spawn().unwrap());
-    assert_eq!((said.code, said.stdout.as_str(), said.stderr.as_str()), (0, seen.as_str(), ""));
+    let answer = wait_for_exit(cli_command(fleet, &["run", "job"]).spawn().unwrap());
+    assert_eq!((answer.code, answer.stdout.as_str(), answer.stderr.as_str()), (0, seen.as_str(), ""));
     assert!(seen.contains("PGPASSWORD=hunter2\n") && seen.contains("\nMODE=of the job\n"), "{seen}");
-    assert_eq!(database.runs_of("job").len(), 0, "it is in no history");
+    assert_eq!(database.runs_of("job").len(), 0, "the run is not recorded in the history");
     let holds = database.rows("holds");
     assert_eq!((holds.len(), &holds[0]["command"], &holds[0]["ending"]), (1, &"run job".into(), &"released".into()));
 }
 
 #[test]
-fn it_sees_what_it_sees_below_a_daemon_on_postgres() {
-    it_sees_what_it_sees_below_a_daemon(&mut Fleet::new(), &Database::postgres());
+fn run_gives_a_job_the_same_environment_as_a_daemon_on_postgres() {
+    assert_same_environment_as_under_a_daemon(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn it_sees_what_it_sees_below_a_daemon_on_sqlite() {
+fn run_gives_a_job_the_same_environment_as_a_daemon_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    it_sees_what_it_sees_below_a_daemon(&mut fleet, &database);
+    assert_same_environment_as_under_a_daemon(&mut fleet, &database);
 }
 
 #[test]
-fn its_lock_is_heeded_unless_somebody_says_otherwise() {
+fn run_respects_the_jobs_lock_unless_no_lock_is_given() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let holder = first_run_holds(&fleet, "holder");
-    let told = "echo \"$CRONLATCH_SCHEDULED_AT ${CRONLATCH_LOCK-none} ${CRONLATCH_FENCING_TOKEN-none}\"; exit 3";
+    let script = "echo \"$CRONLATCH_SCHEDULED_AT ${CRONLATCH_LOCK-none} ${CRONLATCH_FENCING_TOKEN-none}\"; exit 3";
     let schedule = Schedule::new(&fleet, &database).job("holder", NEVER, &holder, &["lock = \"one\""]);
-    let schedule = schedule.job("job", NEVER, told, &["lock = \"one\""]);
+    let schedule = schedule.job("job", NEVER, script, &["lock = \"one\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
@@ -102,21 +102,21 @@ fn its_lock_is_heeded_unless_somebody_says_otherwise() {
 }
 
 #[test]
-fn its_input_is_the_callers_unless_the_job_has_its_own() {
+fn run_passes_on_stdin_unless_the_job_defines_its_own() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("reads", NEVER, "cat", &[]);
     fleet.configure("a", &schedule.job("has", NEVER, "cat", &["stdin = \"its own\""]).on("a"));
-    for (job, said) in [("reads", "from the caller"), ("has", "its own")] {
-        let mut command = asks(&fleet, &["run", job, "--no-lock"]);
-        let answer = end(command.stdin(input(&fleet, "from the caller")).spawn().unwrap());
-        assert_eq!((answer.code, answer.stdout.as_str()), (0, said), "{answer:?}");
+    for (job, expected) in [("reads", "from the caller"), ("has", "its own")] {
+        let mut command = cli_command(&fleet, &["run", job, "--no-lock"]);
+        let answer = wait_for_exit(command.stdin(input(&fleet, "from the caller")).spawn().unwrap());
+        assert_eq!((answer.code, answer.stdout.as_str()), (0, expected), "{answer:?}");
     }
     assert!(!fleet.folder().join("cronlatch.db").exists(), "no database is needed");
 }
 
 #[test]
-fn signals_reach_it_and_it_ends_with_whoever_runs_it() {
+fn run_forwards_signals_and_returns_the_jobs_exit_code() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let shell = "trap 'echo ended; exit 7' TERM; touch up; while :; do sleep 0.02; done";
@@ -126,16 +126,16 @@ fn signals_reach_it_and_it_ends_with_whoever_runs_it() {
     for arguments in [&["run", "job"][..], &["run", "job", "--no-lock"]] {
         let up = fleet.folder().join("up");
         std::fs::remove_file(&up).ok();
-        let child = asks(&fleet, arguments).spawn().unwrap();
-        eventually("it is up", PATIENCE, || up.exists());
+        let child = cli_command(&fleet, arguments).spawn().unwrap();
+        eventually("the job starts", PATIENCE, || up.exists());
         kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
-        let answer = end(child);
+        let answer = wait_for_exit(child);
         assert_eq!((answer.code, answer.stdout.as_str()), (7, "ended\n"), "{answer:?}");
     }
 }
 
 #[test]
-fn what_takes_longer_than_its_timeout_is_ended() {
+fn run_terminates_a_job_that_exceeds_its_timeout() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let keys = ["timeout = \"1s\""];
@@ -145,16 +145,16 @@ fn what_takes_longer_than_its_timeout_is_ended() {
     assert_eq!(cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
     for job in ["ends", "stays"] {
         for arguments in [&["run", job][..], &["run", job, "--no-lock"]] {
-            let answer = end(asks(&fleet, arguments).spawn().unwrap());
-            let said = "exceeded its `timeout` of 1s; terminating it";
-            assert!(answer.code == 124 && answer.stderr.contains(said), "{arguments:?}: {answer:?}");
+            let answer = wait_for_exit(cli_command(&fleet, arguments).spawn().unwrap());
+            let expected = "exceeded its `timeout` of 1s; terminating it";
+            assert!(answer.code == 124 && answer.stderr.contains(expected), "{arguments:?}: {answer:?}");
         }
     }
     assert!(database.lock("job:ends").is_some_and(|lock| lock.is_released));
 }
 
 #[test]
-fn the_environment_is_told_without_a_database_and_secrets_are_masked() {
+fn env_needs_no_database_and_masks_secrets() {
     let fleet = Fleet::new();
     let database = Database::postgres();
     std::fs::write(fleet.folder().join("secrets"), "A=hunter2\nMODE=of the file\n").unwrap();
@@ -163,8 +163,8 @@ fn the_environment_is_told_without_a_database_and_secrets_are_masked() {
     let schedule = Schedule::new(&fleet, &database).url("postgres://nobody@127.0.0.1:1/none");
     fleet.configure("a", &schedule.job("job", NEVER, "env -0 > seen", &[&env_file, env]).on("a"));
     let config = fleet.config_path("a");
-    let said = cronlatch(&config, &["env", "job"]);
-    assert_eq!(said.code, 0, "{said:?}");
+    let answer = cronlatch(&config, &["env", "job"]);
+    assert_eq!(answer.code, 0, "{answer:?}");
     for line in [
         "A=********",
         "API_KEY=********",
@@ -174,32 +174,32 @@ fn the_environment_is_told_without_a_database_and_secrets_are_masked() {
         "CRONLATCH_JOB=job",
         "SHELL=/bin/sh",
     ] {
-        assert!(said.stdout.lines().any(|said| said == line), "{line}: {said:?}");
+        assert!(answer.stdout.lines().any(|actual| actual == line), "{line}: {answer:?}");
     }
-    assert!(!said.stdout.contains("hunter") && said.stderr.contains("3 values masked"), "{said:?}");
+    assert!(!answer.stdout.contains("hunter") && answer.stderr.contains("3 values masked"), "{answer:?}");
     let revealed = cronlatch(&config, &["env", "job", "--reveal"]);
     assert!(revealed.stdout.contains("\nA=hunter2\n") || revealed.stdout.starts_with("A=hunter2\n"), "{revealed:?}");
     assert_eq!(revealed.stderr, "");
-    let of = |name: &str| {
+    let variable = |name: &str| {
         let objects = cronlatch(&config, &["env", "job", "--json"]).stdout;
         let objects: Vec<serde_json::Value> = serde_json::from_str(&objects).unwrap();
         objects.into_iter().find(|object| object["name"] == name).unwrap()
     };
-    assert_eq!(of("A"), serde_json::json!({"name": "A", "value": null, "masked": true, "source": "env_file"}));
-    assert_eq!((&of("MODE")["source"], &of("LINES")["value"]), (&"env".into(), &"a\nb".into()));
-    assert_eq!(of("CRONLATCH_RUN_ID")["source"], "run");
+    assert_eq!(variable("A"), serde_json::json!({"name": "A", "value": null, "masked": true, "source": "env_file"}));
+    assert_eq!((&variable("MODE")["source"], &variable("LINES")["value"]), (&"env".into(), &"a\nb".into()));
+    assert_eq!(variable("CRONLATCH_RUN_ID")["source"], "run");
 
-    // And that is what it sees.
+    // The job sees the same variables.
     assert_eq!(cronlatch(&config, &["run", "job", "--no-lock"]).code, 0);
     let seen = std::fs::read(fleet.folder().join("seen")).unwrap();
     let names = |text: Vec<String>| text.iter().map(|line| line.split('=').next().unwrap().to_owned()).collect();
     let mut seen: Vec<String> =
         names(String::from_utf8(seen).unwrap().split_terminator('\0').map(str::to_owned).collect());
-    let mut told: Vec<String> = names(revealed.stdout.lines().map(str::to_owned).collect());
-    // A shell sets these, and a run without a lock has none.
+    let mut listed: Vec<String> = names(revealed.stdout.lines().map(str::to_owned).collect());
+    // The shell sets the first group. A run without a lock lacks the second.
     seen.retain(|name| !matches!(name.as_str(), "PWD" | "_" | "SHLVL" | "OLDPWD"));
-    told.retain(|name| !matches!(name.as_str(), "CRONLATCH_LOCK" | "CRONLATCH_FENCING_TOKEN"));
+    listed.retain(|name| !matches!(name.as_str(), "CRONLATCH_LOCK" | "CRONLATCH_FENCING_TOKEN"));
     seen.sort();
-    told.sort();
-    assert_eq!(seen, told);
+    listed.sort();
+    assert_eq!(seen, listed);
 }

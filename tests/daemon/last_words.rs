@@ -1,5 +1,5 @@
-//! What a job writes last is in its file, whatever becomes of its next attempt; and a file that takes long holds up
-//! nobody who wants the run stopped.
+//! A job's final output reaches its file whatever happens to the next attempt, and a slow file does not delay stopping
+//! the run.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -14,25 +14,26 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
 
-/// A process of a run that has executed no program: the one that writes its files, or its own while it prepares.
+/// Waits for a child of a shim that has not called `exec`: the output writer, or a job that is still being set up.
 pub fn unexecuted(daemon: &Daemon) -> i32 {
-    let is_shims =
+    let has_shim_name =
         |pid: &i32| fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name == "cronlatch-shim\n");
-    eventually_some("there is such a process", PATIENCE, || {
+    eventually_some("a shim has a child that has not called exec", PATIENCE, || {
         let shims = children_of(daemon.pid()).into_iter().flat_map(children_of);
-        shims.flat_map(children_of).find(is_shims)
+        shims.flat_map(children_of).find(has_shim_name)
     })
 }
 
-/// A job whose first attempt has written its last words, which its file doesn't have yet: whoever writes it stands still.
-struct Stage {
+/// A job whose first attempt has printed its final output, which is not in the file yet because the writer is
+/// suspended.
+struct Fixture {
     fleet: Fleet,
     database: Database,
     writer: i32,
 }
 
-impl Stage {
-    /// `then`: what the job does behind its last words.
+impl Fixture {
+    /// The job runs the shell command `then` after its final output.
     fn new(then: &str, retry_delay: &str) -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
@@ -43,65 +44,65 @@ impl Stage {
         let schedule = timed.job("job", NEVER, &line, &[&output, "retries = 1", &delay]);
         fleet.start(&["a"], |host| schedule.on(host));
         fleet.trigger("a", "job");
-        eventually("it runs", PATIENCE, || fleet.folder().join("up").exists());
+        eventually("the job starts", PATIENCE, || fleet.folder().join("up").exists());
         let writer = unexecuted(&fleet["a"]);
-        let stage = Self { fleet, database, writer };
-        stage.tell_writer(Signal::STOP);
-        fs::write(stage.fleet.folder().join("go"), "").unwrap();
-        eventually("it has said all", PATIENCE, || stage.fleet.folder().join("said").exists());
-        stage
+        let fixture = Self { fleet, database, writer };
+        fixture.signal_writer(Signal::STOP);
+        fs::write(fixture.fleet.folder().join("go"), "").unwrap();
+        eventually("the job has printed its output", PATIENCE, || fixture.fleet.folder().join("said").exists());
+        fixture
     }
 
-    fn tell_writer(&self, signal: Signal) {
+    fn signal_writer(&self, signal: Signal) {
         kill_process(Pid::from_raw(self.writer).unwrap(), signal).unwrap();
     }
 
     #[track_caller]
-    fn wait_for_second(&self, state: &str) -> Run {
+    fn wait_for_second_attempt(&self, state: &str) -> Run {
         self.database.wait_for_run("job", &format!("the second attempt is {state}"), |run| {
             run.attempt == 2 && run.state == state
         })
     }
 
     #[track_caller]
-    fn is_written_in_the_end(&self) {
-        stays("its writer is waited for", Duration::from_millis(500), || is_alive(self.writer));
-        self.tell_writer(Signal::CONT);
+    fn assert_output_is_flushed(&self) {
+        stays("the writer is not killed", Duration::from_millis(500), || is_alive(self.writer));
+        self.signal_writer(Signal::CONT);
         let written = || fs::read_to_string(self.fleet.folder().join("job.log"));
-        eventually("all is written", PATIENCE, || written().is_ok_and(|written| written == "last words"));
+        eventually("the output is in the file", PATIENCE, || written().is_ok_and(|written| written == "last words"));
     }
 }
 
 #[test]
-fn a_drain_in_the_pause_before_the_next_attempt_loses_nothing_of_the_last_one() {
-    let mut stage = Stage::new("exit 4", "60s");
-    stage.wait_for_second("claimed");
-    stage.fleet["a"].signal(Signal::TERM);
-    stage.wait_for_second("waiting");
-    stage.is_written_in_the_end();
-    assert!(stage.fleet["a"].wait_exit(PATIENCE).success());
+fn a_drain_during_the_retry_delay_loses_no_output() {
+    let mut fixture = Fixture::new("exit 4", "60s");
+    fixture.wait_for_second_attempt("claimed");
+    fixture.fleet["a"].signal(Signal::TERM);
+    fixture.wait_for_second_attempt("waiting");
+    fixture.assert_output_is_flushed();
+    assert!(fixture.fleet["a"].wait_exit(PATIENCE).success());
 }
 
 #[test]
-fn a_run_whose_shim_was_killed_has_its_last_words_in_its_file() {
+fn final_output_is_written_after_the_shim_is_killed() {
     // Without `exec`, the shell can outlive its child and add "Killed" to the output.
-    let stage = Stage::new("exec sleep 600", "60s");
-    let started = stage.fleet["a"].wait_for_event("run.started", |_| true);
+    let fixture = Fixture::new("exec sleep 600", "60s");
+    let started = fixture.fleet["a"].wait_for_event("run.started", |_| true);
     let shim = parent_of(started["pid"].as_i64().unwrap().try_into().unwrap());
     kill_process(Pid::from_raw(shim).unwrap(), Signal::KILL).unwrap();
-    stage.fleet["a"].wait_for_event("run.abandoned", |_| true);
-    stage.is_written_in_the_end();
+    fixture.fleet["a"].wait_for_event("run.abandoned", |_| true);
+    fixture.assert_output_is_flushed();
 }
 
 #[test]
-fn a_cancel_is_obeyed_while_the_files_of_the_attempt_before_are_written() {
-    let mut stage = Stage::new("exit 4", "0s");
-    let second = stage.wait_for_second("claimed");
-    let asked = Instant::now();
-    let said = cronlatch(&stage.fleet.config_path("a"), &["cancel", &second.id, "--wait"]);
-    let took = asked.elapsed();
-    assert!(said.code == 0 && took < Duration::from_secs(2) + PATIENCE / 5, "it took {took:?}: {said:?}");
-    assert_eq!(stage.wait_for_second("cancelled").started_at, None);
-    stage.is_written_in_the_end();
-    stage.fleet.drain(PATIENCE);
+fn a_cancel_is_not_delayed_by_the_previous_attempts_output() {
+    let mut fixture = Fixture::new("exit 4", "0s");
+    let second = fixture.wait_for_second_attempt("claimed");
+    let requested_at = Instant::now();
+    let answer = cronlatch(&fixture.fleet.config_path("a"), &["cancel", &second.id, "--wait"]);
+    let took = requested_at.elapsed();
+    assert!(answer.code == 0 && took < Duration::from_secs(2) + PATIENCE / 5, "it took {took:?}: {answer:?}");
+    assert_eq!(fixture.wait_for_second_attempt("cancelled").started_at, None);
+    fixture.assert_output_is_flushed();
+    fixture.fleet.drain(PATIENCE);
 }

@@ -1,4 +1,4 @@
-//! A job that takes longer than its lock lives without renewals.
+//! Lease renewal for jobs that run longer than their lock's TTL.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
 #[test]
-fn a_job_of_five_ttls_runs_once_and_alone_under_a_lock_that_is_renewed() {
+fn a_job_keeps_its_lock_for_five_ttls() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let line = first_run_holds(&fleet, "job");
@@ -22,7 +22,7 @@ fn a_job_of_five_ttls_runs_once_and_alone_under_a_lock_that_is_renewed() {
 
     let long = wait_for_beat(&fleet, "job");
     let began = Instant::now();
-    eventually("five TTLs are over", 2 * PATIENCE, || began.elapsed() >= 5 * schedule.ttl());
+    eventually("five TTLs have passed", 2 * PATIENCE, || began.elapsed() >= 5 * schedule.ttl());
     let_go(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == long.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.attempt, ended.exit_code), ("succeeded", 1, Some(0)));
@@ -31,19 +31,19 @@ fn a_job_of_five_ttls_runs_once_and_alone_under_a_lock_that_is_renewed() {
     database.wait_for_run("job", "after the long one", |run| run.scheduled_at > ended.finished_at.unwrap());
     fleet.drain(PATIENCE);
 
-    let held_off = database.runs_of("job").into_iter().filter(|run| run.blocked_by.as_ref() == Some(&long.run));
-    assert!(held_off.count() as u64 >= 5 * schedule.ttl().as_secs() - 2, "one trigger a second was held off");
+    let blocked = database.runs_of("job").into_iter().filter(|run| run.blocked_by.as_ref() == Some(&long.run));
+    assert!(blocked.count() as u64 >= 5 * schedule.ttl().as_secs() - 2, "one trigger per second was blocked");
     fleet.ledger().read().assert_locks_held();
     fleet.ledger().read().assert_each_trigger_ran_once();
     assert_eq!(run_of(&database, &long).token, Some(long.token));
 }
 
 #[test]
-fn a_job_whose_calls_never_answer_in_time_costs_no_other_one_its_lock() {
+fn one_jobs_renewal_timeouts_do_not_cost_another_job_its_lock() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
-    // Its calls may take 25 ms, and it goes on without its lock.
+    // This job's renewals time out after 25 ms, and it continues without its lock.
     let impatient = ["ttl = \"2s\"", "heartbeat = \"100ms\"", "kill_grace = \"500ms\"", "on_lease_lost = \"continue\""];
     let schedule = Schedule::new(&fleet, &database)
         .url(proxy.url(database.url()))
@@ -54,7 +54,7 @@ fn a_job_whose_calls_never_answer_in_time_costs_no_other_one_its_lock() {
     wait_for_beat(&fleet, "impatient");
     let held = wait_for_beat(&fleet, "patient");
     proxy.set(Mode::Delay(Duration::from_millis(20)));
-    stays("it has its lock", 2 * schedule.ttl(), || {
+    stays("the other job keeps its lock", 2 * schedule.ttl(), || {
         database.lock("job:patient").is_some_and(|lock| lock.token == held.token && lock.expires_at > Utc::now())
     });
     let_go(&fleet);

@@ -1,4 +1,4 @@
-//! Where the log goes by itself, and what a log that can't be written costs: nothing but its lines.
+//! The default log destination. An unwritable log loses its lines and affects nothing else.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -12,7 +12,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// A daemon whose standard error is a file, of which `environment` says what it pleases.
+/// Starts a daemon with `stderr` as its standard error and with extra environment variables.
 fn daemon(fleet: &Fleet, stderr: File, environment: &[(&str, &str)]) -> std::process::Child {
     let mut command = Command::new(BINARY);
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
@@ -21,7 +21,7 @@ fn daemon(fleet: &Fleet, stderr: File, environment: &[(&str, &str)]) -> std::pro
 }
 
 #[test]
-fn a_full_disk_below_the_log_stops_no_job_and_no_orderly_end() {
+fn a_full_log_disk_stops_neither_jobs_nor_a_clean_shutdown() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("chatty", EVERY_SECOND, "seq 1000", &[]);
@@ -29,14 +29,14 @@ fn a_full_disk_below_the_log_stops_no_job_and_no_orderly_end() {
     let full = File::options().write(true).open("/dev/full").unwrap();
     let mut daemon = daemon(&fleet, full, &[]);
     let ended = || database.runs_of("chatty").iter().filter(|run| run.state == "succeeded").count();
-    eventually("two runs are over", PATIENCE, || ended() >= 2);
+    eventually("two runs have succeeded", PATIENCE, || ended() >= 2);
     kill_process(Pid::from_child(&daemon), Signal::TERM).unwrap();
-    let status = eventually_some("it ends", PATIENCE, || daemon.try_wait().unwrap());
+    let status = eventually_some("the daemon exits", PATIENCE, || daemon.try_wait().unwrap());
     assert!(status.success(), "{status}");
 }
 
 #[test]
-fn a_stream_that_is_not_the_journal_gets_json_whatever_a_variable_that_was_inherited_says() {
+fn the_log_is_json_if_journal_stream_names_a_different_stream() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
@@ -45,23 +45,23 @@ fn a_stream_that_is_not_the_journal_gets_json_whatever_a_variable_that_was_inher
     let elsewhere = fs::metadata("/dev/null").unwrap();
     let other = format!("{}:{}", elsewhere.dev(), elsewhere.ino());
     let mut daemon = daemon(&fleet, File::create(&path).unwrap(), &[("JOURNAL_STREAM", &other)]);
-    eventually("it starts", PATIENCE, || fs::read_to_string(&path).unwrap().contains("daemon.started"));
+    eventually("the daemon starts", PATIENCE, || fs::read_to_string(&path).unwrap().contains("daemon.started"));
     daemon.kill().unwrap();
     daemon.wait().unwrap();
-    let said = fs::read_to_string(&path).unwrap();
-    assert!(said.lines().all(|line| line.starts_with("{\"timestamp\"")), "{said}");
+    let log = fs::read_to_string(&path).unwrap();
+    assert!(log.lines().all(|line| line.starts_with("{\"timestamp\"")), "{log}");
 }
 
 #[test]
 #[ignore = "needs a host without journald"]
-fn a_journal_that_was_asked_for_by_name_and_is_not_there_refuses_the_start() {
+fn the_daemon_refuses_to_start_if_journald_is_requested_but_absent() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     let mut command = Command::new(BINARY);
     command.args(["daemon", "--config"]).arg(fleet.config_path("a")).env("CRONLATCH_LOG_FORMAT", "journald");
-    let said = command.stdin(Stdio::null()).output().unwrap();
-    assert_eq!(said.status.code(), Some(78));
-    let text = String::from_utf8(said.stderr).unwrap();
+    let output = command.stdin(Stdio::null()).output().unwrap();
+    assert_eq!(output.status.code(), Some(78));
+    let text = String::from_utf8(output.stderr).unwrap();
     assert!(text.contains("/run/systemd/journal/socket") && text.contains("use \"auto\""), "{text}");
 }

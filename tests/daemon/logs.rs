@@ -1,4 +1,4 @@
-//! The output of runs, by `cronlatch logs`.
+//! `cronlatch logs`, which shows the output of runs.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -12,7 +12,7 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A `logs` on host `a` with this `journalctl`.
+/// Builds a `logs` command for host `a`, with the script `journalctl` in place of the real program.
 fn logs(fleet: &Fleet, journalctl: &str, arguments: &[&str]) -> Command {
     let bin = fleet.folder().join("bin");
     fs::create_dir_all(&bin).unwrap();
@@ -24,11 +24,11 @@ fn logs(fleet: &Fleet, journalctl: &str, arguments: &[&str]) -> Command {
     command
 }
 
-fn said(mut command: Command) -> Answer {
+fn output_of(mut command: Command) -> Answer {
     command.output().unwrap().into()
 }
 
-fn the_end_of_the_output_is_kept_by_the_table(fleet: &mut Fleet, database: &Database) {
+fn assert_tail_is_read_from_the_database(fleet: &mut Fleet, database: &Database) {
     let schedule = Schedule::new(fleet, database).job("speaks", NEVER, "echo one; echo two", &[]);
     let schedule = schedule.job("silent", NEVER, "true", &[]);
     fleet.start(&["b"], |host| schedule.on(host));
@@ -38,34 +38,34 @@ fn the_end_of_the_output_is_kept_by_the_table(fleet: &mut Fleet, database: &Data
     for job in ["speaks", "silent"] {
         assert_eq!(cronlatch(&config, &["start", job, "--wait"]).code, 0);
     }
-    let shown = said(logs(fleet, "exit 1", &["speaks"]));
+    let shown = output_of(logs(fleet, "exit 1", &["speaks"]));
     assert_eq!((shown.code, shown.stdout.as_str()), (0, "one\ntwo\n"), "{shown:?}");
     assert!(shown.stderr.contains("ran on b; showing at most the last 8 KiB, see that host's log"), "{shown:?}");
     let id = &database.runs_of("speaks")[0].id;
-    assert_eq!(said(logs(fleet, "exit 1", &[id, "-f"])).stdout, "one\ntwo\n");
-    let silent = said(logs(fleet, "exit 1", &["silent"]));
+    assert_eq!(output_of(logs(fleet, "exit 1", &[id, "-f"])).stdout, "one\ntwo\n");
+    let silent = output_of(logs(fleet, "exit 1", &["silent"]));
     assert!(
         silent.code == 0 && silent.stdout.is_empty() && silent.stderr.contains("has no recorded output"),
         "{silent:?}"
     );
-    let typo = said(logs(fleet, "exit 1", &["typo"]));
+    let typo = output_of(logs(fleet, "exit 1", &["typo"]));
     assert!(typo.code == 64 && typo.stderr.contains("no run or job \"typo\""), "{typo:?}");
 }
 
 #[test]
-fn the_end_of_the_output_is_kept_by_the_table_on_postgres() {
-    the_end_of_the_output_is_kept_by_the_table(&mut Fleet::new(), &Database::postgres());
+fn the_output_tail_is_read_from_the_database_on_postgres() {
+    assert_tail_is_read_from_the_database(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn the_end_of_the_output_is_kept_by_the_table_on_sqlite() {
+fn the_output_tail_is_read_from_the_database_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    the_end_of_the_output_is_kept_by_the_table(&mut fleet, &database);
+    assert_tail_is_read_from_the_database(&mut fleet, &database);
 }
 
 #[test]
-fn a_file_of_this_host_is_followed_to_the_end_of_the_run() {
+fn a_local_output_file_is_followed_until_the_run_ends() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let output = format!("output = \"{}/{{job}}.log\"", fleet.folder().display());
@@ -75,20 +75,20 @@ fn a_file_of_this_host_is_followed_to_the_end_of_the_run() {
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job"]).code, 0);
     let file = fleet.folder().join("job.log");
-    eventually("it writes", PATIENCE, || fs::read_to_string(&file).is_ok_and(|text| text.contains("first")));
-    let so_far = said(logs(&fleet, "exit 1", &["job"]));
+    eventually("the job writes output", PATIENCE, || fs::read_to_string(&file).is_ok_and(|text| text.contains("first")));
+    let so_far = output_of(logs(&fleet, "exit 1", &["job"]));
     assert_eq!((so_far.code, so_far.stdout.as_str()), (0, "first\n"), "{so_far:?}");
-    let follows = logs(&fleet, "exit 1", &["job", "-f"]).spawn().unwrap();
+    let follower = logs(&fleet, "exit 1", &["job", "-f"]).spawn().unwrap();
     fs::write(fleet.folder().join("go"), "").unwrap();
-    let all: Answer = follows.wait_with_output().unwrap().into();
+    let all: Answer = follower.wait_with_output().unwrap().into();
     assert_eq!((all.code, all.stdout.as_str()), (0, "first\nlast\n"), "{all:?}");
     fs::remove_file(&file).unwrap();
-    let gone = said(logs(&fleet, "exit 1", &["job"]));
+    let gone = output_of(logs(&fleet, "exit 1", &["job"]));
     assert!(gone.stdout == "first\nlast\n" && gone.stderr.contains("job.log does not exist"), "{gone:?}");
 }
 
 #[test]
-fn the_journal_of_this_host_has_the_lines_of_the_run() {
+fn a_local_runs_output_is_read_from_the_journal() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "echo from the table", &[]);
@@ -99,17 +99,17 @@ fn the_journal_of_this_host_has_the_lines_of_the_run() {
     let journalctl = "echo \"$@\" > asked; echo '{\"CRONLATCH_LINE\":\"from the \\\\u001b[1mjournal\"}'; echo '{}'";
     let mut command = logs(&fleet, journalctl, &["job"]);
     command.current_dir(fleet.folder());
-    let shown = said(command);
+    let shown = output_of(command);
     assert_eq!(shown.stdout, "from the \u{fffd}[1mjournal\n", "{shown:?}");
-    let asked = fs::read_to_string(fleet.folder().join("asked")).unwrap();
-    assert!(asked.contains(&format!("CRONLATCH_RUN={id} CRONLATCH_EVENT=run.output")), "{asked}");
+    let journalctl_args = fs::read_to_string(fleet.folder().join("asked")).unwrap();
+    assert!(journalctl_args.contains(&format!("CRONLATCH_RUN={id} CRONLATCH_EVENT=run.output")), "{journalctl_args}");
     for without in ["exit 1", "true"] {
-        assert_eq!(said(logs(&fleet, without, &["job"])).stdout, "from the table\n");
+        assert_eq!(output_of(logs(&fleet, without, &["job"])).stdout, "from the table\n");
     }
 }
 
 #[test]
-fn a_file_that_was_emptied_is_followed_from_its_beginning() {
+fn a_truncated_file_is_followed_from_its_beginning() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let output = format!("output = \"{}/{{job}}.log\"", fleet.folder().display());
@@ -120,20 +120,20 @@ fn a_file_that_was_emptied_is_followed_from_its_beginning() {
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job"]).code, 0);
     let (file, shown) = (fleet.folder().join("job.log"), fleet.folder().join("shown"));
-    let holds = |path: &std::path::Path, text: &str| fs::read_to_string(path).is_ok_and(|found| found.ends_with(text));
-    eventually("it writes", PATIENCE, || holds(&file, "long\n"));
+    let has_suffix = |path: &std::path::Path, text: &str| fs::read_to_string(path).is_ok_and(|found| found.ends_with(text));
+    eventually("the job writes output", PATIENCE, || has_suffix(&file, "long\n"));
     let mut command = logs(&fleet, "exit 1", &["job", "-f"]);
-    let mut follows = command.stdout(fs::File::create(&shown).unwrap()).spawn().unwrap();
-    eventually("it is shown", PATIENCE, || holds(&shown, "long\n"));
+    let mut follower = command.stdout(fs::File::create(&shown).unwrap()).spawn().unwrap();
+    eventually("the output is shown", PATIENCE, || has_suffix(&shown, "long\n"));
     fs::File::options().write(true).open(&file).unwrap().set_len(0).unwrap();
     fs::write(fleet.folder().join("go"), "").unwrap();
-    eventually("what came since is shown", PATIENCE, || holds(&shown, "last\n"));
+    eventually("the new output is shown", PATIENCE, || has_suffix(&shown, "last\n"));
     fs::write(fleet.folder().join("end"), "").unwrap();
-    assert!(follows.wait().unwrap().success());
+    assert!(follower.wait().unwrap().success());
 }
 
 #[test]
-fn a_journal_is_followed_from_the_entry_that_was_shown_last() {
+fn the_journal_is_followed_from_the_last_cursor() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let shell = "until test -e end; do sleep 0.02; done";
@@ -152,10 +152,10 @@ fn a_journal_is_followed_from_the_entry_that_was_shown_last() {
     let shown = fleet.folder().join("shown");
     let mut command = logs(&fleet, &journalctl, &["job", "-f"]);
     command.current_dir(fleet.folder()).stdout(fs::File::create(&shown).unwrap());
-    let mut follows = command.spawn().unwrap();
-    let asked = || fs::read_to_string(fleet.folder().join("asked")).unwrap_or_default();
-    eventually("it asks for what comes after", PATIENCE, || asked().contains("--after-cursor=b"));
+    let mut follower = command.spawn().unwrap();
+    let journalctl_args = || fs::read_to_string(fleet.folder().join("asked")).unwrap_or_default();
+    eventually("journalctl is called with the last cursor", PATIENCE, || journalctl_args().contains("--after-cursor=b"));
     fs::write(fleet.folder().join("end"), "").unwrap();
-    assert!(follows.wait().unwrap().success());
+    assert!(follower.wait().unwrap().success());
     assert_eq!(fs::read_to_string(&shown).unwrap(), "line a\nline b\nline c\n");
 }

@@ -1,4 +1,4 @@
-//! Nothing of a command lives when another can have its lock.
+//! All of a command's processes have exited before anyone else can acquire its lock.
 
 use std::time::{Duration, Instant};
 
@@ -8,12 +8,12 @@ use crate::lock::stage::{BEATS, Stage};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// The beats come from a process that has forked twice and has a session of its own.
-fn hidden() -> String {
+/// A script whose beats come from a double-forked process in its own session.
+fn detached_beats() -> String {
     format!("(setsid sh -c '{BEATS}' < /dev/null > /dev/null 2>&1 &); echo > up; while :; do sleep 0.1; done")
 }
 
-fn the_exit_code_is_the_commands_own(stage: &Stage) {
+fn the_commands_exit_code_is_returned(stage: &Stage) {
     for (shell, code) in [("exit 0", 0), ("exit 5", 5), ("kill -TERM $$", 143), ("kill -KILL $$", 137)] {
         assert_eq!(stage.lock(&[], shell).code, code, "{shell}");
     }
@@ -23,10 +23,10 @@ fn the_exit_code_is_the_commands_own(stage: &Stage) {
     let folder = stage.ask(&["lock", "shared", "--", "/tmp"]);
     assert_eq!(folder.code, 126, "{folder:?}");
     assert!(folder.stderr.contains("Permission denied"), "{folder:?}");
-    assert_eq!(stage.lock(&[], "true").code, 0, "each has given the lock back");
+    assert_eq!(stage.lock(&[], "true").code, 0, "every command released the lock");
 }
 
-fn what_a_command_leaves_behind_ends_before_its_lock_is_free(stage: &Stage) {
+fn leftover_processes_end_before_the_lock_is_released(stage: &Stage) {
     let left = stage.lock(
         &["--linger", "100ms"],
         &format!("(setsid sh -c '{BEATS}' > /dev/null 2>&1 &); until test -s beats; do sleep 0.01; done"),
@@ -36,62 +36,62 @@ fn what_a_command_leaves_behind_ends_before_its_lock_is_free(stage: &Stage) {
     stage.assert_taken_after_the_last_beat();
 }
 
-fn a_command_whose_cronlatch_is_killed_ends_before_another_has_the_lock(stage: &Stage) {
-    let held = stage.start(&[], &hidden());
+fn the_command_ends_before_a_takeover_if_cronlatch_is_killed(stage: &Stage) {
+    let held = stage.start(&[], &detached_beats());
     stage.wait_for("up");
     stage.wait_for("beats");
     held.kill9();
     stage.assert_taken_after_the_last_beat();
 }
 
-fn a_command_whose_cronlatch_is_stopped_ends_before_another_has_the_lock(stage: &Stage) {
-    let mut held = stage.start(&[], &hidden());
+fn the_command_ends_before_a_takeover_if_cronlatch_is_suspended(stage: &Stage) {
+    let mut held = stage.start(&[], &detached_beats());
     stage.wait_for("up");
     stage.wait_for("beats");
     stage.database.stop_between_writes(held.pid().as_raw_nonzero().get());
     let stopped = Instant::now();
     stage.assert_taken_after_the_last_beat();
-    stays("it stands still", (3 * stage.schedule.ttl()).saturating_sub(stopped.elapsed()), || held.is_running());
+    stays("cronlatch stays suspended", (3 * stage.schedule.ttl()).saturating_sub(stopped.elapsed()), || held.is_running());
     held.signal(Signal::CONT);
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 76, "{answer:?}");
     assert!(answer.stderr.contains("lock shared was lost before the command ended"), "{answer:?}");
 }
 
-fn a_command_whose_guards_are_killed_both_ends_before_another_has_the_lock(stage: &Stage) {
-    let held = stage.start(&[], &hidden());
+fn the_command_ends_before_a_takeover_if_shim_and_fork_server_are_killed(stage: &Stage) {
+    let held = stage.start(&[], &detached_beats());
     stage.wait_for("up");
     stage.wait_for("beats");
     let server = only_child(held.pid());
     let shim = only_child(server);
-    for guard in [server, shim] {
-        rustix::process::kill_process(guard, Signal::KILL).unwrap();
+    for supervisor in [server, shim] {
+        rustix::process::kill_process(supervisor, Signal::KILL).unwrap();
     }
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 70, "{answer:?}");
     let last = stage.last_beat();
-    stays("nothing of it is left", stage.schedule.heartbeat(), || stage.last_beat() == last);
+    stays("no process of the command remains", stage.schedule.heartbeat(), || stage.last_beat() == last);
     stage.assert_taken_after_the_last_beat();
 }
 
-fn only_child(of: Pid) -> Pid {
-    let said = std::process::Command::new("pgrep").args(["-P", &of.as_raw_nonzero().to_string()]).output().unwrap();
-    Pid::from_raw(String::from_utf8(said.stdout).unwrap().trim().parse().unwrap()).unwrap()
+fn only_child(parent: Pid) -> Pid {
+    let output = std::process::Command::new("pgrep").args(["-P", &parent.as_raw_nonzero().to_string()]).output().unwrap();
+    Pid::from_raw(String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()).unwrap()
 }
 
 on_both_databases!(
-    the_exit_code_is_the_commands_own,
-    what_a_command_leaves_behind_ends_before_its_lock_is_free,
-    a_command_whose_cronlatch_is_killed_ends_before_another_has_the_lock,
-    a_command_whose_cronlatch_is_stopped_ends_before_another_has_the_lock,
-    a_command_whose_guards_are_killed_both_ends_before_another_has_the_lock,
+    the_commands_exit_code_is_returned,
+    leftover_processes_end_before_the_lock_is_released,
+    the_command_ends_before_a_takeover_if_cronlatch_is_killed,
+    the_command_ends_before_a_takeover_if_cronlatch_is_suspended,
+    the_command_ends_before_a_takeover_if_shim_and_fork_server_are_killed,
 );
 
 #[test]
-fn an_outage_that_is_too_long_ends_the_command_in_time() {
+fn a_long_outage_ends_the_command_before_the_lock_expires() {
     let mut cluster = Cluster::start();
     let stage = Stage::in_cluster(&cluster);
-    let held = stage.start(&[], &hidden());
+    let held = stage.start(&[], &detached_beats());
     stage.wait_for("up");
     stage.wait_for("beats");
     let expires_at = stage.database.lock("shared").unwrap().expires_at;
@@ -101,23 +101,23 @@ fn an_outage_that_is_too_long_ends_the_command_in_time() {
     assert!(answer.stderr.contains("lost lock shared (lease_not_renewed); terminating sh"), "{answer:?}");
     assert!(answer.stderr.contains("cannot release lock shared"), "{answer:?}");
     let last = stage.last_beat();
-    // The last renewal may have come after the look.
+    // The lock may have been renewed once more after `expires_at` was read.
     let latest = (expires_at + stage.schedule.heartbeat()).timestamp_nanos_opt().unwrap();
-    assert!(last < u128::try_from(latest).unwrap(), "a beat at {last}, and the lock ran out before {latest}");
+    assert!(last < u128::try_from(latest).unwrap(), "a beat at {last}, but the lock expired before {latest}");
     cluster.start_again();
     stage.assert_taken_after_the_last_beat();
 }
 
 #[test]
-fn a_short_outage_ends_nothing() {
+fn a_short_outage_does_not_end_the_command() {
     let mut cluster = Cluster::start();
     let stage = Stage::in_cluster(&cluster);
-    // The server recovers first.
+    // The TTL leaves time for the server's crash recovery.
     let held = stage.start(&["--ttl", "20s"], "echo > up; until test -e go; do sleep 0.02; done; exit 7");
     stage.wait_for("up");
     cluster.restart(Shutdown::Immediate);
     let before = stage.database.lock("shared").unwrap().renewed_at;
-    eventually("it is renewed", PATIENCE, || stage.database.lock("shared").unwrap().renewed_at > before);
+    eventually("the lock is renewed", PATIENCE, || stage.database.lock("shared").unwrap().renewed_at > before);
     std::fs::write(stage.file("go"), "").unwrap();
     let answer = held.answer(PATIENCE);
     assert_eq!((answer.code, answer.stderr.as_str()), (7, ""));
@@ -125,12 +125,12 @@ fn a_short_outage_ends_nothing() {
 }
 
 #[test]
-fn a_lock_that_was_given_back_without_an_answer_is_not_told_as_lost() {
+fn a_release_whose_response_times_out_is_not_reported_as_a_lost_lock() {
     let stage = Stage::postgres();
     let held = stage.start(&[], "echo > up; until test -e go; do sleep 0.02; done; exit 7");
     stage.wait_for("up");
-    // Longer than a call waits for its answer.
-    dawdle(&stage, "UPDATE", "NEW.ended_at IS NOT NULL", "PERFORM pg_sleep(6);");
+    // Longer than the call timeout.
+    delay_hold_writes(&stage, "UPDATE", "NEW.ended_at IS NOT NULL", "PERFORM pg_sleep(6);");
     std::fs::write(stage.file("go"), "").unwrap();
     let answer = held.answer(PATIENCE);
     assert_eq!((answer.code, answer.stderr.as_str()), (7, ""));
@@ -138,39 +138,39 @@ fn a_lock_that_was_given_back_without_an_answer_is_not_told_as_lost() {
 }
 
 #[test]
-fn whoever_is_interrupted_before_it_hears_of_its_lock_gives_it_back() {
+fn a_lock_granted_after_an_interrupt_is_released() {
     let stage = Stage::postgres();
-    // The answer comes a moment after it is let go, which is less than the second that is waited for it.
-    let answering =
+    // The response comes 0.3 s after the advisory lock is released, within the second that cronlatch waits for it.
+    let delay =
         "WHILE NOT pg_try_advisory_xact_lock(7) LOOP PERFORM pg_sleep(0.01); END LOOP; PERFORM pg_sleep(0.3);";
-    dawdle(&stage, "INSERT", "true", answering);
+    delay_hold_writes(&stage, "INSERT", "true", delay);
     assert_eq!(stage.database.query("SELECT pg_try_advisory_lock(7)::text"), ["true"]);
     let held = stage.start(&[], "touch happened");
     let sleeps = "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '%cronlatch_hold_v1%' \
                   AND datname = current_database()";
-    eventually("it is being granted", PATIENCE, || !stage.database.query(sleeps).is_empty());
+    eventually("the grant is in progress", PATIENCE, || !stage.database.query(sleeps).is_empty());
     held.signal(Signal::TERM);
-    eventually("it has heard", PATIENCE, || !is_pending(held.pid(), Signal::TERM));
+    eventually("the signal is received", PATIENCE, || !is_pending(held.pid(), Signal::TERM));
     assert_eq!(stage.database.query("SELECT pg_advisory_unlock(7)::text"), ["true"]);
     assert_eq!(held.answer(PATIENCE).code, 143);
     assert!(!stage.file("happened").exists());
     assert_eq!(endings(&stage), ["released"]);
 }
 
-/// Whether a process has not taken a signal yet that was sent to it.
+/// Whether `signal` was sent to the process but not yet received.
 fn is_pending(pid: Pid, signal: Signal) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap();
     let pending = status.lines().find_map(|line| line.strip_prefix("ShdPnd:")).unwrap();
     u64::from_str_radix(pending.trim(), 16).unwrap() & (1 << (signal.as_raw() - 1)) != 0
 }
 
-/// Makes the database take its time, by statements of PL/pgSQL, to write down a hold.
-fn dawdle(stage: &Stage, when: &str, which: &str, statements: &str) {
+/// Delays writes to `holds` with a trigger that runs the PL/pgSQL `statements`.
+fn delay_hold_writes(stage: &Stage, operation: &str, condition: &str, statements: &str) {
     stage.database.query(&format!(
         "CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statements} RETURN NULL; END'"
     ));
     stage.database.query(&format!(
-        "CREATE TRIGGER dawdles AFTER {when} ON holds FOR EACH ROW WHEN ({which}) EXECUTE FUNCTION dawdle()"
+        "CREATE TRIGGER dawdles AFTER {operation} ON holds FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION dawdle()"
     ));
 }
 
@@ -179,7 +179,7 @@ fn endings(stage: &Stage) -> Vec<serde_json::Value> {
 }
 
 #[test]
-fn a_command_may_go_on_without_its_lock_if_that_is_said() {
+fn on_lease_lost_continue_keeps_the_command_running() {
     let mut cluster = Cluster::start();
     let stage = Stage::in_cluster(&cluster);
     let held =
@@ -187,9 +187,9 @@ fn a_command_may_go_on_without_its_lock_if_that_is_said() {
     stage.wait_for("up");
     cluster.stop(Shutdown::Fast);
     let mut held = held;
-    stays("it goes on", stage.schedule.ttl() + Duration::from_secs(1), || held.is_running());
+    stays("the command keeps running", stage.schedule.ttl() + Duration::from_secs(1), || held.is_running());
     cluster.start_again();
-    assert_eq!(stage.lock(&["--wait", "20s"], "true").code, 0, "another has the lock");
+    assert_eq!(stage.lock(&["--wait", "20s"], "true").code, 0, "another command acquires the lock");
     std::fs::write(stage.file("go"), "").unwrap();
     let answer = held.answer(PATIENCE);
     assert_eq!(answer.code, 7, "{answer:?}");
@@ -197,7 +197,7 @@ fn a_command_may_go_on_without_its_lock_if_that_is_said() {
 }
 
 #[test]
-fn a_database_that_is_away_is_exit_69_and_nothing_is_executed() {
+fn an_unreachable_database_exits_with_69_and_executes_nothing() {
     let mut cluster = Cluster::start();
     let stage = Stage::in_cluster(&cluster);
     cluster.stop(Shutdown::Fast);
@@ -206,8 +206,8 @@ fn a_database_that_is_away_is_exit_69_and_nothing_is_executed() {
         assert_eq!(answer.code, 69, "{answer:?}");
         assert!(answer.stderr.contains("the database is unreachable"), "{answer:?}");
     }
-    let waits = stage.start(&["--wait", "60s"], "echo > up");
+    let waiter = stage.start(&["--wait", "60s"], "echo > up");
     cluster.start_again();
-    assert_eq!(waits.answer(PATIENCE).code, 0, "one that waits for the lock waits for the database, too");
+    assert_eq!(waiter.answer(PATIENCE).code, 0, "`--wait` also waits for the database");
     assert!(!stage.file("happened").exists());
 }

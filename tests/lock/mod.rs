@@ -1,6 +1,6 @@
-//! `cronlatch lock`, held by the real binary: what flock(1) promises on one host, for a cluster.
+//! Tests `cronlatch lock` with the real binary: the guarantees of flock(1), across a cluster.
 
-/// Makes a test of each case on each database.
+/// Generates a PostgreSQL test and a SQLite test for each case.
 macro_rules! on_both_databases {
     ($($case:ident),+ $(,)?) => {
         mod postgres {

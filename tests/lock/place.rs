@@ -1,4 +1,4 @@
-//! A command runs where its caller is, and as its caller is.
+//! A command inherits its caller's directory, streams, environment and signal dispositions.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -8,7 +8,7 @@ use crate::lock::stage::Stage;
 use crate::support::answer::Answer;
 
 #[test]
-fn streams_folder_umask_and_environment_are_the_callers_own() {
+fn streams_directory_umask_and_environment_are_inherited() {
     let stage = Stage::sqlite();
     std::fs::write(stage.file("input"), "from the caller\n").unwrap();
     let script =
@@ -26,7 +26,7 @@ fn streams_folder_umask_and_environment_are_the_callers_own() {
 }
 
 #[test]
-fn arguments_of_any_bytes_come_through() {
+fn arguments_may_contain_arbitrary_bytes() {
     let stage = Stage::sqlite();
     let mut command = stage.command(&["lock", "shared", "--", "printf", "%s|"]);
     command.arg(OsStr::from_bytes(b"\xfe\xff")).args(["", "--help", "a b"]);
@@ -34,11 +34,11 @@ fn arguments_of_any_bytes_come_through() {
 }
 
 #[test]
-fn what_the_caller_ignores_the_command_ignores_and_nothing_else() {
+fn the_command_ignores_exactly_the_signals_that_the_caller_ignores() {
     let stage = Stage::sqlite();
-    let shown = "grep -E 'Sig(Blk|Ign)' /proc/self/status";
-    let script = |trap: &str| format!("{trap}exec \"$0\" lock shared -- sh -c \"{shown}\"");
-    let ask = |trap: &str| -> Answer {
+    let print_masks = "grep -E 'Sig(Blk|Ign)' /proc/self/status";
+    let script = |trap: &str| format!("{trap}exec \"$0\" lock shared -- sh -c \"{print_masks}\"");
+    let run_with = |trap: &str| -> Answer {
         let mut command = std::process::Command::new("sh");
         command.args(["-c", &script(trap), crate::support::daemon::BINARY]).current_dir(stage.fleet.folder());
         command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).stdin(Stdio::null());
@@ -48,12 +48,12 @@ fn what_the_caller_ignores_the_command_ignores_and_nothing_else() {
         assert_eq!(answer.code, 0, "{answer:?}");
         answer.stdout.lines().map(|line| line.split_whitespace().nth(1).unwrap().to_owned()).collect()
     };
-    assert_eq!(masks(ask("")), ["0000000000000000", "0000000000000000"]);
-    assert_eq!(masks(ask("trap '' HUP INT; ")), ["0000000000000000", "0000000000000003"]);
+    assert_eq!(masks(run_with("")), ["0000000000000000", "0000000000000000"]);
+    assert_eq!(masks(run_with("trap '' HUP INT; ")), ["0000000000000000", "0000000000000003"]);
 }
 
 #[test]
-fn a_folder_that_was_removed_is_no_reason_not_to_run() {
+fn a_command_runs_in_a_deleted_working_directory() {
     let stage = Stage::sqlite();
     let script = "mkdir gone; cd gone; rmdir ../gone; exec \"$0\" lock shared -- echo ran";
     let mut command = std::process::Command::new("sh");
@@ -64,7 +64,7 @@ fn a_folder_that_was_removed_is_no_reason_not_to_run() {
 }
 
 #[test]
-fn a_reader_of_the_output_sees_its_end_when_the_command_closes_it() {
+fn output_is_delivered_when_the_command_closes_its_streams_early() {
     let stage = Stage::sqlite();
     let held = stage.start(&[], "echo first; exec >&- 2>&-; echo > up; until test -e go; do sleep 0.02; done");
     stage.wait_for("up");
@@ -73,7 +73,7 @@ fn a_reader_of_the_output_sees_its_end_when_the_command_closes_it() {
 }
 
 #[test]
-fn arguments_that_make_no_sense_are_refused_with_a_remedy() {
+fn invalid_arguments_are_refused_with_a_remedy() {
     let stage = Stage::sqlite();
     for (arguments, part) in [
         (&["lock", " ", "--", "true"][..], "cannot be blank"),

@@ -1,4 +1,4 @@
-//! What `kill(1)` sends to cronlatch reaches the command.
+//! Signals sent to cronlatch are forwarded to the command.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::support::proxy::{Mode, Proxy};
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn signals_are_handed_on_to_the_command_each_once() {
+fn each_signal_is_forwarded_once() {
     let stage = Stage::sqlite();
     let traps: Vec<_> =
         ["HUP", "QUIT", "USR1", "USR2", "WINCH", "INT"].map(|name| format!("trap 'echo {name} >> got' {name}")).into();
@@ -30,7 +30,7 @@ fn signals_are_handed_on_to_the_command_each_once() {
 }
 
 #[test]
-fn a_command_that_a_signal_ends_is_128_and_its_number() {
+fn a_command_killed_by_a_signal_exits_with_128_plus_its_number() {
     let stage = Stage::sqlite();
     for (signal, code) in [(Signal::TERM, 143), (Signal::HUP, 129), (Signal::USR1, 138)] {
         let held = stage.start(&[], "exec 2>&1; echo > up; exec sleep 100");
@@ -43,11 +43,11 @@ fn a_command_that_a_signal_ends_is_128_and_its_number() {
     let held = stage.start(&[], "echo > up; exec sleep 100");
     stage.wait_for("up");
     held.signal(Signal::INT);
-    assert_eq!(held.end_signal(), Some(2), "whoever waits for it is to see an interrupt");
+    assert_eq!(held.end_signal(), Some(2), "the parent must see that SIGINT ended it");
 }
 
 #[test]
-fn a_command_that_heeds_no_signal_goes_on_under_its_lock() {
+fn a_command_that_ignores_a_signal_keeps_its_lock() {
     let stage = Stage::sqlite();
     let held = stage.start(&[], "trap '' TERM; echo > up; until test -e go; do sleep 0.02; done; exit 4");
     stage.wait_for("up");
@@ -58,15 +58,15 @@ fn a_command_that_heeds_no_signal_goes_on_under_its_lock() {
 }
 
 #[test]
-fn whoever_waits_for_a_database_that_hangs_is_gone_before_that_could_have_answered() {
+fn a_signal_ends_the_wait_for_a_stalled_database_promptly() {
     let stage = Stage::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     stage.fleet.configure("web-1", &stage.schedule.clone().url(proxy.url(stage.database.url())).on("web-1"));
     proxy.set(Mode::Stall);
-    let waits = stage.start(&["--wait", "infinite"], "touch happened");
-    eventually("it asks", PATIENCE, || proxy.connections() > 0);
-    waits.signal(Signal::TERM);
-    // As long as one call may take.
-    assert_eq!(waits.answer(Duration::from_secs(5)).code, 143);
+    let waiter = stage.start(&["--wait", "infinite"], "touch happened");
+    eventually("cronlatch connects", PATIENCE, || proxy.connections() > 0);
+    waiter.signal(Signal::TERM);
+    // Five seconds is the timeout of one database call.
+    assert_eq!(waiter.answer(Duration::from_secs(5)).code, 143);
     assert!(!stage.file("happened").exists());
 }

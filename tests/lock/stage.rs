@@ -1,4 +1,4 @@
-//! A database, a configuration without jobs, and commands under its locks.
+//! A fixture with a database and a configuration without jobs, for running commands under a lock.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -16,17 +16,17 @@ use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
 
-/// A line of the shell that writes the time to a file, again and again, for ever.
+/// A shell loop that appends the time to the file `beats` forever.
 pub const BEATS: &str = "while :; do date +%s%N >> beats; sleep 0.02; done";
 
-/// A folder with a configuration, in which commands run and with which they end.
+/// A directory with a configuration. Commands run in it and are killed when it is dropped.
 pub struct Stage {
     pub fleet: Fleet,
     pub database: Database,
     pub schedule: Schedule,
 }
 
-/// A `cronlatch lock` under way.
+/// A running `cronlatch lock`.
 pub struct Held {
     child: Child,
 }
@@ -54,7 +54,7 @@ impl Stage {
         stage
     }
 
-    /// A command of cronlatch, on the host `web-1`.
+    /// Builds a cronlatch command for host `web-1`.
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(BINARY);
         command.env("CRONLATCH_CONFIG", self.fleet.config_path("web-1")).args(arguments);
@@ -66,13 +66,13 @@ impl Stage {
         self.command(arguments).output().unwrap().into()
     }
 
-    /// Runs a line of the shell under the lock `shared`, to its end.
+    /// Runs a shell script to completion under the lock `shared`.
     pub fn lock(&self, options: &[&str], shell: &str) -> Answer {
         let arguments = [&["lock", "shared"][..], options, &["--", "sh", "-c", shell]].concat();
         self.ask(&arguments)
     }
 
-    /// Starts a line of the shell under the lock `shared`.
+    /// Starts a shell script under the lock `shared`.
     pub fn start(&self, options: &[&str], shell: &str) -> Held {
         let arguments = [&["lock", "shared"][..], options, &["--", "sh", "-c", shell]].concat();
         let mut command = self.command(&arguments);
@@ -88,18 +88,18 @@ impl Stage {
         fs::read_to_string(self.file(name)).unwrap_or_default()
     }
 
-    /// Waits until a command has made a file.
+    /// Waits until the file ends with a complete line, and returns its contents.
     #[track_caller]
     pub fn wait_for(&self, name: &str) -> String {
         eventually_some(format!("file {name}"), PATIENCE, || Some(self.read(name)).filter(|text| text.ends_with('\n')))
     }
 
-    /// The last time that [`BEATS`] has written.
+    /// The last timestamp that [`BEATS`] wrote.
     pub fn last_beat(&self) -> u128 {
-        self.read("beats").lines().last().and_then(|line| line.parse().ok()).expect("it has begun")
+        self.read("beats").lines().last().and_then(|line| line.parse().ok()).expect("a beat was written")
     }
 
-    /// Asserts that another who waits for the lock gets it, and no sooner than the beats have ended.
+    /// Asserts that a waiter acquires the lock, and only after the last beat.
     #[track_caller]
     pub fn assert_taken_after_the_last_beat(&self) {
         let taken = self.lock(&["--wait", "30s"], "date +%s%N");
@@ -107,15 +107,15 @@ impl Stage {
         let at: u128 = taken.stdout.trim().parse().unwrap();
         let last = self.last_beat();
         assert!(at > last, "taken at {at}, and a beat at {last}");
-        // The next one may not have been written yet.
+        // A surviving process may not have written its next beat yet.
         stays("no beat follows", Duration::from_millis(300), || self.last_beat() == last);
     }
 
-    /// Waits until the lock is given back.
+    /// Waits until the lock is released.
     #[track_caller]
     pub fn wait_until_free(&self) {
         let is_free = || self.database.lock("shared").is_some_and(|lock| lock.is_released);
-        eventually("the lock is given back", PATIENCE, is_free);
+        eventually("the lock is released", PATIENCE, is_free);
     }
 }
 
@@ -132,18 +132,18 @@ impl Held {
         self.child.try_wait().unwrap().is_none()
     }
 
-    /// Waits until it has ended.
+    /// Waits for the process to exit and returns its output.
     #[track_caller]
     pub fn answer(mut self, within: Duration) -> Answer {
-        eventually("it ends", within, || !self.is_running());
+        eventually("cronlatch exits", within, || !self.is_running());
         self.child.wait_with_output().unwrap().into()
     }
 
-    /// The signal by which it has ended.
+    /// Waits for the process to exit and returns the signal that ended it.
     #[track_caller]
     pub fn end_signal(mut self) -> Option<i32> {
         use std::os::unix::process::ExitStatusExt;
-        eventually_some("it ends", PATIENCE, || self.child.try_wait().unwrap()).signal()
+        eventually_some("cronlatch exits", PATIENCE, || self.child.try_wait().unwrap()).signal()
     }
 
     pub fn kill9(mut self) {

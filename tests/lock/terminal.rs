@@ -1,4 +1,4 @@
-//! At a terminal a command under a lock is what it would be without: `script(1)` gives the terminal.
+//! In a terminal, a command behaves the same with and without a lock. `script(1)` provides the terminal.
 
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
@@ -8,7 +8,7 @@ use crate::lock::stage::Stage;
 use crate::support::daemon::BINARY;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A shell with job control at a terminal of its own.
+/// A shell with job control in its own terminal.
 struct Terminal {
     script: Child,
     shown: Arc<Mutex<String>>,
@@ -37,12 +37,12 @@ impl Terminal {
         self.script.stdin.as_mut().unwrap().write_all(keys.as_bytes()).unwrap();
     }
 
-    /// Waits until this is shown on a line of its own.
+    /// Waits until `text` appears in the output, ignoring echoed commands.
     #[track_caller]
     fn wait_for(&self, text: &str) {
         let shown = || self.shown.lock().unwrap().clone();
-        let is_there = || shown().lines().any(|line| line.trim() == text || line.contains(text) && !line.contains('$'));
-        eventually(Shown(text, &self.shown), PATIENCE, is_there);
+        let is_shown = || shown().lines().any(|line| line.trim() == text || line.contains(text) && !line.contains('$'));
+        eventually(ExpectedText(text, &self.shown), PATIENCE, is_shown);
     }
 
     fn count(&self, text: &str) -> usize {
@@ -50,10 +50,10 @@ impl Terminal {
     }
 }
 
-/// What was waited for, with the screen as it is when the message is written.
-struct Shown<'a>(&'a str, &'a Mutex<String>);
+/// Describes the expected text, with the screen's contents at the time of formatting.
+struct ExpectedText<'a>(&'a str, &'a Mutex<String>);
 
-impl std::fmt::Display for Shown<'_> {
+impl std::fmt::Display for ExpectedText<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?} on the screen:\n{}", self.0, self.1.lock().unwrap())
     }
@@ -67,7 +67,7 @@ impl Drop for Terminal {
 }
 
 #[test]
-fn an_interrupt_reaches_the_command_once_and_ends_a_script_as_it_would_without_a_lock() {
+fn an_interrupt_reaches_the_command_once_and_ends_the_calling_script() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'n=0; trap \"n=\\$((n+1))\" INT; echo re''ady; while test $n = 0; do sleep 0.02; done; i=0; while test $i -lt 25; do sleep 0.02; i=$((i+1)); done; echo go''t-$n; exit 3'; echo code=$?\n");
@@ -83,7 +83,7 @@ fn an_interrupt_reaches_the_command_once_and_ends_a_script_as_it_would_without_a
     terminal.press("\x03");
     terminal.press("echo code=$?\n");
     terminal.wait_for("code=130");
-    assert_eq!(terminal.count("next"), 0, "bash ends a script whose command an interrupt has ended");
+    assert_eq!(terminal.count("next"), 0, "bash aborts a script whose command died of SIGINT");
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_command_reads_from_the_terminal_and_opens_it() {
 }
 
 #[test]
-fn a_command_that_is_stopped_goes_on_in_the_foreground_and_keeps_its_lock_if_it_does_so_in_time() {
+fn a_suspended_command_keeps_its_lock_if_resumed_in_time() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared --ttl 1m -- sh -c 'echo re''ady; read -r word; echo got-$word'; echo code=$?\n");
@@ -128,7 +128,7 @@ fn a_command_that_is_stopped_goes_on_in_the_foreground_and_keeps_its_lock_if_it_
 }
 
 #[test]
-fn a_command_that_is_left_stopped_loses_its_lock() {
+fn a_command_that_stays_suspended_loses_its_lock() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo $$ > pid; echo re''ady; read -r word'; echo code=$?\n");
@@ -143,7 +143,7 @@ fn a_command_that_is_left_stopped_loses_its_lock() {
 }
 
 #[test]
-fn a_command_in_the_background_does_not_take_what_the_shell_reads() {
+fn a_background_command_does_not_steal_the_shells_input() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo > up; read -r word; echo stolen-$word' &\n");
@@ -156,7 +156,7 @@ fn a_command_in_the_background_does_not_take_what_the_shell_reads() {
 }
 
 #[test]
-fn when_the_terminal_is_gone_the_command_is_ended_and_its_lock_is_free() {
+fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
     let stage = Stage::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo $$ > pid; exec sleep 100'\n");

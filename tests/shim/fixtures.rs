@@ -1,4 +1,4 @@
-//! A spawner of the real binary, requests, and what became of them.
+//! Fixtures that spawn jobs through the real binary and collect their results.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,9 +13,9 @@ use crate::support::daemon::BINARY;
 use crate::support::scratch::{Farewell, Scratch};
 use crate::support::wait::PATIENCE;
 
-/// The source of a program that leads chains of processes, each of which begins a session, forks the next and ends:
-/// whoever is looked at is mostly gone before it can be killed. They end by themselves if nobody manages.
-const HOPPERS: &str = r#"
+/// A C program that starts chains of processes, each of which creates a session, forks the next and exits. A process
+/// found by a scan is usually gone before it can be killed. The chains end by themselves after 40 seconds.
+const FORK_CHAINS: &str = r#"
 #include <fcntl.h>
 #include <time.h>
 #include <unistd.h>
@@ -31,13 +31,13 @@ int main(void) {
 }
 "#;
 
-/// A spawner and a folder whose processes end with the test.
+/// A spawner and a directory whose processes are killed when the test ends.
 pub struct Stage {
     pub spawner: Spawner,
     scratch: Scratch,
 }
 
-/// What was heard of a child until its end.
+/// The events that a child reported until it ended.
 #[derive(Debug, Default)]
 pub struct Heard {
     pub ended: Option<Ended>,
@@ -46,8 +46,8 @@ pub struct Heard {
 
 impl Stage {
     pub fn new() -> Self {
-        let executable = Executable::at(Path::new(BINARY)).expect("the binary is there");
-        let spawner = Spawner::start(executable).expect("there is a process for it");
+        let executable = Executable::at(Path::new(BINARY)).expect("the binary exists");
+        let spawner = Spawner::start(executable).expect("the fork server starts");
         Self { spawner, scratch: Scratch::new("shim", Farewell::Kill) }
     }
 
@@ -59,7 +59,7 @@ impl Stage {
         self.folder().join(name)
     }
 
-    /// A request for a line of the shell that may live for long.
+    /// Builds a request for a shell script with a distant deadline.
     pub fn request(&self, shell: &str) -> SpawnRequest {
         SpawnRequest {
             program: Program::Execute(["/bin/sh", "-c", shell].map(str::to_owned).to_vec()),
@@ -81,54 +81,54 @@ impl Stage {
 
     pub async fn spawn(&self, request: &SpawnRequest) -> Result<Child, SpawnError> {
         let spawned = self.spawner.spawn(request, std::future::pending());
-        tokio::time::timeout(PATIENCE, spawned).await.expect("a start has an answer")
+        tokio::time::timeout(PATIENCE, spawned).await.expect("the spawner responds")
     }
 
     pub async fn start(&self, shell: &str) -> Child {
-        self.spawn(&self.request(shell)).await.expect("it starts")
+        self.spawn(&self.request(shell)).await.expect("the job starts")
     }
 
-    /// Runs a request to its end; its exit and its output.
+    /// Runs a request to completion and returns its result and output.
     pub async fn run(&self, request: &SpawnRequest) -> (Ended, String) {
         let mut child = self.spawn(request).await.unwrap_or_else(|error| panic!("{request:?}: {error}"));
-        let mut output = child.take_output().expect("it was not taken");
-        let heard = to_the_end(&mut child).await;
+        let mut output = child.take_output().expect("the output was not taken yet");
+        let outcome = to_the_end(&mut child).await;
         let mut text = String::new();
-        output.stdout.read_to_string(&mut text).await.expect("it is text");
-        output.stderr.read_to_string(&mut text).await.expect("it is text");
-        (heard.ended.expect("its shim lives"), text)
+        output.stdout.read_to_string(&mut text).await.expect("the output is UTF-8");
+        output.stderr.read_to_string(&mut text).await.expect("the output is UTF-8");
+        (outcome.ended.expect("the shim reports a result"), text)
     }
 
-    /// Compiles the hoppers into the folder; a line of the shell that becomes them.
+    /// Compiles [`FORK_CHAINS`] in the directory and returns a shell command that executes it.
     pub fn hoppers(&self) -> String {
-        fs::write(self.file("hoppers.c"), HOPPERS).expect("there is room");
+        fs::write(self.file("hoppers.c"), FORK_CHAINS).expect("the source file is written");
         let mut compiler = std::process::Command::new("cc");
         compiler.current_dir(self.folder()).args(["-O1", "-o", "hoppers", "hoppers.c"]);
-        assert!(compiler.status().expect("Rust needs a C compiler, too").success());
+        assert!(compiler.status().expect("a C compiler is installed, as Rust requires").success());
         "exec ./hoppers".to_owned()
     }
 
-    /// How many processes live in the folder or below it.
+    /// Counts the processes whose working directory is in the fixture's directory.
     pub fn population(&self) -> usize {
-        let of = |link: PathBuf| fs::read_link(link).is_ok_and(|cwd| cwd.starts_with(self.folder()));
-        let entries = fs::read_dir("/proc").expect("/proc is there").filter_map(Result::ok);
-        entries.filter(|entry| of(entry.path().join("cwd"))).count()
+        let is_inside = |link: PathBuf| fs::read_link(link).is_ok_and(|cwd| cwd.starts_with(self.folder()));
+        let entries = fs::read_dir("/proc").expect("/proc is mounted").filter_map(Result::ok);
+        entries.filter(|entry| is_inside(entry.path().join("cwd"))).count()
     }
 }
 
-/// Listens to a child until its tree is gone, or its shim.
+/// Collects a child's events until its process tree or its shim is gone.
 pub async fn to_the_end(child: &mut Child) -> Heard {
-    let mut heard = Heard::default();
+    let mut outcome = Heard::default();
     loop {
-        match tokio::time::timeout(PATIENCE, child.next()).await.expect("it ends") {
-            ChildEvent::LeftBehind(survivors) => heard.left_behind = Some(survivors),
-            // Some only take their time: that they die is seen by the end.
+        match tokio::time::timeout(PATIENCE, child.next()).await.expect("the child ends") {
+            ChildEvent::LeftBehind(survivors) => outcome.left_behind = Some(survivors),
+            // Some processes are only slow to die. `Ended` confirms that they did.
             ChildEvent::Unkillable(_) => {}
             ChildEvent::Ended(ended) => {
-                heard.ended = Some(ended);
-                return heard;
+                outcome.ended = Some(ended);
+                return outcome;
             }
-            ChildEvent::Vanished => return heard,
+            ChildEvent::Vanished => return outcome,
         }
     }
 }

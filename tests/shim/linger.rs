@@ -33,9 +33,9 @@ async fn the_lease_deadline_ends_the_wait_and_does_not_change_the_result() {
     let stage = Stage::new();
     let mut request = stage.lingering("trap '' TERM; sleep 600 &", Duration::from_secs(3_600));
     request.deadline = BootInstant::now() + Duration::from_secs(4);
-    let heard = to_the_end(&mut stage.spawn(&request).await.unwrap()).await;
-    let ended = heard.ended.unwrap();
+    let outcome = to_the_end(&mut stage.spawn(&request).await.unwrap()).await;
+    let ended = outcome.ended.unwrap();
     assert_eq!((ended.exit, ended.by_itself), (Exit::Code(0), None));
-    assert_eq!(heard.left_behind.unwrap().names, ["sleep"]);
+    assert_eq!(outcome.left_behind.unwrap().names, ["sleep"]);
     assert_eq!(stage.population(), 0);
 }

@@ -1,7 +1,6 @@
-//! What the processes between daemon and job promise, held by the real fork server and real shims.
+//! Tests the guarantees of the real fork server and shims.
 //!
-//! The daemon's part is played by the test: it asks for starts and listens. What happens when a whole
-//! daemon dies is told in `tests/daemon`.
+//! Each test acts as the daemon: it requests starts and reads events. `tests/daemon` covers the death of a real daemon.
 
 mod ending;
 mod faults;

@@ -55,7 +55,7 @@ async fn assert_no_script_continues(prefix: &str, stop: impl Fn(Child) -> Option
 #[tokio::test]
 async fn after_term() {
     assert_no_script_continues("", |child| {
-        // KILL comes after the test's patience, so TERM alone must reach every process.
+        // KILL comes after the test's timeout, so TERM alone must reach every process.
         child.terminate(BootInstant::now() + 2 * PATIENCE);
         Some(child)
     })
@@ -117,7 +117,7 @@ async fn a_handler_in_another_process_group_gets_one_term_and_no_hup() {
     }
 }
 
-/// The signals often arrive in the middle of a fork here. KILL comes after the test's patience.
+/// The signals often arrive in the middle of a fork here. KILL comes after the test's timeout.
 #[tokio::test]
 async fn term_ends_a_script_that_forks_all_the_time() {
     let stage = Stage::new();

@@ -21,8 +21,8 @@ async fn without_root_a_job_cannot_run_as_another_user() {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn a_job_runs_as_its_user_with_all_of_its_groups_and_none_of_the_daemons() {
-    // Groups that must not get through: a container's root may have none.
+async fn a_job_has_its_users_groups_and_none_of_the_daemons() {
+    // Set groups that the job must not inherit, because root may have none in a container.
     nix::unistd::setgroups(&[nix::unistd::Gid::from_raw(0), nix::unistd::Gid::from_raw(4)]).unwrap();
     let stage = Stage::new();
     fs::set_permissions(stage.folder(), fs::Permissions::from_mode(0o777)).unwrap();
@@ -39,7 +39,7 @@ async fn a_job_runs_as_its_user_with_all_of_its_groups_and_none_of_the_daemons()
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn a_user_without_the_right_to_a_folder_is_told_so() {
+async fn an_inaccessible_directory_is_reported() {
     let stage = Stage::new();
     fs::create_dir(stage.file("secret")).unwrap();
     fs::set_permissions(stage.file("secret"), fs::Permissions::from_mode(0o700)).unwrap();
@@ -66,7 +66,7 @@ async fn umask_niceness_and_limits_are_set() {
 }
 
 #[tokio::test]
-async fn what_has_used_up_its_processor_time_ends_by_a_signal_that_says_so() {
+async fn exceeding_the_cpu_time_limit_ends_the_job_with_sigxcpu() {
     let stage = Stage::new();
     let mut request = stage.request("while :; do :; done");
     request.setup.limits.cpu_time = Some(Duration::from_secs(1));
@@ -75,7 +75,7 @@ async fn what_has_used_up_its_processor_time_ends_by_a_signal_that_says_so() {
 }
 
 #[tokio::test]
-async fn variables_override_one_another_in_the_order_that_is_documented() {
+async fn environment_variables_follow_the_documented_precedence() {
     let stage = Stage::new();
     fs::write(stage.file("env"), "HOME=/from/file\nA='of the file'\nB=of the file\n").unwrap();
     let mut request = stage.request("echo $HOME, $A, $B, $C; env | wc -l");
@@ -102,11 +102,11 @@ async fn standard_input_is_empty_a_text_or_a_file() {
 }
 
 #[tokio::test]
-async fn a_job_has_its_three_streams_a_session_of_its_own_and_no_signal_blocked_or_ignored() {
+async fn a_job_starts_with_three_streams_its_own_session_and_default_signals() {
     let stage = Stage::new();
     let line = "ls /proc/self/fd | wc -w; grep -E 'Sig(Blk|Ign)' /proc/$$/status | cut -f 2 | sort -u; \
                 test $(ps -o sid= -p $$) = $$ && echo leader";
     let (_, text) = stage.run(&stage.request(line)).await;
-    // The three streams, and the folder that ls reads.
+    // The three standard streams, and the directory that `ls` reads.
     assert_eq!(text, "4\n0000000000000000\nleader\n");
 }

@@ -1,4 +1,4 @@
-//! What can't be started is said with its name and cause, and nothing of it is executed.
+//! A failed start reports what failed and why, and executes nothing.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,12 +9,12 @@ use cronlatch::shim::{Exit, Program, SpawnError, SpawnRequest};
 
 use crate::shim::fixtures::{Stage, to_the_end};
 
-fn executing(stage: &Stage, argv: &[&str]) -> SpawnRequest {
+fn exec_request(stage: &Stage, argv: &[&str]) -> SpawnRequest {
     let program = Program::Execute(argv.iter().map(|argument| (*argument).to_owned()).collect());
     SpawnRequest { program, ..stage.request("") }
 }
 
-async fn refusal(stage: &Stage, request: &SpawnRequest) -> String {
+async fn spawn_error(stage: &Stage, request: &SpawnRequest) -> String {
     match stage.spawn(request).await {
         Err(SpawnError::Job(message) | SpawnError::NoProgram(message)) => message,
         other => panic!("{other:?}"),
@@ -22,7 +22,7 @@ async fn refusal(stage: &Stage, request: &SpawnRequest) -> String {
 }
 
 #[tokio::test]
-async fn a_program_that_is_not_there_or_not_allowed_is_named_with_the_cause() {
+async fn a_missing_or_forbidden_program_is_reported_with_the_cause() {
     let stage = Stage::new();
     fs::write(stage.file("plain"), "#!/bin/sh\n").unwrap();
     fs::write(stage.file("odd"), "#!/no/such/interpreter\n").unwrap();
@@ -34,13 +34,13 @@ async fn a_program_that_is_not_there_or_not_allowed_is_named_with_the_cause() {
         ("./odd", "cannot execute \"./odd\" (the file exists, but its interpreter does not): No such file"),
         ("/tmp", "cannot execute \"/tmp\": Permission denied"),
     ] {
-        let message = refusal(&stage, &executing(&stage, &[program])).await;
+        let message = spawn_error(&stage, &exec_request(&stage, &[program])).await;
         assert!(message.starts_with(cause), "{message}");
     }
 }
 
 #[tokio::test]
-async fn what_it_needs_before_its_program_is_named_too() {
+async fn setup_failures_are_reported_with_the_cause() {
     let stage = Stage::new();
     let mut folder = stage.request("touch happened");
     folder.directory = Some("/no/such/folder".into());
@@ -50,9 +50,9 @@ async fn what_it_needs_before_its_program_is_named_too() {
     group.setup.group = Some("no-such-group".to_owned());
     let mut env_file = stage.request("touch happened");
     env_file.setup.env_file = Some("/no/such/env".into());
-    let mut odd_env_file = stage.request("touch happened");
+    let mut malformed_env_file = stage.request("touch happened");
     fs::write(stage.file("env"), "A=1\nodd line\n").unwrap();
-    odd_env_file.setup.env_file = Some(stage.file("env"));
+    malformed_env_file.setup.env_file = Some(stage.file("env"));
     let mut stdin = stage.request("touch happened");
     stdin.setup.stdin = Stdin::File("/no/such/input".into());
     for (request, cause) in [
@@ -60,26 +60,26 @@ async fn what_it_needs_before_its_program_is_named_too() {
         (user, "cannot run as user \"no-such-user\": no such user on this host"),
         (group, "cannot run as group \"no-such-group\": no such group on this host"),
         (env_file, "cannot read env_file \"/no/such/env\": No such file"),
-        (odd_env_file, "cannot read env_file"),
+        (malformed_env_file, "cannot read env_file"),
         (stdin, "cannot open \"/no/such/input\" as standard input: No such file"),
     ] {
-        let message = refusal(&stage, &request).await;
+        let message = spawn_error(&stage, &request).await;
         assert!(message.starts_with(cause), "{message}");
     }
     assert!(!stage.file("happened").exists());
 }
 
 #[tokio::test]
-async fn a_script_without_an_interpreter_line_is_read_by_the_shell() {
+async fn a_script_without_a_shebang_is_run_by_the_shell() {
     let stage = Stage::new();
     fs::write(stage.file("script"), "echo $1 of $0\n").unwrap();
     fs::set_permissions(stage.file("script"), fs::Permissions::from_mode(0o755)).unwrap();
-    let (ended, text) = stage.run(&executing(&stage, &["./script", "one"])).await;
+    let (ended, text) = stage.run(&exec_request(&stage, &["./script", "one"])).await;
     assert_eq!((ended.exit, text.as_str()), (Exit::Code(0), "one of ./script\n"));
 }
 
 #[tokio::test]
-async fn a_preparation_that_hangs_is_given_up_and_nothing_is_executed() {
+async fn a_hanging_setup_times_out_and_executes_nothing() {
     let stage = Stage::new();
     let fifo = stage.file("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::from_bits_truncate(0o600)).unwrap();
@@ -105,12 +105,12 @@ async fn a_request_of_many_megabytes_is_started() {
 async fn an_argument_list_that_is_too_long_is_refused() {
     let stage = Stage::new();
     let long = "x".repeat(3_000_000);
-    let message = refusal(&stage, &executing(&stage, &["/bin/true", &long])).await;
+    let message = spawn_error(&stage, &exec_request(&stage, &["/bin/true", &long])).await;
     assert!(message.contains("Argument list too long"), "{message}");
 }
 
 #[tokio::test]
-async fn many_at_once_are_all_started() {
+async fn many_concurrent_jobs_all_start() {
     let stage = Stage::new();
     let request = stage.request("true");
     let mut children = Vec::new();
