@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Authentication and authorization.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -34,10 +34,10 @@ fn write_tokens(path: &Path, text: &str) {
 }
 
 #[test]
-fn without_a_token_tcp_only_reads() {
+fn tcp_is_read_only_without_a_token_file() {
     let stage = Stage::tcp("");
-    let said = stage.acquire("report", "a", 60).problem(403);
-    assert!(said.contains("token_file"), "{said}");
+    let message = stage.acquire("report", "a", 60).problem(403);
+    assert!(message.contains("token_file"), "{message}");
     stage.renew("report", "a", 60).problem(403);
     stage.release("report", "a").problem(403);
     assert_eq!(stage.get("report").status, 404);
@@ -46,7 +46,7 @@ fn without_a_token_tcp_only_reads() {
 }
 
 #[test]
-fn a_token_opens_what_its_line_says_and_all_but_health_asks_for_one() {
+fn tokens_grant_their_scope_and_only_health_checks_need_none() {
     let folder = Scratch::new("tokens", Farewell::Kill);
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("# two\nread {READ}\nwrite {WRITE}\n"));
@@ -74,7 +74,7 @@ fn a_token_opens_what_its_line_says_and_all_but_health_asks_for_one() {
 }
 
 #[test]
-fn tokens_are_read_again_when_their_file_changes_and_a_bad_file_locks_nobody_out() {
+fn a_changed_token_file_is_reloaded_unless_it_is_invalid() {
     let folder = Scratch::new("tokens", Farewell::Kill);
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("read {READ}\n"));
@@ -82,21 +82,21 @@ fn tokens_are_read_again_when_their_file_changes_and_a_bad_file_locks_nobody_out
     let status = |token: &str| with_token(&stage.door, token, "GET", "/openapi.json", None).status;
     assert_eq!((status(READ), status(WRITE)), (200, 401));
     write_tokens(&file, &format!("write {WRITE}\n"));
-    eventually("the new token is good", PATIENCE, || status(WRITE) == 200);
+    eventually("the new token is accepted", PATIENCE, || status(WRITE) == 200);
     assert_eq!(status(READ), 401);
     write_tokens(&file, "write secret-that-is-not\u{e4}-fit\n");
-    eventually("it is told", PATIENCE, || {
+    eventually("the invalid file is logged", PATIENCE, || {
         status(WRITE) == 200 && !stage.fleet["web-1"].log().events("http.tokens_refused").is_empty()
     });
-    let told = stage.fleet["web-1"].log().events("http.tokens_refused").remove(0).to_string();
-    assert!(told.contains("line 1") && !told.contains("secret-that"), "{told}");
+    let logged = stage.fleet["web-1"].log().events("http.tokens_refused").remove(0).to_string();
+    assert!(logged.contains("line 1") && !logged.contains("secret-that"), "{logged}");
 }
 
 #[test]
 #[ignore = "needs root"]
-fn over_the_socket_the_kernel_says_who_writes() {
+fn peer_credentials_decide_write_access_on_a_unix_socket() {
     let fleet = Fleet::new();
-    // The folder of the tests is their user's alone.
+    // Other users cannot enter the test directory.
     let public = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o755)).tempdir().unwrap();
     let socket = public.path().join("http.sock");
     let database = Database::sqlite_in(fleet.folder());
@@ -128,7 +128,7 @@ fn over_the_socket_the_kernel_says_who_writes() {
 }
 
 #[test]
-fn a_name_of_a_foreign_site_is_not_served() {
+fn a_foreign_host_header_is_refused() {
     let stage = Stage::tcp("");
     let status = |host: &str| stage.door.connect().ask("GET", "/locks/report", &[("host", host)], None).status;
     let Door::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
@@ -141,7 +141,7 @@ fn a_name_of_a_foreign_site_is_not_served() {
 }
 
 #[test]
-fn names_of_jobs_are_the_daemons() {
+fn job_locks_are_reserved_for_daemons() {
     let stage = Stage::sqlite();
     assert!(stage.acquire("job:backup", "a", 60).problem(403).contains("job:"));
     stage.renew("job:backup", "a", 60).problem(403);
@@ -150,7 +150,7 @@ fn names_of_jobs_are_the_daemons() {
 }
 
 #[test]
-fn what_would_be_open_to_all_or_to_nobody_is_refused_before_it_starts() {
+fn insecure_or_unusable_http_settings_are_refused_at_startup() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = idle(&fleet, &database);
@@ -169,21 +169,21 @@ fn what_would_be_open_to_all_or_to_nobody_is_refused_before_it_starts() {
         assert_eq!(answer.code, 78, "{keys}: {answer:?}");
         answer.stdout + &answer.stderr
     };
-    let said = refused("check", "listen = \"0.0.0.0:8470\"");
+    let message = refused("check", "listen = \"0.0.0.0:8470\"");
     assert!(
-        said.contains("http.listen") && said.contains("without authentication") && said.contains("token_file ="),
-        "{said}"
+        message.contains("http.listen") && message.contains("without authentication") && message.contains("token_file ="),
+        "{message}"
     );
     assert!(refused("check", "listen = \"8470\"").contains("127.0.0.1:8470"));
     assert!(refused("check", "listen = \"unix:http.sock\"").contains("must be absolute"));
     assert!(refused("check", "listen = \"127.0.0.1:1\"\nwriters = [\"app\"]").contains("http.writers"));
-    let said = refused("check", &format!("listen = \"127.0.0.1:0\"\ntoken_file = {missing:?}"));
-    assert!(said.contains("http.token_file") && said.contains("Create it"), "{said}");
+    let message = refused("check", &format!("listen = \"127.0.0.1:0\"\ntoken_file = {missing:?}"));
+    assert!(message.contains("http.token_file") && message.contains("Create it"), "{message}");
     let tokens = format!("listen = \"127.0.0.1:0\"\ntoken_file = {missing:?}");
-    let said = refused("daemon", &tokens);
-    assert!(said.contains("http.token_file") && said.contains("openssl rand"), "{said}");
-    let said = refused("daemon", "listen = \"unix:/nowhere/at/all.sock\"");
-    assert!(said.contains("/nowhere/at/all.sock") && said.contains("create the directory"), "{said}");
+    let message = refused("daemon", &tokens);
+    assert!(message.contains("http.token_file") && message.contains("openssl rand"), "{message}");
+    let message = refused("daemon", "listen = \"unix:/nowhere/at/all.sock\"");
+    assert!(message.contains("/nowhere/at/all.sock") && message.contains("create the directory"), "{message}");
     assert!(
         refused(
             "daemon",
@@ -192,6 +192,6 @@ fn what_would_be_open_to_all_or_to_nobody_is_refused_before_it_starts() {
         .contains("does not exist")
     );
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let said = refused("daemon", &format!("listen = \"{}\"", taken.local_addr().unwrap()));
-    assert!(said.contains("stop the process that is using this one"), "{said}");
+    let message = refused("daemon", &format!("listen = \"{}\"", taken.local_addr().unwrap()));
+    assert!(message.contains("stop the process that is using this one"), "{message}");
 }

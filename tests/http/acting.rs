@@ -1,4 +1,4 @@
-//! Forms do what the commands do, under the name of whoever sent them.
+//! Web UI forms perform the same actions as the CLI and record who submitted them.
 
 use serde_json::json;
 
@@ -8,14 +8,14 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::NEVER;
 use crate::support::tables::Database;
 
-on_both!(a_pause_is_made_and_ended, a_lock_is_taken_away_with_a_reason);
+on_both!(a_job_is_paused_and_resumed, a_forced_release_requires_and_records_a_reason);
 
-fn a_pause_is_made_and_ended(stage: &Stage) {
+fn a_job_is_paused_and_resumed(stage: &Stage) {
     let mut browser = Browser::new(&stage.door);
-    let over = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
-    over.has("note refused").has("the pause would end in the past");
-    let odd = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
-    odd.has("note refused").has("soon&quot; is not a valid time");
+    let in_the_past = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
+    in_the_past.has("note refused").has("the pause would end in the past");
+    let invalid = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
+    invalid.has("note refused").has("soon&quot; is not a valid time");
     assert_eq!(stage.database.rows("pauses").len(), 0);
     browser
         .act("/jobs/idle", "pause", &[("until", "8h"), ("reason", "new disks")])
@@ -29,7 +29,7 @@ fn a_pause_is_made_and_ended(stage: &Stage) {
     browser.read("/").lacks("data-paused=");
 }
 
-fn a_lock_is_taken_away_with_a_reason(stage: &Stage) {
+fn a_forced_release_requires_and_records_a_reason(stage: &Stage) {
     stage.take("report", "deploy-42", 600);
     let mut browser = Browser::new(&stage.door);
     browser.act("/", "release", &[]).has("the reason field is required");
@@ -44,7 +44,7 @@ fn a_lock_is_taken_away_with_a_reason(stage: &Stage) {
 }
 
 #[test]
-fn a_job_is_run_and_its_run_is_cancelled_by_somebody_with_a_token() {
+fn a_signed_in_user_triggers_and_cancels_a_run() {
     let (_folder, keys) = tokens();
     let parameters = "parameters = { day = { default = \"today\" }, mode = { values = [\"full\", \"quick\"], default = \"quick\" } }";
     let stage = Stage::tcp_with(&keys, |schedule| {
@@ -54,29 +54,29 @@ fn a_job_is_run_and_its_run_is_cancelled_by_somebody_with_a_token() {
     browser.act("/jobs/long", "trigger", &[("param.mode", "slow")]).has("is not one of full, quick");
     let fields = [("param.mode", "full"), ("reason", "the table was empty")];
     let page = browser.act("/jobs/long", "trigger", &fields);
-    // It waits for a host, but not for long.
-    let said = ["A host has claimed it.", "The first available host will run it."];
-    assert!(said.iter().any(|said| page.text.contains(said)), "{}", page.text);
-    let run = stage.database.wait_for_run("long", "is under way", |run| run.state == "running");
+    // The request waits only briefly for a host to claim the run, so either message is possible.
+    let messages = ["A host has claimed it.", "The first available host will run it."];
+    assert!(messages.iter().any(|message| page.text.contains(message)), "{}", page.text);
+    let run = stage.database.wait_for_run("long", "is running", |run| run.state == "running");
     let path = format!("/runs/{}", run.id);
-    crate::support::wait::eventually("its output is there", crate::support::wait::PATIENCE, || {
+    crate::support::wait::eventually("the page shows the output", crate::support::wait::PATIENCE, || {
         browser.read(&path).text.contains("today full\n</pre>")
     });
     browser.read(&path).has("Requested by").has("anna@127.0.0.1: the table was empty").has("mode=full");
     browser.act(&path, "cancel", &[("reason", "a mistake")]).has("Requested cancellation of run");
-    let run = stage.database.wait_for_run("long", "is over", |run| run.state == "cancelled");
+    let run = stage.database.wait_for_run("long", "has ended", |run| run.state == "cancelled");
     assert_eq!(run.reason.as_deref(), Some("cancelled by anna@127.0.0.1: a mistake"));
     let hidden = [("run", run.id.as_str()), ("back", "/")];
     let token = format!("Bearer {WRITE}");
-    // A program sends its token by itself, so nobody can make it do so.
+    // Browsers never attach a bearer token automatically, so this request needs no CSRF token.
     let again = Browser::new(&stage.door).send_from("/actions/cancel", &hidden, &[("authorization", &token)]);
     assert_eq!(again.reply.status, 303, "{}", again.text);
-    let said = again.reply.header("location").unwrap().to_owned();
-    browser.read(&said).has("note refused").has("already ended (cancelled)");
+    let location = again.reply.header("location").unwrap().to_owned();
+    browser.read(&location).has("note refused").has("already ended (cancelled)");
 }
 
 #[test]
-fn what_no_host_can_do_is_refused_with_the_reason() {
+fn a_trigger_without_an_eligible_host_is_refused_with_the_reason() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let stage =
@@ -86,5 +86,5 @@ fn what_no_host_can_do_is_refused_with_the_reason() {
     browser.act("/jobs/idle", "trigger", &[("host", "web-9")]).has("note refused").has("no host &quot;web-9&quot;");
     assert!(stage.database.rows("requests").is_empty());
     let refused = browser.send("/actions/reboot", &[]);
-    assert_eq!(refused.reply.status, 403, "without the form nothing is even looked at");
+    assert_eq!(refused.reply.status, 403, "the CSRF token is checked before the action");
 }

@@ -1,20 +1,19 @@
-//! A browser, as far as pages without scripts need one: it keeps cookies and sends forms as they are.
+//! A minimal browser without scripts: it stores cookies and submits forms.
 
 use std::collections::BTreeMap;
 
 use crate::support::client::{Connection, Door, Reply};
 
-/// What a browser says that it reads.
 const ACCEPT: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
 
-/// Somebody at a browser.
+/// A browser session.
 pub struct Browser {
     door: Door,
     cookies: BTreeMap<String, String>,
 }
 
-/// A page.
+/// A response and its body as text.
 pub struct Read {
     pub reply: Reply,
     pub text: String,
@@ -25,16 +24,16 @@ impl Browser {
         Self { door: door.clone(), cookies: BTreeMap::new() }
     }
 
-    /// One that has signed in.
+    /// Returns a session that has signed in with `token`.
     #[track_caller]
     pub fn signed_in(door: &Door, token: &str) -> Self {
         let mut browser = Self::new(door);
-        let said = browser.send("/sign-in", &[("token", token), ("name", "anna")]);
-        assert_eq!(said.reply.status, 303, "{}", said.text);
+        let response = browser.send("/sign-in", &[("token", token), ("name", "anna")]);
+        assert_eq!(response.reply.status, 303, "{}", response.text);
         browser
     }
 
-    /// The cookies, as they are sent.
+    /// Returns the value of the `Cookie` header.
     pub fn cookies(&self) -> String {
         self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("; ")
     }
@@ -49,7 +48,7 @@ impl Browser {
         self.ask("GET", path, headers, "")
     }
 
-    /// Sends a form as one of our pages would.
+    /// Submits a form as a same-origin request.
     #[track_caller]
     pub fn send(&mut self, path: &str, fields: &[(&str, &str)]) -> Read {
         self.send_from(path, fields, &[("sec-fetch-site", "same-origin")])
@@ -61,7 +60,7 @@ impl Browser {
         self.ask("POST", path, &[headers, &[FORM]].concat(), &body)
     }
 
-    /// Fills in the form for an action on a page, sends it, and reads the page after it.
+    /// Submits the form for `action` on `page` and follows the redirect.
     #[track_caller]
     pub fn act(&mut self, page: &str, action: &str, fields: &[(&str, &str)]) -> Read {
         let hidden = self.read(page).form(action);
@@ -81,7 +80,7 @@ impl Browser {
         }
         let mut connection = self.door.connect();
         connection.send(method, path, &all, body.as_bytes());
-        let reply = connection.read(method).expect("an answer");
+        let reply = connection.read(method).expect("a response");
         for (_, cookie) in reply.headers.iter().filter(|(name, _)| name == "set-cookie") {
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             match cookie.contains("Max-Age=0") {
@@ -93,7 +92,7 @@ impl Browser {
         Read { reply, text }
     }
 
-    /// Listens for news.
+    /// Opens a server-sent event stream.
     pub fn listen(&self, path: &str) -> Events {
         let mut connection = self.door.connect();
         let cookies = self.cookies();
@@ -103,7 +102,7 @@ impl Browser {
 }
 
 impl Read {
-    /// What a page's form for an action has in it already.
+    /// Returns the hidden fields of the form for `action`.
     #[track_caller]
     pub fn form(&self, action: &str) -> Vec<(String, String)> {
         let begin = format!("action=\"/actions/{action}\"");
@@ -117,14 +116,14 @@ impl Read {
         hidden.map(|input| (part(input, "name"), part(input, "value"))).collect()
     }
 
-    /// Asserts that a page holds a text.
+    /// Asserts that the page contains `text`.
     #[track_caller]
     pub fn has(&self, text: &str) -> &Self {
         assert!(self.text.contains(text), "{text:?} is missing in {}", self.text);
         self
     }
 
-    /// Asserts that it doesn't.
+    /// Asserts that the page does not contain `text`.
     #[track_caller]
     pub fn lacks(&self, text: &str) -> &Self {
         assert!(!self.text.contains(text), "{text:?} is in {}", self.text);
@@ -132,24 +131,24 @@ impl Read {
     }
 }
 
-/// News, as they come.
+/// A server-sent event stream.
 pub struct Events(Connection);
 
 impl Events {
-    /// Reads on to the end. The last line is `0`, HTTP's last chunk, unless the connection was cut off.
+    /// Reads to the end and returns the last line: `0`, HTTP's final chunk, unless the connection was aborted.
     pub fn last_line(mut self) -> String {
         std::iter::from_fn(|| self.0.line()).filter(|line| !line.is_empty()).last().unwrap_or_default()
     }
 
-    /// Waits for an event of which `is_it` is true, given its name and its data; `None`: the stream has ended.
-    pub fn wait_for(&mut self, is_it: impl Fn(&str, &str) -> bool) -> Option<()> {
+    /// Waits for an event whose name and data satisfy `predicate`. Returns `None` if the stream ends first.
+    pub fn wait_for(&mut self, predicate: impl Fn(&str, &str) -> bool) -> Option<()> {
         let mut name = String::new();
         loop {
             let line = self.0.line()?;
             if let Some(event) = line.strip_prefix("event: ") {
                 name = event.to_owned();
             } else if let Some(data) = line.strip_prefix("data: ")
-                && is_it(&name, data)
+                && predicate(&name, data)
             {
                 return Some(());
             }

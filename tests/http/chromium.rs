@@ -1,4 +1,4 @@
-//! Pages in a real browser, as somebody uses them: `chromium.mjs` looks and clicks, and leaves pictures in `tests/output`.
+//! Tests the web UI in Chromium. `chromium.mjs` drives the browser and saves screenshots in `tests/output`.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,18 +7,18 @@ use crate::http::stage::{Stage, WRITE, tokens};
 use crate::support::client::Door;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
 
-/// Somebody generates names from paths.
+/// A long job name, like those generated from script paths.
 const LONG: &str = "a-job-with-the-name-of-its-script-srv-customers-0815-nightly-cleanup-of-what-is-left";
 
-/// What would do something if any page took it for more than text.
+/// Runs a script if a page fails to escape it.
 const HOSTILE: &str = "<img src=x onerror='window.hostile = 1'>";
 
 #[test]
-fn pages_are_live_act_for_whoever_may_and_take_what_is_hostile_for_text() {
+fn pages_update_live_perform_authorized_actions_and_escape_input() {
     let tools = std::env::var_os("CRONLATCH_TEST_BROWSER_TOOLS").expect("use tests/run, which installs Playwright");
     let (folder, keys) = tokens();
-    let let_go = folder.path().join("let-go");
-    let report = format!("echo \"{HOSTILE}\"; until test -e {}; do sleep 0.05; done", let_go.display());
+    let finish_file = folder.path().join("let-go");
+    let report = format!("echo \"{HOSTILE}\"; until test -e {}; do sleep 0.05; done", finish_file.display());
     let stage = Stage::tcp_with(&keys, |schedule| {
         let schedule = schedule.job("backup", EVERY_SECOND, "exec sleep 600", &["lock = \"shared\""]);
         let schedule = schedule.job(LONG, EVERY_SECOND, "true", &[]);
@@ -30,7 +30,7 @@ fn pages_are_live_act_for_whoever_may_and_take_what_is_hostile_for_text() {
         )
     });
     let Door::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
-    stage.database.wait_for_run("sync", "is held off", |run| run.reason.as_deref() == Some("lock_held"));
+    stage.database.wait_for_run("sync", "is blocked", |run| run.reason.as_deref() == Some("lock_held"));
 
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let output = Command::new("node")
@@ -40,11 +40,11 @@ fn pages_are_live_act_for_whoever_may_and_take_what_is_hostile_for_text() {
         .env("TOOLS", tools)
         .env("PICTURES", tests.join("output"))
         .env("HOSTILE", HOSTILE)
-        .env("LET_GO", &let_go)
+        .env("LET_GO", &finish_file)
         .output()
         .unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&said));
+    let printed = [output.stdout, output.stderr].concat();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
 
     let reported = stage.database.runs_of(HOSTILE);
     assert!(matches!(&*reported, [run] if run.state == "succeeded" && run.trigger == "manual"), "{reported:#?}");

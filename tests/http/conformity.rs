@@ -1,4 +1,4 @@
-//! The server does what its document says: schemathesis asks it whatever the document allows and forbids.
+//! Uses schemathesis to check the server against its OpenAPI document, with valid and invalid requests.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -12,7 +12,7 @@ use crate::support::scratch::{Farewell, Scratch};
 const TOKEN: &str = "write-0123456789abcdef";
 
 #[test]
-fn schemathesis_finds_nothing() {
+fn schemathesis_finds_no_violations() {
     let program = std::env::var_os("CRONLATCH_TEST_SCHEMATHESIS").expect("use tests/run, which installs schemathesis");
     let folder = Scratch::new("schemathesis", Farewell::Kill);
     let tokens = folder.path().join("tokens");
@@ -29,10 +29,10 @@ fn schemathesis_finds_nothing() {
         "--header",
         &format!("Authorization:Bearer {TOKEN}"),
     ]);
-    // What it writes down for itself goes with the folder.
+    // Keep schemathesis's own files in the temporary directory.
     command.current_dir(folder.path()).env("HOME", folder.path()).env_remove("PYTHONPATH");
     let output = command.output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&said));
+    let printed = [output.stdout, output.stderr].concat();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
     assert_eq!(stage.fleet["web-1"].log().events("daemon.panicked"), Vec::<serde_json::Value>::new());
 }

@@ -1,4 +1,4 @@
-//! The lock contract, a row a case.
+//! The lock API's contract, checked on both databases.
 
 use chrono::{DateTime, Utc};
 use serde_json::json;
@@ -8,16 +8,16 @@ use crate::support::wait::{PATIENCE, eventually};
 
 on_both!(
     a_free_lock_is_granted_shown_renewed_and_released,
-    a_lock_is_granted_again_to_its_owner_under_the_same_token,
-    a_lock_of_another_is_not_granted_and_its_holder_is_told,
-    only_its_owner_releases_a_lock_and_only_while_it_is_held,
-    a_lock_that_has_run_out_is_nobodys_and_is_taken_over_under_a_later_token,
-    a_renewal_moves_the_end_alone_and_is_refused_to_all_but_the_holder,
-    a_token_narrows_a_release_and_a_renewal_to_one_ownership,
-    a_resource_may_hold_any_character,
-    what_is_wrong_in_a_request_is_said_and_nothing_is_written,
-    of_many_who_race_one_is_granted,
-    what_is_taken_here_is_in_the_history,
+    reacquiring_a_lock_keeps_its_token,
+    acquiring_a_held_lock_fails_and_returns_the_holder,
+    only_the_owner_can_release_a_held_lock,
+    an_expired_lock_is_taken_over_with_a_higher_token,
+    a_renewal_changes_only_the_expiry_and_requires_the_holder,
+    a_token_restricts_release_and_renewal_to_one_grant,
+    resource_names_may_contain_special_characters,
+    an_invalid_request_is_explained_and_writes_nothing,
+    exactly_one_concurrent_request_gets_the_lock,
+    http_locks_are_recorded_in_the_history,
 );
 
 fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Stage) {
@@ -41,9 +41,9 @@ fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Stage) {
     assert_eq!(stage.get("report").status, 404);
 }
 
-fn a_lock_is_granted_again_to_its_owner_under_the_same_token(stage: &Stage) {
+fn reacquiring_a_lock_keeps_its_token(stage: &Stage) {
     let first = stage.take("report", "a", 60)["lock"].clone();
-    // JSON knows one kind of number: this is 600.
+    // JSON has a single number type, so 600.0 is a valid integer.
     let again = stage.door.ask("POST", "/locks/report", Some(&json!({"owner": "a", "ttl_seconds": 600.0}))).json();
     let again = again["lock"].clone();
     assert_eq!(first["token"], again["token"]);
@@ -51,7 +51,7 @@ fn a_lock_is_granted_again_to_its_owner_under_the_same_token(stage: &Stage) {
     assert!(again["expires_in_ms"].as_u64().unwrap() > 500_000);
 }
 
-fn a_lock_of_another_is_not_granted_and_its_holder_is_told(stage: &Stage) {
+fn acquiring_a_held_lock_fails_and_returns_the_holder(stage: &Stage) {
     let held = stage.take("report", "a", 60)["lock"].clone();
     let refused = stage.acquire("report", "b", 60);
     assert_eq!(refused.status, 200);
@@ -63,7 +63,7 @@ fn a_lock_of_another_is_not_granted_and_its_holder_is_told(stage: &Stage) {
     assert_eq!(stage.database.lock("report").unwrap().token, held["token"]);
 }
 
-fn only_its_owner_releases_a_lock_and_only_while_it_is_held(stage: &Stage) {
+fn only_the_owner_can_release_a_held_lock(stage: &Stage) {
     assert_eq!(stage.release("report", "a").problem(404), "Lock report is not held.");
     stage.take("report", "a", 60);
     assert!(stage.release("report", "b").problem(403).contains("held by a"));
@@ -72,9 +72,9 @@ fn only_its_owner_releases_a_lock_and_only_while_it_is_held(stage: &Stage) {
     stage.take("report", "b", 60);
 }
 
-fn a_lock_that_has_run_out_is_nobodys_and_is_taken_over_under_a_later_token(stage: &Stage) {
+fn an_expired_lock_is_taken_over_with_a_higher_token(stage: &Stage) {
     let first = stage.take("report", "a", 4)["lock"].clone();
-    eventually("it has run out", PATIENCE, || stage.get("report").status == 404);
+    eventually("the lock has expired", PATIENCE, || stage.get("report").status == 404);
     assert!(stage.renew("report", "a", 60).problem(409).contains("has expired"));
     assert_eq!(stage.release("report", "a").status, 404);
     let next = stage.take("report", "b", 60);
@@ -86,7 +86,7 @@ fn a_lock_that_has_run_out_is_nobodys_and_is_taken_over_under_a_later_token(stag
     );
 }
 
-fn a_renewal_moves_the_end_alone_and_is_refused_to_all_but_the_holder(stage: &Stage) {
+fn a_renewal_changes_only_the_expiry_and_requires_the_holder(stage: &Stage) {
     assert!(stage.renew("report", "a", 60).problem(409).contains("Lock report is not held."));
     let lock = stage.take("report", "a", 60)["lock"].clone();
     let renewed = stage.renew("report", "a", 600);
@@ -94,21 +94,21 @@ fn a_renewal_moves_the_end_alone_and_is_refused_to_all_but_the_holder(stage: &St
     let renewed = renewed.json();
     assert_eq!((&renewed["token"], &renewed["acquired_at"]), (&lock["token"], &lock["acquired_at"]));
     assert!(renewed["expires_at"].as_str() > lock["expires_at"].as_str());
-    // A shorter one shortens it.
+    // A shorter ttl moves the expiry earlier.
     let shorter = stage.renew("report", "a", 60).json();
     assert!(shorter["expires_at"].as_str() < renewed["expires_at"].as_str());
     assert!(stage.renew("report", "b", 60).problem(409).contains("held by a"));
     assert_eq!(stage.database.lock("report").unwrap().token, lock["token"]);
 }
 
-fn a_token_narrows_a_release_and_a_renewal_to_one_ownership(stage: &Stage) {
+fn a_token_restricts_release_and_renewal_to_one_grant(stage: &Stage) {
     let old = stage.take("report", "a", 60)["lock"]["token"].as_i64().unwrap();
     assert_eq!(stage.release("report", "a").status, 204);
     let new = stage.take("report", "a", 60)["lock"]["token"].as_i64().unwrap();
     assert!(new > old);
     let renew = json!({"owner": "a", "ttl_seconds": 60, "token": old});
     stage.door.ask("POST", "/locks/report/renew", Some(&renew)).problem(409);
-    // What was released under it before is answered as it was then, and frees nothing new.
+    // Repeating the earlier release succeeds again, but does not release the new grant.
     let stale = stage.door.ask("DELETE", "/locks/report", Some(&json!({"owner": "a", "token": old})));
     assert_eq!(stale.status, 204);
     assert_eq!(stage.get("report").json()["token"], new);
@@ -119,7 +119,7 @@ fn a_token_narrows_a_release_and_a_renewal_to_one_ownership(stage: &Stage) {
     assert_eq!(stage.get("report").status, 404);
 }
 
-fn a_resource_may_hold_any_character(stage: &Stage) {
+fn resource_names_may_contain_special_characters(stage: &Stage) {
     let names = [
         ("report%2Fmonthly-2026-05", "report/monthly-2026-05"),
         ("b%C3%BCcher", "bücher"),
@@ -142,22 +142,22 @@ fn a_resource_may_hold_any_character(stage: &Stage) {
         assert_eq!(stage.renew(encoded, "a", 60).status, 200, "{name}");
         assert_eq!(stage.release(encoded, "a").status, 204, "{name}");
     }
-    assert_eq!(stage.acquire("", "a", 60).status, 404, "no name is no path");
+    assert_eq!(stage.acquire("", "a", 60).status, 404, "an empty name matches no route");
     let longest = "ß".repeat(255);
     let encoded: String = longest.bytes().map(|byte| format!("%{byte:02X}")).collect();
     assert_eq!(stage.take(&encoded, "a", 60)["lock"]["resource"], longest.as_str());
     assert!(stage.acquire(&format!("{encoded}a"), "a", 60).problem(422).contains("has 256"));
 }
 
-fn what_is_wrong_in_a_request_is_said_and_nothing_is_written(stage: &Stage) {
+fn an_invalid_request_is_explained_and_writes_nothing(stage: &Stage) {
     let mut connection = stage.door.connect();
     let long = "x".repeat(256);
-    let mut refuse = |path: &str, body: serde_json::Value, says: &str| {
-        let said = connection.ask("POST", path, &[], Some(&body)).problem(422);
-        assert!(said.contains(says), "{path} {body}: {said}");
+    let mut refuse = |path: &str, body: serde_json::Value, expected: &str| {
+        let message = connection.ask("POST", path, &[], Some(&body)).problem(422);
+        assert!(message.contains(expected), "{path} {body}: {message}");
     };
     for path in ["/locks/report", "/locks/report/renew"] {
-        for (ttl, says) in [
+        for (ttl, expected) in [
             (json!(0), "at least 1"),
             (json!(-1), "-1"),
             (json!(1.5), "1.5"),
@@ -169,28 +169,28 @@ fn what_is_wrong_in_a_request_is_said_and_nothing_is_written(stage: &Stage) {
             (json!(u64::MAX), "at most 7d"),
             (json!(1e300), "at most 7d"),
         ] {
-            refuse(path, json!({"owner": "a", "ttl_seconds": ttl}), says);
+            refuse(path, json!({"owner": "a", "ttl_seconds": ttl}), expected);
         }
         refuse(path, json!({"owner": "a"}), "ttl_seconds");
         refuse(path, json!({"ttl_seconds": 60}), "owner");
         refuse(path, json!({"owner": "a", "ttl_seconds": 60, "wait": true}), "wait");
-        for (owner, says) in [
+        for (owner, expected) in [
             (json!(""), "blank"),
             (json!(" \t"), "blank"),
             (json!(long), "256"),
             (json!("a\u{0}"), "control"),
             (json!(7), "7"),
         ] {
-            refuse(path, json!({"owner": owner, "ttl_seconds": 60}), says);
+            refuse(path, json!({"owner": owner, "ttl_seconds": 60}), expected);
         }
     }
-    let ours = "web-1/0197c2f0-0000-7000-8000-000000000000/0197c2f0-0000-4000-8000-000000000000";
-    refuse("/locks/report", json!({"owner": ours, "ttl_seconds": 60}), "Choose another");
+    let daemon_owner = "web-1/0197c2f0-0000-7000-8000-000000000000/0197c2f0-0000-4000-8000-000000000000";
+    refuse("/locks/report", json!({"owner": daemon_owner, "ttl_seconds": 60}), "Choose another");
     refuse("/locks/report/renew", json!({"owner": "a", "ttl_seconds": 60, "token": 0}), "at least 1");
-    for (path, says) in [("/locks/%20", "blank"), ("/locks/a%00b", "control"), ("/locks/%FF", "UTF-8")] {
-        refuse(path, json!({"owner": "a", "ttl_seconds": 60}), says);
-        let said = stage.door.ask("GET", path, None).problem(422);
-        assert!(said.contains(says), "{path}: {said}");
+    for (path, expected) in [("/locks/%20", "blank"), ("/locks/a%00b", "control"), ("/locks/%FF", "UTF-8")] {
+        refuse(path, json!({"owner": "a", "ttl_seconds": 60}), expected);
+        let message = stage.door.ask("GET", path, None).problem(422);
+        assert!(message.contains(expected), "{path}: {message}");
     }
     assert!(
         stage
@@ -202,7 +202,7 @@ fn what_is_wrong_in_a_request_is_said_and_nothing_is_written(stage: &Stage) {
     assert_eq!(stage.database.rows("distributed_locks"), [] as [serde_json::Value; 0]);
 }
 
-fn of_many_who_race_one_is_granted(stage: &Stage) {
+fn exactly_one_concurrent_request_gets_the_lock(stage: &Stage) {
     for round in 0..5 {
         let resource = format!("race-{round}");
         let answers: Vec<_> = std::thread::scope(|scope| {
@@ -222,7 +222,7 @@ fn of_many_who_race_one_is_granted(stage: &Stage) {
     }
 }
 
-fn what_is_taken_here_is_in_the_history(stage: &Stage) {
+fn http_locks_are_recorded_in_the_history(stage: &Stage) {
     stage.take("report", "deploy-1", 60);
     let hold = || stage.database.rows("holds").into_iter().next().unwrap();
     assert_eq!((&hold()["host"], &hold()["made_by"]), (&json!("web-1"), &json!("http")), "{}", hold());

@@ -1,4 +1,4 @@
-//! The document describes what is there: each path of the sources, with its methods, and nothing else.
+//! The OpenAPI document lists exactly the API paths and methods that the server routes.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,13 +25,13 @@ fn routed(folder: &Path) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_path_for_programs_is_described_with_the_methods_that_it_has() {
+fn the_openapi_document_matches_the_routes() {
     let stage = Stage::sqlite();
     let document = stage.door.ask("GET", "/openapi.json", None).json();
     let described = document["paths"].as_object().unwrap();
     let routed = routed(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http"));
     assert!(routed.len() > 4, "{routed:?}");
-    assert_eq!(routed, described.keys().cloned().collect(), "a path is missing in src/http/api/openapi.rs, or gone");
+    assert_eq!(routed, described.keys().cloned().collect(), "src/http/api/openapi.rs has a missing or stale path");
     for (path, item) in described {
         let answer = stage.door.ask("OPTIONS", &path.replace("{resource}", "report"), None);
         assert_eq!((answer.status, answer.body.len()), (204, 0), "{path}");

@@ -1,4 +1,4 @@
-//! Locks taken over HTTP, by jobs and by commands exclude one another.
+//! HTTP clients, jobs and `cronlatch lock` commands exclude each other.
 
 use std::process::Command;
 
@@ -10,16 +10,16 @@ use crate::support::schedule::EVERY_SECOND;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-fn a_job_a_command_and_a_request_meet(fleet: Fleet, database: Database) {
+fn check_mutual_exclusion(fleet: Fleet, database: Database) {
     let wait_for = format!("while test -e {:?}; do sleep 0.02; done", fleet.folder().join("go-on"));
     let stage = Stage::with(fleet, database, |schedule| {
         schedule.job("report", EVERY_SECOND, &wait_for, &["lock = \"shared\"", "overlap = \"skip\""])
     });
     let config = stage.fleet.config_path("web-1");
     let taken = || stage.acquire("shared", "deploy", 600).json()["acquired"] == true;
-    eventually("the lock is had between two runs", PATIENCE, taken);
-    // One before may have been held off by a run.
-    stage.database.wait_for_run("report", "is held off by no run", |run| {
+    eventually("the lock is acquired between two runs", PATIENCE, taken);
+    // An earlier trigger may have been blocked by a run rather than by the HTTP client.
+    stage.database.wait_for_run("report", "is blocked by the HTTP client", |run| {
         run.state == "skipped" && run.claimed_at.is_none() && run.blocked_by.is_none()
     });
     let contended = stage.fleet["web-1"].wait_for_event("lock.contended", |event| event["holder"] == "deploy");
@@ -31,10 +31,10 @@ fn a_job_a_command_and_a_request_meet(fleet: Fleet, database: Database) {
 
     std::fs::write(stage.fleet.folder().join("go-on"), "").unwrap();
     assert_eq!(stage.release("shared", "deploy").status, 204);
-    let run = stage.database.wait_for_run("report", "is under way", |run| run.state == "running");
+    let run = stage.database.wait_for_run("report", "is running", |run| run.state == "running");
     let held = stage.acquire("shared", "deploy", 60).json();
     assert_eq!((&held["acquired"], &held["token"]), (&false.into(), &run.token.into()));
-    // What is shown of a run's owner frees nothing and renews nothing.
+    // The displayed part of a run's owner string cannot release or renew the lock.
     let owner = held["owner"].as_str().unwrap();
     assert!(owner.starts_with("web-1/") && owner.split('/').count() == 2, "{owner}");
     assert!(stage.release("shared", owner).problem(403).contains("web-1/"));
@@ -44,13 +44,13 @@ fn a_job_a_command_and_a_request_meet(fleet: Fleet, database: Database) {
 }
 
 #[test]
-fn a_job_a_command_and_a_request_meet_on_postgres() {
-    a_job_a_command_and_a_request_meet(Fleet::new(), Database::postgres());
+fn jobs_commands_and_requests_exclude_each_other_on_postgres() {
+    check_mutual_exclusion(Fleet::new(), Database::postgres());
 }
 
 #[test]
-fn a_job_a_command_and_a_request_meet_on_sqlite() {
+fn jobs_commands_and_requests_exclude_each_other_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    a_job_a_command_and_a_request_meet(fleet, database);
+    check_mutual_exclusion(fleet, database);
 }

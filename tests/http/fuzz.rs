@@ -1,4 +1,4 @@
-//! Many requests with faults of all kinds, each from a seed, from several clients at once.
+//! Sends seeded random malformed requests from several concurrent clients.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -12,10 +12,10 @@ use crate::support::wait::{PATIENCE, eventually};
 
 const CLIENTS: u64 = 4;
 
-/// Requests that each client leaves half said while it goes on. All together they are fewer than are worked at at once.
-const HALF_SAID: usize = 8;
+/// Incomplete requests that each client keeps open. Their total stays below the server's concurrency limit.
+const MAX_INCOMPLETE: usize = 8;
 
-/// How much more memory the daemon may have at the end than after the first few thousand.
+/// Allowed memory growth after the warm-up requests.
 const GROWTH_KIB: u64 = 16 * 1024;
 
 /// Descriptors that the daemon opens on first use and keeps: two files for each of its six pooled SQLite connections,
@@ -23,7 +23,7 @@ const GROWTH_KIB: u64 = 16 * 1024;
 const OPENED_ON_DEMAND: usize = 2 * 6 + 1;
 
 #[test]
-fn malformed_requests_leave_it_serving() {
+fn the_server_survives_malformed_requests() {
     let requests = if is_long() { 100_000 } else { 20_000 };
     let mut stage = Stage::sqlite();
     let pid = stage.fleet["web-1"].pid();
@@ -34,9 +34,9 @@ fn malformed_requests_leave_it_serving() {
     };
     let (sockets_before, others_before) = sockets_and_other_descriptors(pid);
     cycle(&stage);
-    assault(&stage.door, 0, 5_000);
+    send_requests(&stage.door, 0, 5_000);
     let resident_before = resident_kib(pid);
-    let answered = assault(&stage.door, 1, requests);
+    let answered = send_requests(&stage.door, 1, requests);
 
     assert!(answered > requests / 2, "only {answered} of {requests} were answered at all");
     assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200);
@@ -46,7 +46,7 @@ fn malformed_requests_leave_it_serving() {
     let (_, others) = sockets_and_other_descriptors(pid);
     assert!(others <= others_before + OPENED_ON_DEMAND, "other descriptors grew from {others_before} to {others}");
     let resident = resident_kib(pid);
-    assert!(resident < resident_before + GROWTH_KIB, "it grew from {resident_before} to {resident} KiB");
+    assert!(resident < resident_before + GROWTH_KIB, "memory grew from {resident_before} to {resident} KiB");
     assert!(stage.fleet["web-1"].is_running());
     let log = stage.fleet["web-1"].log();
     assert_eq!((log.events("daemon.panicked"), log.stray_lines()), (Vec::new(), Vec::new()));
@@ -65,14 +65,14 @@ fn resident_kib(pid: i32) -> u64 {
     line.split_whitespace().next().unwrap().parse().unwrap()
 }
 
-/// Sends so many from all clients, and gives how many were answered.
-fn assault(door: &Door, seed: u64, requests: usize) -> usize {
+/// Sends `requests` requests, split among the clients, and returns how many got a response.
+fn send_requests(door: &Door, seed: u64, requests: usize) -> usize {
     let each = requests / CLIENTS as usize;
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..CLIENTS)
             .map(|client| {
                 let random = Rng::with_seed(seed * CLIENTS + client);
-                scope.spawn(move || Client { door, random, kept: None, half_said: VecDeque::new() }.send(each))
+                scope.spawn(move || Client { door, random, kept: None, incomplete: VecDeque::new() }.send(each))
             })
             .collect();
         clients.into_iter().map(|client| client.join().unwrap()).sum()
@@ -83,7 +83,7 @@ struct Client<'a> {
     door: &'a Door,
     random: Rng,
     kept: Option<Connection>,
-    half_said: VecDeque<Connection>,
+    incomplete: VecDeque<Connection>,
 }
 
 impl Client<'_> {
@@ -91,16 +91,16 @@ impl Client<'_> {
         (0..requests).filter(|_| self.send_one()).count()
     }
 
-    /// Whether it was answered.
+    /// Returns whether the server responded.
     fn send_one(&mut self) -> bool {
         match self.random.u8(..16) {
             0..6 => return self.ask(),
-            6 => self.say_half(),
+            6 => self.send_incomplete(),
             _ => {}
         }
         let bytes = malformed(&mut self.random);
         let mut connection = self.door.connect();
-        // Some come in pieces. The server may have had enough before the end.
+        // Send some requests in pieces. The server may close the connection before the last piece.
         let pieces = if self.random.u8(..8) == 0 { 5 } else { 1 };
         for piece in bytes.chunks(bytes.len() / pieces + 1) {
             connection.raw(piece).ok();
@@ -111,34 +111,34 @@ impl Client<'_> {
         answer.starts_with(b"HTTP/1.1 ")
     }
 
-    /// Sends what HTTP can read, and the contract can't mean, on a connection that is kept.
+    /// Sends well-formed HTTP that is invalid for the API, on a keep-alive connection.
     fn ask(&mut self) -> bool {
-        let (method, bytes) = meaningless(&mut self.random);
+        let (method, bytes) = invalid_api_request(&mut self.random);
         let mut connection = self.kept.take().unwrap_or_else(|| self.door.connect());
         connection.raw(&bytes).ok();
         let Some(answer) = connection.read(method) else { return false };
-        let said = || format!("{answer:?} to {:?}", String::from_utf8_lossy(&bytes));
-        assert!((200..500).contains(&answer.status), "{}", said());
+        let context = || format!("{answer:?} to {:?}", String::from_utf8_lossy(&bytes));
+        assert!((200..500).contains(&answer.status), "{}", context());
         if answer.header("connection") != Some("close") {
             self.kept = Some(connection);
         }
         true
     }
 
-    /// Begins a request on another connection, which stays open for a while.
-    fn say_half(&mut self) {
-        let whole = good(&mut self.random);
+    /// Sends part of a request on a new connection and leaves it open for a while.
+    fn send_incomplete(&mut self) {
+        let whole = valid_request(&mut self.random);
         let mut connection = self.door.connect();
         connection.raw(&whole[..self.random.usize(..whole.len())]).ok();
-        self.half_said.push_back(connection);
-        if self.half_said.len() > HALF_SAID {
-            self.half_said.pop_front();
+        self.incomplete.push_back(connection);
+        if self.incomplete.len() > MAX_INCOMPLETE {
+            self.incomplete.pop_front();
         }
     }
 }
 
-fn one<'a>(random: &mut Rng, of: &[&'a str]) -> &'a str {
-    of[random.usize(..of.len())]
+fn pick<'a>(random: &mut Rng, choices: &[&'a str]) -> &'a str {
+    choices[random.usize(..choices.len())]
 }
 
 fn request(method: &str, path: &str, more: &str, body: &str) -> Vec<u8> {
@@ -149,20 +149,20 @@ fn request(method: &str, path: &str, more: &str, body: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// One that is served. Few of them write, for each of these waits for the disk.
-fn good(random: &mut Rng) -> Vec<u8> {
+/// Returns a valid request. Few of them write, because each write waits for the disk.
+fn valid_request(random: &mut Rng) -> Vec<u8> {
     let body = "{\"owner\":\"a\",\"ttl_seconds\":1}";
     match random.u8(..32) {
         0 => request("POST", "/locks/a", "", body),
         1..8 => request("DELETE", "/locks/free", "", "{\"owner\":\"a\"}"),
         8..16 => request("POST", "/locks/free/renew", "", body),
-        _ => request("GET", one(random, &["/locks/a", "/healthz", "/locks/b%2Fc", "/nothing"]), "", ""),
+        _ => request("GET", pick(random, &["/locks/a", "/healthz", "/locks/b%2Fc", "/nothing"]), "", ""),
     }
 }
 
-fn meaningless(random: &mut Rng) -> (&'static str, Vec<u8>) {
-    let method = one(random, &["GET", "POST", "DELETE", "PUT", "HEAD", "OPTIONS", "BREW"]);
-    let path = one(
+fn invalid_api_request(random: &mut Rng) -> (&'static str, Vec<u8>) {
+    let method = pick(random, &["GET", "POST", "DELETE", "PUT", "HEAD", "OPTIONS", "BREW"]);
+    let path = pick(
         random,
         &[
             "/locks/a",
@@ -176,7 +176,7 @@ fn meaningless(random: &mut Rng) -> (&'static str, Vec<u8>) {
             "*",
         ],
     );
-    let body = one(
+    let body = pick(
         random,
         &[
             "{\"owner\":\"a\",\"ttl_seconds\":1e99}",
@@ -189,7 +189,7 @@ fn meaningless(random: &mut Rng) -> (&'static str, Vec<u8>) {
             "",
         ],
     );
-    (method, request(method, path, one(random, &["", "x-request-id: \t\r\n", "accept: */*\r\n"]), body))
+    (method, request(method, path, pick(random, &["", "x-request-id: \t\r\n", "accept: */*\r\n"]), body))
 }
 
 fn malformed(random: &mut Rng) -> Vec<u8> {
@@ -197,35 +197,35 @@ fn malformed(random: &mut Rng) -> Vec<u8> {
         0..4 => (0..random.usize(1..300)).map(|_| random.u8(..)).collect(),
         4..14 => mutated(random),
         14..18 => {
-            let mut cut = good(random);
+            let mut cut = valid_request(random);
             cut.truncate(random.usize(1..cut.len()));
             cut
         }
         18 => huge(random),
         19..23 => {
-            (0..random.usize(2..8)).flat_map(|_| if random.bool() { good(random) } else { mutated(random) }).collect()
+            (0..random.usize(2..8)).flat_map(|_| if random.bool() { valid_request(random) } else { mutated(random) }).collect()
         }
         23..27 => wrong_length(random),
         _ => chunked(random),
     }
 }
 
-/// A good one with a few bytes changed, taken out or doubled.
+/// Returns a valid request with a few bytes changed, removed or duplicated.
 fn mutated(random: &mut Rng) -> Vec<u8> {
-    let mut bytes = good(random);
+    let mut bytes = valid_request(random);
     for _ in 0..random.usize(1..6) {
         let at = random.usize(..bytes.len());
         match random.u8(..4) {
             0 => drop(bytes.remove(at)),
             1 => bytes.insert(at, bytes[at]),
-            2 => bytes[at] = one(random, &["\r", "\n", "\0", ":", " ", "%", "\u{7f}"]).as_bytes()[0],
+            2 => bytes[at] = pick(random, &["\r", "\n", "\0", ":", " ", "%", "\u{7f}"]).as_bytes()[0],
             _ => bytes[at] = random.u8(..),
         }
     }
     bytes
 }
 
-/// A head beyond all bounds: in lines, in a line, or in its path.
+/// Returns a request with too many headers, an oversized header or an oversized path.
 fn huge(random: &mut Rng) -> Vec<u8> {
     match random.u8(..3) {
         0 => request("GET", "/locks/a", &"x-filler: 0123456789\r\n".repeat(150), ""),
@@ -235,18 +235,18 @@ fn huge(random: &mut Rng) -> Vec<u8> {
 }
 
 fn wrong_length(random: &mut Rng) -> Vec<u8> {
-    let length = one(
+    let length = pick(
         random,
         &["-1", "99999999999999999999", "0x10", "1", "70000", "7, 8", "", "+5", "007", "5\r\ncontent-length: 6"],
     );
-    let (method, path) = (one(random, &["POST", "DELETE", "GET"]), one(random, &["/locks/a", "/healthz"]));
+    let (method, path) = (pick(random, &["POST", "DELETE", "GET"]), pick(random, &["/locks/a", "/healthz"]));
     let body = "{\"owner\":\"a\",\"ttl_seconds\":0}";
     format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}")
         .into_bytes()
 }
 
 fn chunked(random: &mut Rng) -> Vec<u8> {
-    let encoding = one(
+    let encoding = pick(
         random,
         &["chunked", "gzip, chunked", "chunked, gzip", "chunked\r\ncontent-length: 5", "CHUNKED", "identity"],
     );
@@ -265,7 +265,7 @@ fn chunked(random: &mut Rng) -> Vec<u8> {
             "2\r\nabc\r\n",
             "0\r\nx: y\r\n\r\n",
         ];
-        bytes.extend(one(random, &chunk).bytes());
+        bytes.extend(pick(random, &chunk).bytes());
     }
     bytes
 }

@@ -1,4 +1,4 @@
-//! Whether it lives, and what it says when the database does not.
+//! Liveness and readiness endpoints, including during a database outage.
 
 use crate::http::stage::{Stage, idle};
 use crate::support::client::Door;
@@ -8,14 +8,14 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn without_a_database_it_lives_is_not_ready_and_refuses_for_now() {
+fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
     let mut cluster = Cluster::start();
     let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let status = |path: &str| stage.door.ask("GET", path, None).status;
     assert_eq!((status("/healthz"), status("/readyz")), (200, 200));
     let paused = cluster.pause_all();
-    // What it says is of the last second.
-    eventually("it is not ready", PATIENCE, || status("/readyz") == 503);
+    // The readiness result may be up to a second old.
+    eventually("the daemon is not ready", PATIENCE, || status("/readyz") == 503);
     let refused = stage.door.ask("GET", "/readyz", None);
     assert_eq!(refused.problem(503), "The database is unreachable.");
     let refused = stage.acquire("report", "a", 60);
@@ -23,12 +23,12 @@ fn without_a_database_it_lives_is_not_ready_and_refuses_for_now() {
     assert_eq!(refused.header("retry-after"), Some("1"));
     assert_eq!(status("/healthz"), 200);
     drop(paused);
-    eventually("it is ready again", PATIENCE, || status("/readyz") == 200);
+    eventually("the daemon is ready again", PATIENCE, || status("/readyz") == 200);
     assert_eq!(stage.acquire("report", "a", 60).json()["acquired"], true);
 }
 
 #[test]
-fn a_daemon_that_waits_for_its_database_listens() {
+fn the_daemon_listens_while_waiting_for_the_database() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = idle(&fleet, &database);

@@ -1,4 +1,4 @@
-//! The socket itself: its begin, its end, and what is left behind.
+//! The listening socket during startup, shutdown and restart after a crash.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use crate::support::client::Door;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn a_socket_that_a_killed_daemon_has_left_is_replaced_and_one_in_use_is_not() {
+fn a_stale_socket_is_replaced_but_one_in_use_is_not() {
     let mut stage = Stage::sqlite();
     let Door::Unix(socket) = stage.door.clone() else { unreachable!("it is a socket") };
     stage.fleet["web-1"].kill9();
@@ -24,11 +24,11 @@ fn a_socket_that_a_killed_daemon_has_left_is_replaced_and_one_in_use_is_not() {
     stage.fleet.launch("web-2");
     let status = stage.fleet["web-2"].wait_exit(PATIENCE);
     assert_eq!(status.code(), Some(78));
-    assert_eq!(stage.get("report").status, 200, "the first goes on");
+    assert_eq!(stage.get("report").status, 200, "the first daemon still serves requests");
 }
 
 #[test]
-fn a_stop_ends_what_is_under_way_and_removes_the_socket() {
+fn shutdown_closes_idle_connections_and_removes_the_socket() {
     let mut stage = Stage::sqlite();
     let Door::Unix(socket) = stage.door.clone() else { unreachable!("it is a socket") };
     let mut idle = stage.door.connect();
@@ -36,9 +36,9 @@ fn a_stop_ends_what_is_under_way_and_removes_the_socket() {
     stage.fleet["web-1"].signal(Signal::TERM);
     let status = stage.fleet["web-1"].wait_exit(PATIENCE);
     assert!(status.success());
-    assert!(idle.read("GET").is_none(), "a connection at rest is closed");
+    assert!(idle.read("GET").is_none(), "an idle connection is closed");
     assert!(!socket.exists());
-    assert!(!stage.database.lock("report").unwrap().is_released, "its holder lives, whatever the daemon does");
+    assert!(!stage.database.lock("report").unwrap().is_released, "a client's lock outlives the daemon");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What no client should send.
+//! Responses to malformed and unsupported requests.
 
 use serde_json::json;
 
@@ -6,7 +6,7 @@ use crate::http::stage::Stage;
 use crate::support::client::Reply;
 
 #[test]
-fn each_fault_has_its_status() {
+fn each_kind_of_malformed_request_gets_its_status_code() {
     let stage = Stage::sqlite();
     let send = |method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]| -> Reply {
         let mut connection = stage.door.connect();
@@ -14,20 +14,20 @@ fn each_fault_has_its_status() {
         connection.read(method).unwrap()
     };
     const JSON: (&str, &str) = ("content-type", "application/json");
-    let fit = json!({"owner": "a", "ttl_seconds": 60}).to_string();
+    let valid = json!({"owner": "a", "ttl_seconds": 60}).to_string();
     for other in ["text/plain", "application/x-www-form-urlencoded", "application/jsonp", "application/problem+json"] {
-        send("POST", "/locks/report", &[("content-type", other)], fit.as_bytes()).problem(415);
+        send("POST", "/locks/report", &[("content-type", other)], valid.as_bytes()).problem(415);
     }
-    send("POST", "/locks/report", &[], fit.as_bytes()).problem(415);
-    send("POST", "/locks/report", &[JSON, JSON], fit.as_bytes()).problem(415);
-    send("POST", "/locks/report", &[JSON, ("content-encoding", "gzip")], fit.as_bytes()).problem(415);
+    send("POST", "/locks/report", &[], valid.as_bytes()).problem(415);
+    send("POST", "/locks/report", &[JSON, JSON], valid.as_bytes()).problem(415);
+    send("POST", "/locks/report", &[JSON, ("content-encoding", "gzip")], valid.as_bytes()).problem(415);
     send("GET", "/healthz", &[("host", "a"), ("host", "b")], b"").problem(400);
-    let mut nameless = stage.door.connect();
-    nameless.raw(b"GET /healthz HTTP/1.1\r\n\r\n").unwrap();
-    nameless.read("GET").unwrap().problem(400);
-    nameless = stage.door.connect();
-    nameless.raw(b"GET /healthz HTTP/1.0\r\n\r\n").unwrap();
-    assert_eq!(nameless.read("GET").unwrap().status, 200, "version 1.0 has no such header");
+    let mut without_host = stage.door.connect();
+    without_host.raw(b"GET /healthz HTTP/1.1\r\n\r\n").unwrap();
+    without_host.read("GET").unwrap().problem(400);
+    without_host = stage.door.connect();
+    without_host.raw(b"GET /healthz HTTP/1.0\r\n\r\n").unwrap();
+    assert_eq!(without_host.read("GET").unwrap().status, 200, "HTTP/1.0 does not require a Host header");
     for broken in [
         "",
         "{",
@@ -37,8 +37,8 @@ fn each_fault_has_its_status() {
         "{\"owner\":\"a\",\"ttl_seconds\":60} {}",
         "{\"owner\":\"\\ud800\"}",
     ] {
-        let said = send("POST", "/locks/report", &[JSON], broken.as_bytes()).problem(400);
-        assert!(said.contains("not valid JSON"), "{broken}: {said}");
+        let message = send("POST", "/locks/report", &[JSON], broken.as_bytes()).problem(400);
+        assert!(message.contains("not valid JSON"), "{broken}: {message}");
     }
     send("POST", "/locks/report", &[JSON], b"{\"owner\":\"\xff\",\"ttl_seconds\":1}").problem(400);
     send("POST", "/locks/report", &[JSON], b" [\"a\",60]").problem(422);
@@ -46,9 +46,9 @@ fn each_fault_has_its_status() {
     let deep = "[".repeat(10_000);
     send("POST", "/locks/report", &[JSON], deep.as_bytes()).problem(400);
 
-    let filled = |length: usize| format!("{}{}", " ".repeat(length - fit.len()), fit);
-    send("POST", "/locks/report", &[JSON], filled(64 * 1024 + 1).as_bytes()).problem(413);
-    assert_eq!(send("POST", "/locks/report", &[JSON], filled(64 * 1024).as_bytes()).status, 200);
+    let padded = |length: usize| format!("{}{}", " ".repeat(length - valid.len()), valid);
+    send("POST", "/locks/report", &[JSON], padded(64 * 1024 + 1).as_bytes()).problem(413);
+    assert_eq!(send("POST", "/locks/report", &[JSON], padded(64 * 1024).as_bytes()).status, 200);
     let chunked = [JSON, ("transfer-encoding", "chunked")];
     let mut connection = stage.door.connect();
     connection.send("POST", "/locks/report", &chunked, &[]);
@@ -56,13 +56,13 @@ fn each_fault_has_its_status() {
     connection.raw(format!("{chunk}{chunk}0\r\n\r\n").as_bytes()).ok();
     connection.read("POST").unwrap().problem(413);
     assert_eq!(
-        send("POST", "/locks/report", &[("content-type", "Application/JSON; charset=utf-8")], fit.as_bytes()).status,
+        send("POST", "/locks/report", &[("content-type", "Application/JSON; charset=utf-8")], valid.as_bytes()).status,
         200
     );
 }
 
 #[test]
-fn head_is_get_without_a_body_and_other_methods_are_told_which_there_are() {
+fn head_omits_the_body_and_unsupported_methods_get_an_allow_header() {
     let stage = Stage::sqlite();
     stage.take("report", "a", 60);
     let mut connection = stage.door.connect();
@@ -92,16 +92,16 @@ fn head_is_get_without_a_body_and_other_methods_are_told_which_there_are() {
 }
 
 #[test]
-fn each_answer_has_a_request_id_and_a_plain_one_comes_back() {
+fn responses_have_a_request_id_and_echo_a_valid_one() {
     let stage = Stage::sqlite();
     let mut connection = stage.door.connect();
     let mut id = |headers: &[(&str, &str)], path: &str| {
         let reply = connection.ask("GET", path, headers, None);
         reply.header("x-request-id").unwrap_or_else(|| panic!("{reply:?}")).to_owned()
     };
-    let made = id(&[], "/locks/report");
-    assert_eq!(made.len(), 36, "{made}");
-    assert_ne!(made, id(&[], "/locks/report"));
+    let generated = id(&[], "/locks/report");
+    assert_eq!(generated.len(), 36, "{generated}");
+    assert_ne!(generated, id(&[], "/locks/report"));
     assert_eq!(id(&[("x-request-id", "trace-7")], "/nothing"), "trace-7");
     assert_eq!(id(&[("x-request-id", "a b")], "/locks/report").len(), 36);
     assert_eq!(id(&[("x-request-id", &"x".repeat(200))], "/locks/report").len(), 36);

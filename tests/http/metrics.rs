@@ -1,4 +1,4 @@
-//! What Prometheus reads, of a daemon that really ran, failed, waited and lost.
+//! Prometheus metrics of a real daemon whose runs succeed, fail, wait or are lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,11 +18,11 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::{Database, instant};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// One answer, read as strictly as Prometheus does.
+/// A `/metrics` response, parsed as strictly as Prometheus does.
 struct Scrape {
-    /// Names, as their types are declared.
+    /// The metric names from the `# TYPE` lines.
     metrics: BTreeSet<String>,
-    /// Values by name and labels, as they are written.
+    /// Values, keyed by the series name and labels as they appear in the response.
     series: BTreeMap<String, f64>,
 }
 
@@ -43,13 +43,13 @@ impl Scrape {
         for text in text.lines() {
             if let Some(declared) = text.strip_prefix("# TYPE ") {
                 let (name, _) = declared.split_once(' ').unwrap();
-                assert!(metrics.insert(name.to_owned()), "twice: {text}");
+                assert!(metrics.insert(name.to_owned()), "duplicate: {text}");
             } else if !text.starts_with("# HELP ") {
-                let parts = line.captures(text).unwrap_or_else(|| panic!("no sample: {text}"));
-                assert!(metrics.contains(metric(&parts[1])), "of no metric: {text}");
+                let parts = line.captures(text).unwrap_or_else(|| panic!("not a sample: {text}"));
+                assert!(metrics.contains(metric(&parts[1])), "undeclared metric: {text}");
                 let name = text.rsplit_once(' ').unwrap().0;
                 let before = series.insert(name.to_owned(), parts[3].parse().unwrap());
-                assert_eq!(before, None, "twice: {text}");
+                assert_eq!(before, None, "duplicate: {text}");
             }
         }
         Self { metrics, series }
@@ -69,16 +69,16 @@ impl Scrape {
     }
 }
 
-/// The metric of a series: a histogram has several.
+/// Returns the metric name of a series, without any histogram suffix.
 fn metric(series: &str) -> &str {
     ["_bucket", "_sum", "_count"].iter().find_map(|end| series.strip_suffix(end)).unwrap_or(series)
 }
 
-/// A daemon whose jobs have come to all sorts of ends, each once, and that has not been asked for metrics yet.
-fn eventful() -> Stage {
+/// Starts a daemon with one run of each of several outcomes. Its metrics have not been scraped yet.
+fn daemon_with_run_outcomes() -> Stage {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    // Time to start, and to take the lock.
+    // Leave time for the daemon to start and for the test to acquire the lock.
     let (once, _) = once_in(Duration::from_secs(4));
     let stage = Stage::with(fleet, database, |schedule| {
         schedule
@@ -98,8 +98,8 @@ fn eventful() -> Stage {
 }
 
 #[test]
-fn each_end_is_counted_and_measured_once_and_the_tables_are_asked_at_the_first_time() {
-    let stage = eventful();
+fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
+    let stage = daemon_with_run_outcomes();
     let scrape = Scrape::of(&stage.door);
     let ends = [("good", "succeeded"), ("bad", "failed"), ("slow", "timed_out"), ("skips", "skipped")];
     for (job, outcome) in ends {
@@ -120,15 +120,15 @@ fn each_end_is_counted_and_measured_once_and_the_tables_are_asked_at_the_first_t
     assert_eq!(scrape.get("cronlatch_run_duration_seconds_bucket{job_name=\"slow\",le=\"1\"}"), 0.0);
     assert_eq!(scrape.get("cronlatch_run_duration_seconds_bucket{job_name=\"slow\",le=\"+Inf\"}"), 1.0);
     assert_eq!(scrape.get("cronlatch_run_lateness_seconds_count"), 3.0);
-    assert!(scrape.get("cronlatch_lock_renewal_seconds_count") >= 1.0, "the slow one needed them");
+    assert!(scrape.get("cronlatch_lock_renewal_seconds_count") >= 1.0, "the slow job's lease was renewed");
     let (margin, ratio) =
         (scrape.get("cronlatch_lock_least_margin_seconds"), scrape.get("cronlatch_lock_least_margin_ratio"));
     assert!((0.0..7.0).contains(&margin) && (0.0..=1.0).contains(&ratio), "{margin} {ratio}");
 
     let row = &stage.database.runs_of("good")[0].row;
     let ended = instant(&row["finished_at"]).unwrap().timestamp_millis();
-    let told = scrape.get("cronlatch_last_success_timestamp_seconds{job_name=\"good\"}");
-    assert!((told * 1_000.0 - ended as f64).abs() < 2.0, "{told} {ended}");
+    let reported = scrape.get("cronlatch_last_success_timestamp_seconds{job_name=\"good\"}");
+    assert!((reported * 1_000.0 - ended as f64).abs() < 2.0, "{reported} {ended}");
     assert!(!scrape.mentions("last_success_timestamp_seconds{job_name=\"bad\"}"));
     assert_eq!(scrape.get("cronlatch_job_overdue{job_name=\"good\"}"), 0.0);
 
@@ -148,12 +148,12 @@ fn each_end_is_counted_and_measured_once_and_the_tables_are_asked_at_the_first_t
     eventually("no job is running", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_running_jobs") == 0.0);
     assert!(scrape.get("cronlatch_clock_offset_seconds").abs() < 60.0);
     assert_eq!(scrape.get(&format!("cronlatch_build_info{{version=\"{}\"}}", env!("CARGO_PKG_VERSION"))), 1.0);
-    assert!(!scrape.mentions("shared") && !scrape.mentions("deploy"), "callers name no series");
+    assert!(!scrape.mentions("shared") && !scrape.mentions("deploy"), "lock and owner names do not appear in labels");
 }
 
 #[test]
-fn the_alerts_the_dashboard_and_the_readme_know_what_a_daemon_gives() {
-    let given = Scrape::of(&eventful().door);
+fn alerts_dashboard_and_docs_match_the_exported_metrics() {
+    let exported = Scrape::of(&daemon_with_run_outcomes().door);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let name = Regex::new(r"\bcronlatch_[a-z_]+\b").unwrap();
     let named = |file: &str| -> BTreeSet<String> {
@@ -162,10 +162,10 @@ fn the_alerts_the_dashboard_and_the_readme_know_what_a_daemon_gives() {
         name.find_iter(section.unwrap_or(&text)).map(|name| metric(name.as_str()).to_owned()).collect()
     };
     for file in ["config/prometheus-alerts.yml", "config/grafana-dashboard.json"] {
-        let foreign: Vec<_> = named(file).difference(&given.metrics).cloned().collect();
-        assert!(foreign.is_empty(), "{file} names what no daemon gives: {foreign:?}");
+        let unknown: Vec<_> = named(file).difference(&exported.metrics).cloned().collect();
+        assert!(unknown.is_empty(), "{file} uses unknown metrics: {unknown:?}");
     }
-    assert_eq!(named("docs/monitoring.md"), given.metrics);
+    assert_eq!(named("docs/monitoring.md"), exported.metrics);
 
     let dashboard = fs::read_to_string(root.join("config/grafana-dashboard.json")).unwrap();
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
@@ -180,29 +180,29 @@ fn the_alerts_the_dashboard_and_the_readme_know_what_a_daemon_gives() {
 }
 
 #[test]
-fn a_label_holds_any_name() {
+fn job_names_are_escaped_in_labels() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let stage = Stage::with(fleet, database, |schedule| {
         schedule.job(r#""the \"odd\" \\ {job=\"1\"} 🔒""#, EVERY_SECOND, "true", &[])
     });
     let name = r#"the \"odd\" \\ {job=\"1\"} 🔒"#;
-    eventually("it is counted", PATIENCE, || Scrape::of(&stage.door).runs(name, "succeeded") > 0.0);
+    eventually("the run is counted", PATIENCE, || Scrape::of(&stage.door).runs(name, "succeeded") > 0.0);
 }
 
 #[test]
-fn series_go_with_their_job_and_what_still_runs_of_it_is_counted_among_others() {
+fn a_removed_job_loses_its_series_and_its_active_run_counts_as_unnamed() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let go_on = fleet.folder().join("go-on");
-    let wait = format!("until test -e {go_on:?}; do sleep 0.02; done");
+    let finish_file = fleet.folder().join("go-on");
+    let wait = format!("until test -e {finish_file:?}; do sleep 0.02; done");
     let (once, _) = once_in(Duration::from_secs(2));
     let kept = Schedule::new(&fleet, &database).job("stays", EVERY_SECOND, "true", &[]);
     let socket = fleet.folder().join("http.sock");
     let listen = format!("\n[http]\nlisten = \"unix:{}\"\n", socket.display());
     fleet.start(&["web-1"], |host| kept.clone().job("leaves", &once, &wait, &[]).on(host) + &listen);
     let door = Door::Unix(socket);
-    database.wait_for_run("leaves", "is under way", |run| run.started_at.is_some());
+    database.wait_for_run("leaves", "is running", |run| run.started_at.is_some());
     assert_eq!(Scrape::of(&door).runs("leaves", "succeeded"), 0.0);
 
     fleet.configure("web-1", &(kept.on("web-1") + &listen));
@@ -210,23 +210,23 @@ fn series_go_with_their_job_and_what_still_runs_of_it_is_counted_among_others() 
     fleet["web-1"].wait_for_event("daemon.reloaded", |_| true);
     let before = Scrape::of(&door);
     assert!(!before.mentions("leaves"), "{:?}", before.series.keys());
-    fs::write(go_on, "").unwrap();
+    fs::write(finish_file, "").unwrap();
     fleet["web-1"].wait_for_event("run.succeeded", |event| event["job"] == "leaves");
     let after = Scrape::of(&door);
     assert_eq!(after.runs("", "succeeded"), 1.0);
-    assert!(after.runs("stays", "succeeded") >= before.runs("stays", "succeeded"), "it goes on counting");
-    eventually("the tables have forgotten it, too", PATIENCE, || !Scrape::of(&door).mentions("leaves"));
+    assert!(after.runs("stays", "succeeded") >= before.runs("stays", "succeeded"), "a reload does not reset counters");
+    eventually("the database metrics omit the job too", PATIENCE, || !Scrape::of(&door).mentions("leaves"));
 }
 
 #[test]
-fn triggers_that_wait_for_room_are_counted_until_they_have_it() {
+fn triggers_waiting_for_a_run_slot_are_counted() {
     const JOBS: u32 = 9;
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let go_on = fleet.folder().join("go-on");
-    let wait = format!("until test -e {go_on:?}; do sleep 0.02; done");
+    let finish_file = fleet.folder().join("go-on");
+    let wait = format!("until test -e {finish_file:?}; do sleep 0.02; done");
     let (once, _) = once_in(Duration::from_secs(2));
-    // Many at one instant: whoever only looks for room, and then waits for it, is missed by some of them.
+    // Schedule many jobs for the same time, to expose a race between checking for a free run slot and waiting for one.
     let schedule = (0..JOBS).fold(Schedule::new(&fleet, &database), |schedule, number| {
         schedule.job(&format!("job-{number}"), &once, &wait, &[])
     });
@@ -245,18 +245,18 @@ fn triggers_that_wait_for_room_are_counted_until_they_have_it() {
         assert_eq!(at_most, 1.0);
         (waiting, running, ended.map(|(_, count)| count).sum::<f64>())
     };
-    // A run that a machine standing still has cost its lease has ended, and the next one runs.
+    // If the machine stalls, a run may lose its lease and end, and the next one starts.
     eventually(
         "one runs and all others wait",
         PATIENCE,
         || matches!(counted(), (waiting, 1.0, ended) if waiting > 0.0 && waiting + 1.0 + ended == f64::from(JOBS)),
     );
-    fs::write(go_on, "").unwrap();
+    fs::write(finish_file, "").unwrap();
     eventually("all have run", PATIENCE, || matches!(counted(), (0.0, 0.0, ended) if ended >= f64::from(JOBS)));
 }
 
 #[test]
-fn a_run_whose_host_died_is_counted_as_lost_by_the_host_that_finds_it() {
+fn a_lost_run_is_counted_by_the_host_that_recovers_it() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (once, _) = once_in(Duration::from_secs(3));
@@ -270,11 +270,11 @@ fn a_run_whose_host_died_is_counted_as_lost_by_the_host_that_finds_it() {
     let door = Door::Unix(socket);
     eventually("both are alive", PATIENCE, || Scrape::of(&door).get("cronlatch_live_daemons") == 2.0);
     fleet["web-2"].kill9();
-    eventually("it is lost", PATIENCE, || Scrape::of(&door).runs("backup", "lost") == 1.0);
+    eventually("the run is counted as lost", PATIENCE, || Scrape::of(&door).runs("backup", "lost") == 1.0);
 }
 
 #[test]
-fn without_a_database_and_with_all_requests_waiting_for_it_the_host_tells_what_it_knows() {
+fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     let mut cluster = Cluster::start();
     let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| {
         schedule.job("tick", EVERY_SECOND, "true", &[])
@@ -290,13 +290,13 @@ fn without_a_database_and_with_all_requests_waiting_for_it_the_host_tells_what_i
             connection
         })
         .collect();
-    let asked = Instant::now();
+    let began = Instant::now();
     let scrape = Scrape::of(&stage.door);
     // A call to the database takes five seconds to fail.
-    assert!(asked.elapsed() < Duration::from_secs(5), "{:?}", asked.elapsed());
+    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     assert!(scrape.runs("tick", "succeeded") >= 1.0);
     assert!(!scrape.mentions("last_success"));
-    eventually("it says so", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0);
+    eventually("the database is reported as down", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0);
     let failures = |scrape: &Scrape| -> f64 {
         let kinds =
             ["unreachable", "timed_out"].map(|kind| format!("cronlatch_database_errors_total{{kind=\"{kind}\"}}"));
@@ -304,7 +304,7 @@ fn without_a_database_and_with_all_requests_waiting_for_it_the_host_tells_what_i
     };
     assert!(failures(&Scrape::of(&stage.door)) > 0.0);
     drop((waiting, paused));
-    eventually("all is told again", PATIENCE, || {
+    eventually("database metrics are back", PATIENCE, || {
         let scrape = Scrape::of(&stage.door);
         scrape.get("cronlatch_database_up") == 1.0 && scrape.mentions("last_success")
     });
@@ -321,25 +321,25 @@ fn who_scrapes_all_the_time_delays_no_heartbeat() {
         (0..300).fold(schedule, |schedule, number| schedule.job(&format!("job-{number}"), NEVER, "true", &[]))
     });
     let renewals = || Scrape::of(&stage.door).get("cronlatch_lock_renewal_seconds_count");
-    eventually("it is renewed", PATIENCE, || renewals() >= 1.0);
-    let (over, scrapes, begun) = (AtomicBool::new(false), AtomicUsize::new(0), renewals());
+    eventually("the lease is renewed", PATIENCE, || renewals() >= 1.0);
+    let (done, scrapes, initial_renewals) = (AtomicBool::new(false), AtomicUsize::new(0), renewals());
     std::thread::scope(|scope| {
         for _ in 0..SCRAPERS {
             scope.spawn(|| {
                 let mut connection = stage.door.connect();
-                while !over.load(Ordering::Relaxed) {
+                while !done.load(Ordering::Relaxed) {
                     assert_eq!(connection.ask("GET", "/metrics", &[], None).status, 200);
                     scrapes.fetch_add(1, Ordering::Relaxed);
                 }
             });
         }
-        eventually("it is renewed meanwhile", PATIENCE, || renewals() >= begun + 3.0);
-        over.store(true, Ordering::Relaxed);
+        eventually("the lease is renewed under load", PATIENCE, || renewals() >= initial_renewals + 3.0);
+        done.store(true, Ordering::Relaxed);
     });
     let scrape = Scrape::of(&stage.door);
     let (ratio, failed) =
         (scrape.get("cronlatch_lock_least_margin_ratio"), scrape.get("cronlatch_lock_renewal_failures_total"));
-    // 25 s are left on time; a machine that does other things besides may take some.
+    // A punctual renewal leaves 25 s. Allow for some delay on a busy machine.
     assert!(ratio > 0.85 && failed <= 1.0, "{ratio} of the margin was left, {failed} renewals failed");
     assert!(scrapes.into_inner() > 3 * SCRAPERS);
 }

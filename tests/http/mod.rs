@@ -1,5 +1,5 @@
-//! Locks and metrics over HTTP, as programs see them, and pages, as people do: the real daemon on real databases, and a
-//! client that sends any bytes.
+//! Tests the lock API, metrics and web UI against a real daemon and real databases, using a client that can send
+//! arbitrary bytes.
 
 mod access;
 mod acting;

@@ -1,4 +1,4 @@
-//! What whoever goes on watching is told.
+//! Live page updates through server-sent events.
 
 use rustix::process::Signal;
 
@@ -10,7 +10,7 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn news_bring_a_new_run_and_what_it_writes() {
+fn events_report_a_new_run_and_its_output() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let wait = "echo first; while test ! -e go-on; do sleep 0.02; done; echo '</pre>second'; while test ! -e end; do sleep 0.02; done";
@@ -21,34 +21,34 @@ fn news_bring_a_new_run_and_what_it_writes() {
         live.replace("&amp;", "&")
     };
     let live = address(&browser.read("/").text);
-    let mut news = browser.listen(&live);
+    let mut events = browser.listen(&live);
     browser.act("/jobs/long", "trigger", &[]);
-    let run = stage.database.wait_for_run("long", "is under way", |run| !run.is_final());
+    let run = stage.database.wait_for_run("long", "is running", |run| !run.is_final());
     let of_run = |data: &str, text: &str| data.contains(&run.id) && data.contains(text);
-    news.wait_for(|name, _| name == "changed").unwrap();
-    news.wait_for(|name, data| name == "output" && of_run(data, "\"first\\n\"")).unwrap();
-    let is_told = format!("data-run=\"{}\"", run.id);
-    eventually("it runs on the page, too", PATIENCE, || browser.read("/").text.contains(&is_told));
+    events.wait_for(|name, _| name == "changed").unwrap();
+    events.wait_for(|name, data| name == "output" && of_run(data, "\"first\\n\"")).unwrap();
+    let run_attribute = format!("data-run=\"{}\"", run.id);
+    eventually("the overview shows the run", PATIENCE, || browser.read("/").text.contains(&run_attribute));
     let live = address(&browser.read(&format!("/runs/{}", run.id)).text);
-    let mut of_its_page = browser.listen(&live);
+    let mut run_events = browser.listen(&live);
     std::fs::write(stage.fleet.folder().join("go-on"), "").unwrap();
-    of_its_page.wait_for(|name, data| name == "output" && of_run(data, "first\\n</pre>second\\n")).unwrap();
+    run_events.wait_for(|name, data| name == "output" && of_run(data, "first\\n</pre>second\\n")).unwrap();
     std::fs::write(stage.fleet.folder().join("end"), "").unwrap();
-    stage.database.wait_for_run("long", "is over", |run| run.state == "succeeded");
-    of_its_page.wait_for(|name, _| name == "changed").unwrap();
+    stage.database.wait_for_run("long", "has ended", |run| run.state == "succeeded");
+    run_events.wait_for(|name, _| name == "changed").unwrap();
     browser.read(&format!("/runs/{}", run.id)).has("long succeeded");
 }
 
 #[test]
-fn so_many_watch_at_once_and_nobody_holds_a_stop_up() {
+fn event_streams_are_limited_and_do_not_delay_shutdown() {
     let mut stage = Stage::sqlite();
     let browser = Browser::new(&stage.door);
-    let mut watching: Vec<_> = (0..64).map(|_| browser.listen("/live")).collect();
-    watching.iter_mut().for_each(|news| news.wait_for(|name, _| name == "changed").unwrap());
+    let mut streams: Vec<_> = (0..64).map(|_| browser.listen("/live")).collect();
+    streams.iter_mut().for_each(|events| events.wait_for(|name, _| name == "changed").unwrap());
     assert!(stage.door.ask("GET", "/live", None).problem(503).contains("Too many pages"));
-    assert_eq!(stage.acquire("report", "a", 60).status, 200, "others are served");
+    assert_eq!(stage.acquire("report", "a", 60).status, 200, "other requests are still served");
     stage.fleet["web-1"].signal(Signal::TERM);
     assert!(stage.fleet["web-1"].wait_exit(PATIENCE).success());
-    let last_lines: Vec<_> = watching.into_iter().map(|news| news.last_line()).collect();
-    assert_eq!(last_lines, ["0"; 64], "each is ended, and none waited for until it is cut off");
+    let last_lines: Vec<_> = streams.into_iter().map(|events| events.last_line()).collect();
+    assert_eq!(last_lines, ["0"; 64], "every stream ends cleanly instead of being aborted");
 }

@@ -1,4 +1,4 @@
-//! Pages for people, as they are without scripts.
+//! The web UI's pages, without scripts.
 
 use std::time::{Duration, Instant};
 
@@ -11,11 +11,11 @@ use crate::support::schedule::{EVERY_SECOND, NEVER};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// What must stay text, wherever it comes from.
+/// Markup that must be escaped, whatever its source.
 const HOSTILE: &str = "<script>alert(1)</script>\"'&amp;<img src=x onerror=alert(1)>";
 
 #[test]
-fn what_jobs_and_people_write_stays_text() {
+fn job_output_and_user_input_are_escaped() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let name = format!("{HOSTILE:?}");
@@ -41,7 +41,7 @@ fn what_jobs_and_people_write_stays_text() {
 }
 
 #[test]
-fn a_page_has_nothing_inline_and_nothing_from_elsewhere() {
+fn pages_have_no_inline_or_external_resources() {
     let stage = Stage::sqlite();
     let mut browser = Browser::new(&stage.door);
     for path in ["/", "/runs", "/jobs/idle", "/nothing"] {
@@ -63,14 +63,14 @@ fn a_page_has_nothing_inline_and_nothing_from_elsewhere() {
             assert!(found.header("cache-control").unwrap().contains("immutable"), "{found:?}");
         }
     }
-    assert_eq!(stage.door.ask("GET", "/assets/page.css", None).status, 404, "no name without its hash");
+    assert_eq!(stage.door.ask("GET", "/assets/page.css", None).status, 404, "asset names require their hash");
 }
 
 #[test]
-fn what_can_not_be_served_is_a_page_for_people_and_a_problem_for_programs() {
+fn errors_are_html_for_browsers_and_problem_json_for_api_clients() {
     let stage = Stage::sqlite();
     let mut browser = Browser::new(&stage.door);
-    for (path, said) in [
+    for (path, message) in [
         ("/nothing", "This path does not exist"),
         ("/jobs/unknown", "No job named"),
         ("/runs/0123456789", "is not in the history"),
@@ -78,13 +78,13 @@ fn what_can_not_be_served_is_a_page_for_people_and_a_problem_for_programs() {
     ] {
         let page = browser.read(path);
         assert_eq!(page.reply.status, 404, "{path}");
-        page.has("<!DOCTYPE html>").has(said);
-        assert!(stage.door.ask("GET", path, None).problem(404).contains(said), "{path}");
+        page.has("<!DOCTYPE html>").has(message);
+        assert!(stage.door.ask("GET", path, None).problem(404).contains(message), "{path}");
     }
 }
 
 #[test]
-fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
+fn the_overview_shows_problems_active_runs_and_jobs() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let wait = format!("echo half way; while test ! -e {:?}; do sleep 0.02; done", fleet.folder().join("go-on"));
@@ -95,15 +95,15 @@ fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
             .job("paused", NEVER, "true", &[])
     });
     let mut browser = Browser::new(&stage.door);
-    stage.database.wait_for_run("long", "is held off", |run| run.state == "skipped");
-    let run = stage.database.wait_for_run("long", "is under way", |run| run.state == "running");
+    stage.database.wait_for_run("long", "is blocked", |run| run.state == "skipped");
+    let run = stage.database.wait_for_run("long", "is running", |run| run.state == "running");
     browser.act("/jobs/paused", "pause", &[("reason", "new disks")]).has("Job paused is paused from");
     browser.act("/jobs/broken", "trigger", &[]);
     let failed = stage.database.wait_for_run("broken", "has failed", |run| run.state == "failed");
     let page = || Browser::new(&stage.door).read("/");
-    // A page is read in parts: for a moment one that has just failed may be under way, too.
-    let told = |text: &str| text.contains("1 problem found") && text.contains("4 jobs on 1 host · 1 running");
-    eventually("all of it is told", PATIENCE, || told(&page().text));
+    // A page is built from several queries, so a run that just failed may briefly also appear as running.
+    let is_up_to_date = |text: &str| text.contains("1 problem found") && text.contains("4 jobs on 1 host · 1 running");
+    eventually("the overview is up to date", PATIENCE, || is_up_to_date(&page().text));
     page()
         .has(&format!("<a href=\"/runs/{}\">broken failed</a>", failed.id))
         .has(&format!("data-output=\"{}\">half way\n</pre>", run.id))
@@ -121,13 +121,13 @@ fn the_overview_tells_what_is_wrong_what_runs_and_what_comes() {
         .has("Trigger outcome");
     let short = browser.read(&format!("/runs/{}", &failed.id[28..]));
     assert_eq!(short.reply.header("location"), Some(format!("/runs/{}", failed.id).as_str()), "{}", short.text);
-    let held_off = stage.database.wait_for_run("long", "was held off", |run| run.state == "skipped");
-    browser.read(&format!("/runs/{}", held_off.id)).has("Blocked by").has(&format!("href=\"/runs/{}\"", run.id));
+    let blocked = stage.database.wait_for_run("long", "was blocked", |run| run.state == "skipped");
+    browser.read(&format!("/runs/{}", blocked.id)).has("Blocked by").has(&format!("href=\"/runs/{}\"", run.id));
     std::fs::write(stage.fleet.folder().join("go-on"), "").unwrap();
 }
 
 #[test]
-fn the_history_is_read_page_by_page() {
+fn the_history_is_paginated() {
     let stage = Stage::sqlite();
     let rows = "WITH RECURSIVE n (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM n WHERE n < 119) \
                 INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, start_by) \
@@ -145,20 +145,20 @@ fn the_history_is_read_page_by_page() {
         let Some((before, _)) = page.text.split_once("\">Older</a>") else { break };
         path = before.rsplit_once("href=\"").unwrap().1.replace("&amp;", "&");
     }
-    assert_eq!(found.len(), 120, "each once");
+    assert_eq!(found.len(), 120, "each run is listed once");
     assert!(found.is_sorted_by(|one, next| one > next), "newest first");
     let failed = browser.read("/runs?job=old&state=failed");
     assert_eq!(failed.text.matches("<tr data-run=").count(), 3, "{}", failed.text);
 }
 
 #[test]
-fn with_the_database_away_a_page_says_so_and_what_is_known() {
+fn pages_report_a_database_outage_and_show_cached_data() {
     let mut cluster = Cluster::start();
     let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
     browser.read("/").has("No problems").has("data-host=\"web-1\"");
     let paused = cluster.pause_all();
-    // What waits for the database does so each time.
+    // Retry slow reads: a page that waits for the database is slow every time, unlike one on a busy machine.
     let mut read = |path: &str| {
         let mut took = Vec::new();
         while took.len() < 3 {
@@ -171,16 +171,16 @@ fn with_the_database_away_a_page_says_so_and_what_is_known() {
         }
         panic!("{path} took {took:?}");
     };
-    eventually("it is said", PATIENCE, || read("/").text.contains("The database has been unreachable for"));
+    eventually("the page reports the outage", PATIENCE, || read("/").text.contains("The database has been unreachable for"));
     read("/").has("This page shows data from").has("data-job=\"idle\"").has("data-host=\"web-1\"");
     read("/jobs/idle").has("The database has been unreachable for").has("<dt>Schedule</dt>");
     read("/runs").has("The database has been unreachable for");
     drop(paused);
-    eventually("all is well again", PATIENCE, || read("/").text.contains("No problems"));
+    eventually("the page shows no problems", PATIENCE, || read("/").text.contains("No problems"));
 }
 
 #[test]
-fn a_daemon_that_has_never_reached_its_database_tells_what_it_has_read() {
+fn pages_show_the_local_configuration_before_the_database_is_reached() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = crate::http::stage::idle(&fleet, &database);
@@ -191,15 +191,15 @@ fn a_daemon_that_has_never_reached_its_database_tells_what_it_has_read() {
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
     let mut browser = Browser::new(&Door::Unix(socket));
-    eventually("it is said", PATIENCE, || browser.read("/").text.contains("only this host's configuration"));
+    eventually("the page reports the outage", PATIENCE, || browser.read("/").text.contains("only this host's configuration"));
     browser.read("/").has("Waiting for the database").has("data-job=\"idle\"");
 }
 
 #[test]
-fn without_a_token_a_page_shows_no_output_and_no_way_to_act() {
+fn output_requires_a_token_and_actions_require_a_write_token() {
     let secret = "token-in-output-4711";
     let stage = Stage::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
-    let run = stage.database.wait_for_run("tells", "is over", |run| run.state == "succeeded");
+    let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
     let mut browser = Browser::new(&stage.door);
     for path in ["/", "/jobs/tells", "/runs", &format!("/runs/{}", run.id)] {
         let page = browser.read(path);
@@ -212,7 +212,7 @@ fn without_a_token_a_page_shows_no_output_and_no_way_to_act() {
 
     let (tokens, keys) = tokens();
     let stage = Stage::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
-    let run = stage.database.wait_for_run("tells", "is over", |run| run.state == "succeeded");
+    let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
     let mut browser = Browser::signed_in(&stage.door, crate::http::stage::READ);
     browser.read(&format!("/runs/{}", run.id)).has(secret).lacks("/actions/");
     assert_eq!(browser.send("/actions/pause", &[("job", "tells")]).reply.status, 403);
@@ -220,7 +220,7 @@ fn without_a_token_a_page_shows_no_output_and_no_way_to_act() {
 }
 
 #[test]
-fn what_was_refused_is_still_in_its_form_and_in_no_other() {
+fn refused_input_is_kept_only_in_its_own_form() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let parameters = "parameters = { day = { pattern = \"[0-9]+\", default = \"1\" } }";
@@ -230,7 +230,7 @@ fn what_was_refused_is_still_in_its_form_and_in_no_other() {
     let refused = browser.act("/jobs/report", "trigger", &typed);
     refused.has("parameter day: &quot;tomorrow&quot; does not match").has("<details class=\"act\" open>");
     refused.has("name=\"param.day\" value=\"tomorrow\"").has("name=\"reason\" value=\"it was &lt;empty&gt;\"");
-    assert_eq!(refused.text.matches("it was &lt;empty&gt;").count(), 1, "the pause has a reason of its own");
+    assert_eq!(refused.text.matches("it was &lt;empty&gt;").count(), 1, "the pause form has its own reason field");
     let refused = browser.act("/jobs/report", "pause", &[("until", "noon"), ("reason", "a rest")]);
     refused.has("name=\"until\" value=\"noon\"").has("name=\"reason\" value=\"a rest\"").lacks("tomorrow\"");
     assert_eq!(stage.database.rows("pauses").len(), 0);
@@ -238,7 +238,7 @@ fn what_was_refused_is_still_in_its_form_and_in_no_other() {
 }
 
 #[test]
-fn a_name_that_nobody_knows_is_told_and_which_one_may_be_meant() {
+fn an_unknown_name_is_reported_with_a_suggestion() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let stage =
@@ -253,7 +253,7 @@ fn a_name_that_nobody_knows_is_told_and_which_one_may_be_meant() {
 }
 
 #[test]
-fn a_job_that_was_taken_out_while_its_daemon_was_down_is_no_worry_and_has_no_series() {
+fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let mut stage = Stage::with(fleet, database, |schedule| {
@@ -262,10 +262,10 @@ fn a_job_that_was_taken_out_while_its_daemon_was_down_is_no_worry_and_has_no_ser
     let mut browser = Browser::new(&stage.door);
     for (job, state) in [("good", "succeeded"), ("bad", "failed")] {
         browser.act(&format!("/jobs/{job}"), "trigger", &[]);
-        stage.database.wait_for_run(job, "is over", |run| run.state == state);
+        stage.database.wait_for_run(job, "has ended", |run| run.state == state);
     }
     let series = "cronlatch_last_success_timestamp_seconds{job_name=\"good\"}";
-    eventually("it is told", PATIENCE, || browser.read("/").text.contains("bad failed"));
+    eventually("the page shows the failure", PATIENCE, || browser.read("/").text.contains("bad failed"));
     browser.read("/metrics").has(series);
     stage.fleet.drain(PATIENCE);
     let stage = Stage::with(stage.fleet, stage.database, |schedule| schedule);
@@ -275,7 +275,7 @@ fn a_job_that_was_taken_out_while_its_daemon_was_down_is_no_worry_and_has_no_ser
 }
 
 #[test]
-fn triggers_that_were_held_off_are_counted_for_as_long_as_they_were_looked_at() {
+fn the_blocked_trigger_count_states_the_period_it_covers() {
     let stage = Stage::sqlite();
     stage.database.query(
         "WITH RECURSIVE minutes (ago) AS (SELECT 1 UNION ALL SELECT ago + 1 FROM minutes WHERE ago < 200), \
@@ -286,6 +286,6 @@ fn triggers_that_were_held_off_are_counted_for_as_long_as_they_were_looked_at() 
          'lock_held', at, at, 'job:idle', 60000, at FROM ticks RETURNING id",
     );
     let page = Browser::new(&stage.door).read("/");
-    let told = page.text.split("100 times in ").nth(1).unwrap_or_else(|| panic!("{}", page.text));
-    assert!(told.split("</time>").next().unwrap().ends_with(">1h 40m"), "{told}");
+    let period = page.text.split("100 times in ").nth(1).unwrap_or_else(|| panic!("{}", page.text));
+    assert!(period.split("</time>").next().unwrap().ends_with(">1h 40m"), "{period}");
 }

@@ -1,4 +1,4 @@
-//! A daemon that listens.
+//! Test fixture: a daemon with an HTTP listener.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -11,7 +11,7 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::scratch::{Farewell, Scratch};
 use crate::support::tables::Database;
 
-/// A schedule with a job that never runs, for a daemon without one doesn't start.
+/// Returns a schedule with one job that never runs, because a daemon without jobs does not start.
 pub fn idle(fleet: &Fleet, database: &Database) -> Schedule {
     Schedule::new(fleet, database).job("idle", NEVER, "true", &[])
 }
@@ -19,7 +19,7 @@ pub fn idle(fleet: &Fleet, database: &Database) -> Schedule {
 pub const READ: &str = "read-0123456789abcdef";
 pub const WRITE: &str = "write-0123456789abcdef";
 
-/// A file with a token for reading and one for writing, in a folder that goes with it, and the line of `[http]` that names it.
+/// Writes a file with a read token and a write token. Returns its temporary directory and the `token_file` setting.
 pub fn tokens() -> (Scratch, String) {
     let folder = Scratch::new("tokens", Farewell::Kill);
     let file = folder.path().join("tokens");
@@ -29,7 +29,7 @@ pub fn tokens() -> (Scratch, String) {
     (folder, keys)
 }
 
-/// A daemon `web-1` with a socket in its folder, over which whoever runs the tests may write.
+/// A daemon named `web-1`. By default it listens on a Unix socket that gives the test user write access.
 pub struct Stage {
     pub fleet: Fleet,
     pub database: Database,
@@ -47,7 +47,7 @@ impl Stage {
         Self::with(fleet, database, |schedule| schedule)
     }
 
-    /// With jobs, or another timing.
+    /// Starts a daemon on a Unix socket. `jobs` can add jobs or change the timing.
     pub fn with(mut fleet: Fleet, database: Database, jobs: impl FnOnce(Schedule) -> Schedule) -> Self {
         let schedule = jobs(idle(&fleet, &database));
         let socket = fleet.folder().join("http.sock");
@@ -58,12 +58,12 @@ impl Stage {
         Self { fleet, database, door: Door::Unix(socket) }
     }
 
-    /// A daemon that listens on TCP, with more lines in `[http]`.
+    /// Starts a daemon on TCP, with `keys` added to `[http]`.
     pub fn tcp(keys: &str) -> Self {
         Self::tcp_with(keys, |schedule| schedule)
     }
 
-    /// The same with jobs.
+    /// Like [`Self::tcp`], with additional jobs.
     pub fn tcp_with(keys: &str, jobs: impl FnOnce(Schedule) -> Schedule) -> Self {
         let mut fleet = Fleet::new();
         let database = Database::sqlite_in(fleet.folder());
@@ -95,7 +95,7 @@ impl Stage {
         self.door.ask("GET", &format!("/locks/{resource}"), None)
     }
 
-    /// Acquires what must be free.
+    /// Acquires a lock and asserts that it was granted.
     #[track_caller]
     pub fn take(&self, resource: &str, owner: &str, ttl: u64) -> Value {
         let reply = self.acquire(resource, owner, ttl);
@@ -106,7 +106,7 @@ impl Stage {
     }
 }
 
-/// Both databases, a case a line.
+/// Defines a PostgreSQL test and a SQLite test for each listed function.
 macro_rules! on_both {
     ($($case:ident),+ $(,)?) => {
         mod postgres {

@@ -1,4 +1,4 @@
-//! The timeline tells what really happened: who had a lock when, whom that held off, and who took it over.
+//! The timeline page shows lock holders, blocked triggers and takeovers.
 
 use crate::http::stage::Stage;
 use crate::support::client::{Door, Reply};
@@ -7,15 +7,15 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually_some};
 
-/// One lock as the picture has it: the titles of its bars and signs, and how its hosts look.
+/// One lock's row in the chart.
 #[derive(Debug)]
 struct Lane {
     name: String,
-    /// Each with the class of its bar.
+    /// The CSS class and title of each bar or marker.
     titles: Vec<(String, String)>,
 }
 
-/// A page for people, as it came.
+/// Fetches an HTML page.
 fn page(door: &Door, path: &str) -> String {
     let reply = door.ask("GET", path, None);
     assert_eq!(reply.status, 200, "{}", text(&reply));
@@ -27,7 +27,7 @@ fn text(reply: &Reply) -> String {
     String::from_utf8(reply.body.clone()).unwrap()
 }
 
-/// What stands between two texts, each time.
+/// Returns every substring between `begin` and `end`.
 fn between<'a>(html: &'a str, begin: &str, end: &str) -> Vec<&'a str> {
     html.split(begin).skip(1).map(|rest| rest.split(end).next().unwrap()).collect()
 }
@@ -47,24 +47,24 @@ fn lanes(html: &str) -> Vec<Lane> {
 }
 
 impl Lane {
-    /// The class of the thing whose title has all of these.
+    /// Returns the class of the element whose title contains all of `words`.
     fn class_of(&self, words: &[&str]) -> Option<&str> {
         let found = self.titles.iter().find(|(_, title)| words.iter().all(|word| title.contains(word)));
         found.map(|(class, _)| class.as_str())
     }
 }
 
-fn a_contention_is_told_and_a_takeover(mut fleet: Fleet, database: &Database) {
-    // Nobody looks for what is lost before the lock is taken over.
-    let patient = |schedule: Schedule| schedule.timing(240_000, 60_000, 500);
+fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
+    // A long lease keeps recovery from running before the takeover.
+    let long_lease = |schedule: Schedule| schedule.timing(240_000, 60_000, 500);
     let job = |schedule: Schedule| schedule.job("report", EVERY_SECOND, "true", &["lock = \"shared\""]);
-    // It waits, or the other one would always be first.
+    // `backup` must wait for the lock, or `report` would always get it first.
     let keys = ["lock = \"shared\"", "hosts = [\"web-2\"]", "overlap = \"wait\"", "wait_for = \"5m\""];
-    let both = job(patient(Schedule::new(&fleet, database)).job("backup", EVERY_SECOND, "sleep 300", &keys));
+    let both = job(long_lease(Schedule::new(&fleet, database)).job("backup", EVERY_SECOND, "sleep 300", &keys));
     fleet.start(&["web-2"], |host| both.on(host));
-    let backup = database.wait_for_run("backup", "is under way", |run| run.state == "running");
+    let backup = database.wait_for_run("backup", "is running", |run| run.state == "running");
     let blocked = |run: &Run| run.blocked_by.as_deref() == Some(&backup.id);
-    database.wait_for_run("report", "is held off", blocked);
+    database.wait_for_run("report", "is blocked", blocked);
     fleet["web-2"].kill9();
     let began =
         if database.url().starts_with("sqlite") { "acquired_at" } else { "acquired_at + interval '1 millisecond'" };
@@ -73,9 +73,9 @@ fn a_contention_is_told_and_a_takeover(mut fleet: Fleet, database: &Database) {
     ));
 
     let socket = fleet.folder().join("http.sock");
-    let alone = job(patient(Schedule::new(&fleet, database)));
-    fleet.start(&["web-1"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", alone.on(host), socket.display()));
-    let taken = database.wait_for_run("report", "has taken it over", |run| !run.row["taken_from"].is_null());
+    let report_only = job(long_lease(Schedule::new(&fleet, database)));
+    fleet.start(&["web-1"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", report_only.on(host), socket.display()));
+    let taken = database.wait_for_run("report", "takes over the lock", |run| !run.row["taken_from"].is_null());
     assert_eq!((taken.host.as_deref(), taken.row["taken_from"].as_i64()), (Some("web-1"), backup.token));
 
     fleet["web-1"].wait_for_event("http.listening", |_| true);
@@ -83,11 +83,11 @@ fn a_contention_is_told_and_a_takeover(mut fleet: Fleet, database: &Database) {
     let since = backup.claimed_at.unwrap().format("%Y-%m-%dT%H:%M:%SZ");
     let html = page(&door, &format!("/timeline?since={since}"));
     let lane = lanes(&html).remove(0);
-    assert_eq!(lane.name, "shared", "it held most off");
-    let held_off = database.runs_of("report").into_iter().filter(blocked).count();
-    let times = if held_off == 1 { "once".to_owned() } else { format!("{held_off} times") };
-    let said = format!("blocked report {times}: {held_off} skipped");
-    let of_backup = lane.class_of(&["backup on web-2\n", "expired: not renewed in time", &said]);
+    assert_eq!(lane.name, "shared", "the lock that blocked the most triggers comes first");
+    let blocked_count = database.runs_of("report").into_iter().filter(blocked).count();
+    let times = if blocked_count == 1 { "once".to_owned() } else { format!("{blocked_count} times") };
+    let expected = format!("blocked report {times}: {blocked_count} skipped");
+    let of_backup = lane.class_of(&["backup on web-2\n", "expired: not renewed in time", &expected]);
     let of_report = lane.class_of(&["report on web-1\n", "taken over from web-2 after its lease expired"]);
     assert_eq!((of_backup, of_report), (Some("host-1"), Some("host-0")), "{lane:#?}");
     assert!(lane.class_of(&["blocked report", "by backup on web-2"]).is_some(), "{lane:#?}");
@@ -97,25 +97,25 @@ fn a_contention_is_told_and_a_takeover(mut fleet: Fleet, database: &Database) {
         let entry = between(legend, "<li>", "</li>").into_iter().find(|entry| entry.ends_with(host));
         assert!(entry.is_some_and(|entry| entry.contains(class)), "{legend}");
     }
-    // The table tells it, too, without the picture.
+    // The table has the same information as the chart.
     let table = between(&html, "<table", "</table>")[0];
-    assert!(table.contains(&said) && table.contains("taken over from web-2"), "{table}");
+    assert!(table.contains(&expected) && table.contains("taken over from web-2"), "{table}");
 }
 
 #[test]
-fn a_contention_and_a_takeover_by_real_daemons_are_told_on_postgres() {
-    a_contention_is_told_and_a_takeover(Fleet::new(), &Database::postgres());
+fn contention_and_takeover_are_shown_on_postgres() {
+    check_contention_and_takeover(Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn a_contention_and_a_takeover_by_real_daemons_are_told_on_sqlite() {
+fn contention_and_takeover_are_shown_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    a_contention_is_told_and_a_takeover(fleet, &database);
+    check_contention_and_takeover(fleet, &database);
 }
 
 #[test]
-fn hostile_names_stay_text() {
+fn lock_and_owner_names_are_escaped() {
     let stage = Stage::sqlite();
     let (lock, owner) =
         ("%3C%2Fa%3E%3Cscript%3Ealert(1)%3C%2Fscript%3E%22%27", "\"><img src=x onerror=alert(1)></title><b>");
@@ -130,29 +130,29 @@ fn hostile_names_stay_text() {
 }
 
 #[test]
-fn a_lock_that_a_request_holds_is_there_until_it_is_released_and_its_time_stays() {
+fn an_http_lock_is_shown_while_held_and_after_release() {
     let stage = Stage::sqlite();
-    let look = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys"));
-    assert_eq!(look().len(), 0);
+    let fetch_lanes = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys"));
+    assert_eq!(fetch_lanes().len(), 0);
     stage.take("deploys", "ci/4711", 600);
-    let open = || look().into_iter().next();
-    let open = eventually_some("it is held", PATIENCE, open);
+    let open = || fetch_lanes().into_iter().next();
+    let open = eventually_some("the lock is shown as held", PATIENCE, open);
     assert_eq!(open.class_of(&["http: ci/4711", "since ", "so far"]), Some("host-other"), "{open:?}");
     assert_eq!(stage.release("deploys", "ci/4711").status, 204);
-    let over = || look().into_iter().find(|lane| lane.class_of(&["http: ci/4711", " to "]).is_some());
-    eventually_some("it ended", PATIENCE, over);
+    let ended = || fetch_lanes().into_iter().find(|lane| lane.class_of(&["http: ci/4711", " to "]).is_some());
+    eventually_some("the hold is shown as ended", PATIENCE, ended);
 }
 
 #[test]
-fn what_can_not_be_read_is_told_with_what_was_typed() {
+fn an_invalid_filter_shows_an_error_and_the_form() {
     let stage = Stage::sqlite();
-    for (query, said) in [
+    for (query, expected) in [
         ("since=noon", "&quot;noon&quot; is not a valid time"),
         ("since=1h&until=2h", "before the To time"),
         ("lock=%00", "Invalid lock name. "),
     ] {
         let reply = stage.door.ask("GET", &format!("/timeline?{query}"), None);
         assert_eq!(reply.status, 422, "{query}");
-        assert!(text(&reply).contains(said) && text(&reply).contains("<form"), "{query}: {}", text(&reply));
+        assert!(text(&reply).contains(expected) && text(&reply).contains("<form"), "{query}: {}", text(&reply));
     }
 }

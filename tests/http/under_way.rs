@@ -1,4 +1,4 @@
-//! Requests that are under way when their client goes, the daemon stops, or too many others are.
+//! In-flight requests during a client disconnect, a shutdown, an upgrade or an overload.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -19,21 +19,21 @@ fn send(connection: &mut Connection, method: &str, path: &str, body: &Value) {
     connection.send(method, path, JSON, body.to_string().as_bytes());
 }
 
-/// Often, for what was wrong once showed itself in one of three.
+/// Repeats the check because the original bug appeared in only one of three attempts.
 #[test]
-fn a_lock_is_given_back_also_when_its_holder_does_not_wait_for_the_answer() {
+fn a_release_completes_after_the_client_disconnects() {
     let stage = Stage::sqlite();
     for _ in 0..20 {
         stage.take("report", "a", 600);
         let mut connection = stage.door.connect();
         send(&mut connection, "DELETE", "/locks/report", &json!({"owner": "a"}));
         drop(connection);
-        eventually("it is free", PATIENCE, || stage.get("report").status == 404);
+        eventually("the lock is free", PATIENCE, || stage.get("report").status == 404);
     }
 }
 
 #[test]
-fn a_lock_is_given_back_also_when_its_holder_goes_while_the_database_is_busy() {
+fn a_release_completes_after_a_disconnect_while_the_database_is_busy() {
     let stage = Stage::sqlite();
     stage.take("report", "a", 600);
     let writers = stage.database.hold_writers();
@@ -41,22 +41,22 @@ fn a_lock_is_given_back_also_when_its_holder_goes_while_the_database_is_busy() {
     send(&mut connection, "DELETE", "/locks/report", &json!({"owner": "a"}));
     drop(connection);
     drop(writers);
-    eventually("it is free", PATIENCE, || stage.get("report").status == 404);
+    eventually("the lock is free", PATIENCE, || stage.get("report").status == 404);
 }
 
 #[test]
-fn whoever_has_said_all_is_still_answered() {
+fn a_half_closed_connection_gets_a_response() {
     let stage = Stage::sqlite();
     for _ in 0..20 {
         let mut connection = stage.door.connect();
         send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 600}));
         connection.close_writing();
-        assert_eq!(connection.read("POST").expect("an answer").json()["acquired"], true);
+        assert_eq!(connection.read("POST").expect("a response").json()["acquired"], true);
     }
 }
 
 #[test]
-fn a_stop_waits_for_the_answer_to_what_is_under_way() {
+fn shutdown_waits_for_in_flight_requests() {
     let mut stage = Stage::sqlite();
     let mut connection = stage.door.connect();
     assert_eq!(connection.ask("GET", "/healthz", &[], None).status, 200);
@@ -65,16 +65,16 @@ fn a_stop_waits_for_the_answer_to_what_is_under_way() {
     stage.fleet["web-1"].signal(Signal::TERM);
     stage.fleet["web-1"].wait_for_event("daemon.draining", |_| true);
     drop(writers);
-    let answer = connection.read("POST").expect("an answer");
+    let answer = connection.read("POST").expect("a response");
     assert_eq!(answer.json()["acquired"], true);
     assert!(stage.fleet["web-1"].wait_exit(PATIENCE).success());
     assert!(!stage.database.lock("report").unwrap().is_released);
 }
 
-on_both!(whoever_comes_while_the_daemon_becomes_its_next_version_is_answered);
+on_both!(requests_are_served_during_an_upgrade);
 
-/// Asks until there is an answer. Whoever had connected before may be cut off; nobody is turned away.
-fn persist(stage: &Stage, method: &str, path: &str, body: &Value) -> Reply {
+/// Retries until there is a response. An upgrade may close existing connections, but must not refuse new ones.
+fn send_with_retry(stage: &Stage, method: &str, path: &str, body: &Value) -> Reply {
     loop {
         let mut connection = stage.door.connect();
         send(&mut connection, method, path, body);
@@ -84,21 +84,21 @@ fn persist(stage: &Stage, method: &str, path: &str, body: &Value) -> Reply {
     }
 }
 
-fn whoever_comes_while_the_daemon_becomes_its_next_version_is_answered(stage: &Stage) {
+fn requests_are_served_during_an_upgrade(stage: &Stage) {
     let daemon = &stage.fleet["web-1"];
-    let over = AtomicBool::new(false);
+    let done = AtomicBool::new(false);
     let cycle = |client: usize, number: u32| {
         let (path, owner) = (format!("/locks/lock-{client}"), format!("owner-{number}"));
-        let answer = persist(stage, "POST", &path, &json!({"owner": owner, "ttl_seconds": 600})).json();
+        let answer = send_with_retry(stage, "POST", &path, &json!({"owner": owner, "ttl_seconds": 600})).json();
         assert_eq!(answer["acquired"], true, "{answer}");
         let release = json!({"owner": owner, "token": answer["lock"]["token"]});
-        assert_eq!(persist(stage, "DELETE", &path, &release).status, 204);
+        assert_eq!(send_with_retry(stage, "DELETE", &path, &release).status, 204);
     };
     std::thread::scope(|scope| {
         for client in 0..4 {
-            let (over, cycle) = (&over, &cycle);
+            let (done, cycle) = (&done, &cycle);
             scope.spawn(move || {
-                (0..).take_while(|_| !over.load(Ordering::Relaxed)).for_each(|number| cycle(client, number))
+                (0..).take_while(|_| !done.load(Ordering::Relaxed)).for_each(|number| cycle(client, number))
             });
         }
         for _ in 0..3 {
@@ -106,42 +106,42 @@ fn whoever_comes_while_the_daemon_becomes_its_next_version_is_answered(stage: &S
             daemon.signal(Signal::USR2);
             daemon.wait_for_event_after(mark, "daemon.upgraded", |_| true);
         }
-        over.store(true, Ordering::Relaxed);
+        done.store(true, Ordering::Relaxed);
     });
     assert_eq!(daemon.log().events("http.not_listening"), Vec::<Value>::new());
     assert_eq!(daemon.log().events("http.listening").len(), 4);
 }
 
 #[test]
-fn while_the_database_hangs_what_is_too_much_is_refused_at_once_and_a_grant_that_ran_out_is_none() {
-    const WORKED_AT: usize = 64;
-    const BEYOND: usize = 16;
+fn a_hung_database_causes_503_for_excess_requests_and_expired_grants() {
+    const CONCURRENCY_LIMIT: usize = 64;
+    const EXCESS: usize = 16;
     let mut cluster = Cluster::start();
     let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let paused = cluster.pause_all();
-    let mut waiting: Vec<_> = (0..WORKED_AT + BEYOND).map(|_| stage.door.connect()).collect();
+    let mut waiting: Vec<_> = (0..CONCURRENCY_LIMIT + EXCESS).map(|_| stage.door.connect()).collect();
     waiting.iter_mut().for_each(|connection| connection.send("GET", "/locks/report", &[], &[]));
-    assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200, "it says that it lives all the same");
+    assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200, "the liveness check still succeeds");
     let refusals = waiting.iter_mut().map(|connection| connection.read("GET").unwrap().problem(503));
-    assert!(refusals.filter(|refusal| refusal.starts_with("Too many requests are in progress.")).count() >= BEYOND);
+    assert!(refusals.filter(|refusal| refusal.starts_with("Too many requests are in progress.")).count() >= EXCESS);
     drop(paused);
-    eventually("it serves again", PATIENCE, || stage.get("report").status == 404);
+    eventually("requests are served again", PATIENCE, || stage.get("report").status == 404);
 
     let paused = cluster.pause_all();
     let (mut connection, began) = (stage.door.connect(), Instant::now());
     send(&mut connection, "POST", "/locks/report", &json!({"owner": "a", "ttl_seconds": 1}));
-    eventually("the lock would have run out", PATIENCE, || began.elapsed() > Duration::from_millis(1_500));
+    eventually("the lock's ttl has passed", PATIENCE, || began.elapsed() > Duration::from_millis(1_500));
     drop(paused);
     assert!(connection.read("POST").unwrap().problem(503).contains("granted but expired"));
 }
 
 #[test]
-fn a_body_that_does_not_come_is_not_waited_for() {
+fn an_incomplete_body_times_out() {
     let stage = Stage::sqlite();
     let mut connection = stage.door.connect();
     let head = "POST /locks/report HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 40\r\n\r\n{";
     connection.raw(head.as_bytes()).unwrap();
-    let refused = connection.read("POST").expect("an answer");
+    let refused = connection.read("POST").expect("a response");
     assert!(refused.problem(408).contains("did not arrive within 5s"));
-    assert_eq!(connection.read_to_end(), b"", "what may still come can't be told from a request: it closes");
+    assert_eq!(connection.read_to_end(), b"", "the server closes: a late body would look like a new request");
 }

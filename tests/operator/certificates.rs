@@ -1,4 +1,4 @@
-//! `sslmode=verify-full`: a server is believed by the certificate that an authority of one's own has given it, and by no other.
+//! `sslmode=verify-full` accepts only a server certificate that matches the host name and the configured CA.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -16,7 +16,7 @@ use crate::support::wait::{PATIENCE, eventually};
 
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 
-/// Makes keys and certificates in a folder.
+/// A certificate authority that writes keys and certificates to a directory.
 pub(super) struct Authority<'a> {
     folder: &'a Path,
     name: &'static str,
@@ -58,8 +58,8 @@ impl<'a> Authority<'a> {
 
     fn openssl(&self, arguments: &str) {
         let arguments = arguments.replace("NAME", self.name);
-        let said = Command::new("openssl").args(arguments.split(' ')).current_dir(self.folder).output().unwrap();
-        assert!(said.status.success(), "openssl {arguments}: {said:?}");
+        let output = Command::new("openssl").args(arguments.split(' ')).current_dir(self.folder).output().unwrap();
+        assert!(output.status.success(), "openssl {arguments}: {output:?}");
     }
 }
 
@@ -80,7 +80,7 @@ pub(super) fn serve_with(cluster: &Cluster, database: &Database, stem: &Path) {
 }
 
 #[test]
-fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
+fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();
     let database = Database::postgres_in(&cluster);
@@ -131,8 +131,8 @@ fn a_server_is_believed_by_its_name_and_by_the_authority_that_is_named_alone() {
         let refused = ask(&fleet.config_path("b"), &["status"]);
         assert_eq!(refused.code, 69, "{refused:?}");
         assert!(refused.stderr.contains(why), "{refused:?}");
-        let examined = ask(&fleet.config_path("b"), &["doctor"]);
-        assert_eq!(examined.code, 69, "{examined:?}");
-        assert!(!examined.stdout.contains("Check that the database is running"), "{examined:?}");
+        let doctor = ask(&fleet.config_path("b"), &["doctor"]);
+        assert_eq!(doctor.code, 69, "{doctor:?}");
+        assert!(!doctor.stdout.contains("Check that the database is running"), "{doctor:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! `status --check`: what a monitoring system is told, in one line and an exit code.
+//! `status --check` gives monitoring systems a one-line summary and an exit code.
 
 use std::time::{Duration, Instant};
 
@@ -11,22 +11,22 @@ use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// Asserts the exit code, the first line up to its figures, and what is said below.
+/// Asserts the exit code, the first line without its performance data, and a substring of the remaining lines.
 #[track_caller]
-fn assert_says(said: &Answer, code: i32, first: &str, below: &str) {
-    let (line, rest) = said.stdout.split_once('\n').unwrap_or_else(|| panic!("no line: {said:?}"));
-    assert_eq!((said.code, said.stderr.as_str()), (code, ""), "{said:?}");
-    assert_eq!(line.split(" | ").next().unwrap(), format!("CRONLATCH {first}"), "{said:?}");
-    assert!(rest.contains(below), "{below:?} is missing in {said:?}");
+fn assert_check(output: &Answer, code: i32, first: &str, below: &str) {
+    let (line, rest) = output.stdout.split_once('\n').unwrap_or_else(|| panic!("no line: {output:?}"));
+    assert_eq!((output.code, output.stderr.as_str()), (code, ""), "{output:?}");
+    assert_eq!(line.split(" | ").next().unwrap(), format!("CRONLATCH {first}"), "{output:?}");
+    assert!(rest.contains(below), "{below:?} is missing in {output:?}");
 }
 
-/// The figures of the first line.
-fn figures(said: &Answer) -> Vec<String> {
-    let line = said.stdout.lines().next().unwrap();
+/// Returns the performance data from the first line.
+fn performance_data(output: &Answer) -> Vec<String> {
+    let line = output.stdout.lines().next().unwrap();
     line.split_once(" | ").unwrap().1.split(' ').map(str::to_owned).collect()
 }
 
-fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
+fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("good", NEVER, "true", &[]).job("bad", NEVER, "false", &[]).job(
         "backup",
         NEVER,
@@ -37,7 +37,7 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
     let config = fleet.config_path("a");
     let check = |more: &[&str]| ask(&config, &[&["status", "--check"], more].concat());
     assert_eq!(ask(&config, &["migrate"]).code, 0);
-    assert_says(
+    assert_check(
         &check(&[]),
         2,
         "CRITICAL - no daemon is running",
@@ -49,39 +49,39 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
     for job in ["good", "backup"] {
         assert_eq!(ask(&config, &["trigger", job, "--wait"]).code, 0);
     }
-    assert_says(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "");
+    assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "");
     let expected = "hosts=2;;1: dead_hosts=0;0 jobs=3 overdue=0;;0 failed=0;0 paused=0 running=0 waiting=0";
-    assert_eq!(figures(&check(&[])).join(" "), expected);
+    assert_eq!(performance_data(&check(&[])).join(" "), expected);
 
     assert_eq!(ask(&config, &["trigger", "bad", "--wait"]).code, 1);
-    assert_says(&check(&[]), 1, "WARNING - bad failed", "WARNING: The last run of bad on ");
-    assert_says(&check(&["--job", "good"]), 0, "OK - 1 job on 2 hosts", "");
-    assert_says(&check(&["--job", "good", "--job", "bad"]), 1, "WARNING - bad failed", "exit code 1");
-    assert_says(
+    assert_check(&check(&[]), 1, "WARNING - bad failed", "WARNING: The last run of bad on ");
+    assert_check(&check(&["--job", "good"]), 0, "OK - 1 job on 2 hosts", "");
+    assert_check(&check(&["--job", "good", "--job", "bad"]), 1, "WARNING - bad failed", "exit code 1");
+    assert_check(
         &check(&["--job", "odd"]),
         3,
         "UNKNOWN - no host has loaded a job named \"odd\"; `cronlatch next` lists the jobs on this host",
         "",
     );
-    // Whoever paused it knows.
+    // A paused job's failure is no warning: the operator who paused it already knows.
     assert_eq!(ask(&config, &["pause", "bad", "--reason", "new disks"]).code, 0);
-    assert_says(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "paused: bad by ");
+    assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "paused: bad by ");
 
     fleet["b"].kill9();
     eventually("b counts as dead", PATIENCE, || check(&[]).code == 1);
-    assert_says(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
+    assert_check(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
     eventually("the backup is overdue", PATIENCE, || check(&[]).code == 2);
-    let said = check(&[]);
-    assert_says(
-        &said,
+    let output = check(&[]);
+    assert_check(
+        &output,
         2,
         "CRITICAL - backup is overdue, b is dead",
         "(`alert_if_no_success` is 30s). Its last success was at ",
     );
-    assert!(said.stdout.find("CRITICAL: ") < said.stdout.find("WARNING: "), "{said:?}");
-    assert!(figures(&said).contains(&"overdue=1;;0".to_owned()), "{said:?}");
+    assert!(output.stdout.find("CRITICAL: ") < output.stdout.find("WARNING: "), "{output:?}");
+    assert!(performance_data(&output).contains(&"overdue=1;;0".to_owned()), "{output:?}");
 
-    // Everybody else is told the same.
+    // Other commands report the overdue job too.
     let status = ask(&config, &["status"]);
     assert!(status.stdout.contains("\nOVERDUE  LAST SUCCESS"), "{status:?}");
     let objects = ask(&config, &["status", "--json"]).objects();
@@ -94,23 +94,23 @@ fn the_worst_is_told_first(database: &Database, fleet: &mut Fleet) {
     assert!(why.stdout.contains("(`alert_if_no_success` is 30s)"), "{why:?}");
 
     assert_eq!(ask(&config, &["hosts", "drain", "a"]).code, 0);
-    assert_says(&check(&["--job", "good"]), 2, "CRITICAL - every host is drained, b is dead", "drained: a drained by ");
+    assert_check(&check(&["--job", "good"]), 2, "CRITICAL - every host is drained, b is dead", "drained: a drained by ");
 }
 
 #[test]
-fn a_monitoring_system_is_told_the_worst_in_one_line_on_postgres() {
-    the_worst_is_told_first(&Database::postgres(), &mut Fleet::new());
+fn the_first_line_reports_the_most_severe_status_on_postgres() {
+    check_severity_order(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn a_monitoring_system_is_told_the_worst_in_one_line_on_sqlite() {
+fn the_first_line_reports_the_most_severe_status_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    the_worst_is_told_first(&database, &mut fleet);
+    check_severity_order(&database, &mut fleet);
 }
 
 #[test]
-fn a_database_that_is_away_is_critical_and_one_that_hangs_is_so_within_ten_seconds() {
+fn an_unreachable_or_hung_database_is_critical_within_ten_seconds() {
     let mut cluster = Cluster::start();
     let fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
@@ -124,18 +124,18 @@ fn a_database_that_is_away_is_critical_and_one_that_hangs_is_so_within_ten_secon
     assert_eq!(ask(&config, &["migrate"]).code, 0);
     proxy.set(Mode::Stall);
     let began = Instant::now();
-    let said = check();
+    let output = check();
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
-    assert!(said.code == 2 && said.stdout.starts_with("CRONLATCH CRITICAL - "), "{said:?}");
+    assert!(output.code == 2 && output.stdout.starts_with("CRONLATCH CRITICAL - "), "{output:?}");
     proxy.set(Mode::Ok);
     cluster.stop(Shutdown::Fast);
-    let said = check();
-    assert!(said.code == 2 && said.stdout.starts_with("CRONLATCH CRITICAL - "), "{said:?}");
-    assert_eq!(said.stdout.lines().count(), 1, "{said:?}");
+    let output = check();
+    assert!(output.code == 2 && output.stdout.starts_with("CRONLATCH CRITICAL - "), "{output:?}");
+    assert_eq!(output.stdout.lines().count(), 1, "{output:?}");
 }
 
 #[test]
-fn files_that_cannot_be_read_are_unknown_and_a_bad_file_of_jobs_is_a_warning() {
+fn an_unusable_config_is_unknown_and_an_invalid_job_file_is_a_warning() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
@@ -145,17 +145,17 @@ fn files_that_cannot_be_read_are_unknown_and_a_bad_file_of_jobs_is_a_warning() {
     let jobs = config.with_file_name("jobs.d");
     std::fs::create_dir(&jobs).unwrap();
     std::fs::write(jobs.join("odd.toml"), "[jobs.odd]\nschedule = \"odd\"\nshell = \"true\"\n").unwrap();
-    let said = ask(&config, &["status", "--check"]);
-    assert_says(&said, 1, "WARNING - configuration has 1 problem", "Run `cronlatch check`");
+    let output = ask(&config, &["status", "--check"]);
+    assert_check(&output, 1, "WARNING - configuration has 1 problem", "Run `cronlatch check`");
     fleet.configure("a", "[database]\nurl = \"odd\"\n");
-    let said = ask(&config, &["status", "--check"]);
-    assert!(said.code == 3 && said.stdout.starts_with("CRONLATCH UNKNOWN - "), "{said:?}");
-    let said = ask(&fleet.folder().join("nowhere.toml"), &["status", "--check"]);
-    assert!(said.code == 3 && said.stdout.contains("Cannot read the file"), "{said:?}");
+    let output = ask(&config, &["status", "--check"]);
+    assert!(output.code == 3 && output.stdout.starts_with("CRONLATCH UNKNOWN - "), "{output:?}");
+    let output = ask(&fleet.folder().join("nowhere.toml"), &["status", "--check"]);
+    assert!(output.code == 3 && output.stdout.contains("Cannot read the file"), "{output:?}");
 }
 
 #[test]
-fn a_job_that_was_taken_out_while_its_daemon_was_down_worries_nobody() {
+fn a_job_removed_while_the_daemon_was_down_causes_no_warning() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let kept = Schedule::new(&fleet, &database).job("kept", NEVER, "true", &[]);
@@ -165,9 +165,9 @@ fn a_job_that_was_taken_out_while_its_daemon_was_down_worries_nobody() {
     let config = fleet.config_path("a");
     let check = || ask(&config, &["status", "--check"]);
     assert_eq!(ask(&config, &["trigger", "old", "--wait"]).code, 1);
-    assert_says(&check(), 1, "WARNING - old failed", "WARNING: The last run of old on ");
+    assert_check(&check(), 1, "WARNING - old failed", "WARNING: The last run of old on ");
     fleet.drain(PATIENCE);
     fleet.start(&["a"], |host| kept.on(host));
     fleet.wait_until_up();
-    assert_says(&check(), 0, "OK - 1 job on 1 host", "");
+    assert_check(&check(), 0, "OK - 1 job on 1 host", "");
 }

@@ -1,4 +1,4 @@
-//! A host of one cluster that was pointed at the database of another one.
+//! A host that is configured with another cluster's database is refused.
 
 use std::process::Command;
 
@@ -10,12 +10,12 @@ use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::PATIENCE;
 
-/// The text of a host whose file names a cluster.
+/// Returns a host's configuration with `database.cluster` set.
 fn text(schedule: &Schedule, host: &str, cluster: &str) -> String {
     schedule.on(host).replacen("[daemon]", &format!("cluster = {cluster:?}\n\n[daemon]"), 1)
 }
 
-fn the_other_cluster_is_refused(database: &Database, fleet: &mut Fleet) {
+fn check_cluster_mismatch(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]);
     fleet.start(&["prod-1", "prod-2"], |host| text(&schedule, host, "production"));
     fleet.wait_until_up();
@@ -28,9 +28,9 @@ fn the_other_cluster_is_refused(database: &Database, fleet: &mut Fleet) {
         &["pause", "report"],
         &["hosts", "drain", "prod-1"],
     ] {
-        let said = refused(&staging, command, 78);
+        let output = refused(&staging, command, 78);
         for part in ["belongs to cluster \"production\"", "`database.cluster` is \"staging\"", "database.url"] {
-            assert!(said.contains(part), "{part} is missing in {said}");
+            assert!(output.contains(part), "{part} is missing in {output}");
         }
     }
     let lock =
@@ -41,54 +41,54 @@ fn the_other_cluster_is_refused(database: &Database, fleet: &mut Fleet) {
     assert_eq!(fleet["staging-1"].wait_exit(PATIENCE).code(), Some(78));
     let known = ask(&fleet.config_path("prod-1"), &["hosts", "--json"]).objects();
     let names: Vec<_> = known.iter().map(|host| host["host"].as_str().unwrap().to_owned()).collect();
-    assert_eq!(names, ["prod-1", "prod-2"], "it never took part");
+    assert_eq!(names, ["prod-1", "prod-2"], "the staging host never registered");
 
-    // Without a name nobody asks.
+    // A host without a cluster name is not checked.
     fleet.configure("staging-1", &schedule.on("staging-1"));
     fleet.launch("staging-1");
     fleet.wait_until_up();
 }
 
 #[test]
-fn a_host_that_was_pointed_at_another_clusters_database_is_refused_on_postgres() {
-    the_other_cluster_is_refused(&Database::postgres(), &mut Fleet::new());
+fn a_host_of_another_cluster_is_refused_on_postgres() {
+    check_cluster_mismatch(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn a_host_that_was_pointed_at_another_clusters_database_is_refused_on_sqlite() {
+fn a_host_of_another_cluster_is_refused_on_sqlite() {
     let mut fleet = Fleet::new();
-    the_other_cluster_is_refused(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_cluster_mismatch(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
-fn doctor_says_whose_tables_they_are() {
+fn doctor_reports_which_cluster_owns_the_database() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("report", NEVER, "true", &[]);
     let config = fleet.config_path("a");
     let check = |text: &str| {
         fleet.configure("a", text);
-        let said = ask(&config, &["doctor", "--json"]);
-        let found = said.objects().into_iter().find(|check| check["check"] == "cluster");
+        let output = ask(&config, &["doctor", "--json"]);
+        let found = output.objects().into_iter().find(|check| check["check"] == "cluster");
         let words = |found: &serde_json::Value| {
             let word = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
             (word("status"), format!("{}; {}", word("found"), word("remedy")))
         };
-        (said.code, found.as_ref().map(words).unwrap_or_default())
+        (output.code, found.as_ref().map(words).unwrap_or_default())
     };
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(ask(&config, &["migrate"]).code, 0);
-    assert_eq!(check(&schedule.on("a")).1, (String::new(), String::new()), "nobody has named anything");
+    assert_eq!(check(&schedule.on("a")).1, (String::new(), String::new()), "no cluster name is set");
     let unnamed = check(&text(&schedule, "a", "production")).1;
     assert!(unnamed.0 == "ok" && unnamed.1.contains("no cluster name yet"), "{unnamed:?}");
     assert_eq!(ask(&config, &["migrate"]).code, 0);
     let named = check(&text(&schedule, "a", "production"));
     assert_eq!(named, (0, ("ok".to_owned(), "The database belongs to cluster \"production\".; ".to_owned())));
-    let (code, (status, said)) = check(&schedule.on("a"));
+    let (code, (status, output)) = check(&schedule.on("a"));
     assert!(
-        code == 0 && status == "warn" && said.contains("Set `cluster = \"production\"` under [database]"),
-        "{said}"
+        code == 0 && status == "warn" && output.contains("Set `cluster = \"production\"` under [database]"),
+        "{output}"
     );
-    let (code, (status, said)) = check(&text(&schedule, "a", "staging"));
-    assert!(code == 78 && status == "fail" && said.contains("\"production\""), "{code} {said}");
+    let (code, (status, output)) = check(&text(&schedule, "a", "staging"));
+    assert!(code == 78 && status == "fail" && output.contains("\"production\""), "{code} {output}");
 }

@@ -1,4 +1,4 @@
-//! What is told of locks agrees with the history, by the tables and by the logs alone, and names commands.
+//! Contention reports match the run history, whether built from the database or from logs, and name blocking commands.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -14,20 +14,20 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually_some};
 
-/// The trigger that was held off, as the tables and as the log of one daemon tell of it.
-fn told(fleet: &Fleet, daemon: &Daemon, run: &str) -> [Option<Value>; 2] {
+/// Returns a blocked trigger as `contention` reports it from the database and from one daemon's log.
+fn blocked_trigger_reports(fleet: &Fleet, daemon: &Daemon, run: &str) -> [Option<Value>; 2] {
     let config = fleet.config_path("a");
     let log = fleet.folder().join("a.log");
     fs::write(&log, daemon.log().lines().iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
-    let of = |arguments: &[&str]| {
+    let find_in = |arguments: &[&str]| {
         let reports = ask(&config, arguments).objects();
         let all = reports.iter().flat_map(|report| report["held_off_triggers"].as_array().unwrap().clone());
-        all.into_iter().find(|off| off["run"] == run)
+        all.into_iter().find(|blocked| blocked["run"] == run)
     };
-    [of(&["contention", "--json"]), of(&["contention", "--json", "--from-log", log.to_str().unwrap()])]
+    [find_in(&["contention", "--json"]), find_in(&["contention", "--json", "--from-log", log.to_str().unwrap()])]
 }
 
-/// A command on the host `web-1` that holds the lock `shared`, with its row.
+/// Starts a command on `web-1` that holds the lock `shared`. Returns the process and its row in `holds`.
 fn hold(fleet: &Fleet, database: &Database) -> (Child, Value) {
     fleet.configure("web-1", &Schedule::new(fleet, database).on("web-1"));
     let config = fleet.config_path("web-1");
@@ -35,8 +35,8 @@ fn hold(fleet: &Fleet, database: &Database) -> (Child, Value) {
     let mut holder = Command::new(BINARY);
     holder.env("CRONLATCH_CONFIG", config).args(["lock", "shared", "--", "sleep", "300"]).stdin(Stdio::null());
     let holder = holder.stdout(Stdio::null()).spawn().unwrap();
-    let noted = || database.rows("holds").into_iter().find(|hold| !hold["pid"].is_null());
-    (holder, eventually_some("the process is noted", PATIENCE, noted))
+    let recorded = || database.rows("holds").into_iter().find(|hold| !hold["pid"].is_null());
+    (holder, eventually_some("the pid is recorded", PATIENCE, recorded))
 }
 
 fn end(mut holder: Child) {
@@ -44,14 +44,14 @@ fn end(mut holder: Child) {
     holder.wait().unwrap();
 }
 
-fn what_a_pause_or_a_cancel_ends_is_over(database: &Database, fleet: &mut Fleet) {
-    let patient = ["lock = \"shared\"", "overlap = \"wait\"", "wait_for = \"5m\""];
+fn check_paused_and_cancelled_waits(database: &Database, fleet: &mut Fleet) {
+    let wait_keys = ["lock = \"shared\"", "overlap = \"wait\"", "wait_for = \"5m\""];
     let (holder, _) = hold(fleet, database);
-    let schedule = Schedule::new(fleet, database).job("paused", EVERY_SECOND, "true", &patient).job(
+    let schedule = Schedule::new(fleet, database).job("paused", EVERY_SECOND, "true", &wait_keys).job(
         "cancelled",
         EVERY_SECOND,
         "true",
-        &patient,
+        &wait_keys,
     );
     fleet.start(&["a"], |host| schedule.on(host));
     let config = fleet.config_path("a");
@@ -64,40 +64,40 @@ fn what_a_pause_or_a_cancel_ends_is_over(database: &Database, fleet: &mut Fleet)
         assert!(ended["reason"].as_str().unwrap().starts_with(reason), "{ended}");
         let row = database.runs_of(job).into_iter().find(|row| row.id == run.id).unwrap();
         assert_eq!(row.state, state);
-        for off in told(fleet, &fleet["a"], &run.id) {
-            let off = off.unwrap();
-            assert_eq!(off["became"], state, "{off}");
-            assert_eq!(off["reason"].as_str(), row.reason.as_deref(), "{off}");
+        for blocked in blocked_trigger_reports(fleet, &fleet["a"], &run.id) {
+            let blocked = blocked.unwrap();
+            assert_eq!(blocked["became"], state, "{blocked}");
+            assert_eq!(blocked["reason"].as_str(), row.reason.as_deref(), "{blocked}");
         }
     }
     end(holder);
 }
 
 #[test]
-fn what_a_pause_or_a_cancel_ends_while_it_waits_is_over_by_the_tables_and_by_the_logs_on_postgres() {
-    what_a_pause_or_a_cancel_ends_is_over(&Database::postgres(), &mut Fleet::new());
+fn paused_and_cancelled_waiting_runs_are_reported_as_ended_on_postgres() {
+    check_paused_and_cancelled_waits(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn what_a_pause_or_a_cancel_ends_while_it_waits_is_over_by_the_tables_and_by_the_logs_on_sqlite() {
+fn paused_and_cancelled_waiting_runs_are_reported_as_ended_on_sqlite() {
     let mut fleet = Fleet::new();
-    what_a_pause_or_a_cancel_ends_is_over(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_paused_and_cancelled_waits(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
-fn a_command_that_held_a_trigger_off_is_named(database: &Database, fleet: &mut Fleet) {
+fn check_blocking_command_is_named(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", EVERY_SECOND, "true", &["lock = \"shared\""]);
     let (holder, hold) = hold(fleet, database);
     fleet.start(&["a"], |host| schedule.on(host));
-    let skipped = database.wait_for_run("report", "is held off", |run| run.state == "skipped");
+    let skipped = database.wait_for_run("report", "is blocked", |run| run.state == "skipped");
     let config = fleet.config_path("a");
     let pid = hold["pid"].to_string();
-    let who = format!(": sleep, pid {pid} on web-1");
+    let holder_text = format!(": sleep, pid {pid} on web-1");
     let shown = skipped.scheduled_at.format("%Y-%m-%d %H:%M:%SZ").to_string();
     let why = ask(&config, &["why", "report", &shown]).stdout;
     let named = why.split_once("lock shared was held by ").map(|(_, rest)| rest.split(" since ").next().unwrap());
-    assert!(named.is_some_and(|named| named.ends_with(&who)), "{why}");
+    assert!(named.is_some_and(|named| named.ends_with(&holder_text)), "{why}");
     let show = ask(&config, &["runs", "show", &skipped.id]).stdout;
-    assert!(show.lines().any(|line| line.starts_with("blocked by") && line.contains(&who)), "{show}");
+    assert!(show.lines().any(|line| line.starts_with("blocked by") && line.contains(&holder_text)), "{show}");
     let text = ask(&config, &["contention", "shared"]).stdout;
     assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by pid {pid}")), "{text}");
     assert!(text.contains(&format!(": sleep on web-1 (pid {pid}) since ")), "{text}");
@@ -114,30 +114,30 @@ fn a_command_that_held_a_trigger_off_is_named(database: &Database, fleet: &mut F
 }
 
 #[test]
-fn a_command_that_held_a_trigger_off_is_named_in_all_reports_on_postgres() {
-    a_command_that_held_a_trigger_off_is_named(&Database::postgres(), &mut Fleet::new());
+fn all_reports_name_the_blocking_command_on_postgres() {
+    check_blocking_command_is_named(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn a_command_that_held_a_trigger_off_is_named_in_all_reports_on_sqlite() {
+fn all_reports_name_the_blocking_command_on_sqlite() {
     let mut fleet = Fleet::new();
-    a_command_that_held_a_trigger_off_is_named(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_blocking_command_is_named(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
-fn a_lock_that_was_taken_away_has_no_host_and_no_owner_but_names_who_took_it() {
+fn a_force_released_lock_shows_who_released_it_and_no_owner_or_host() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let deaf = "trap '' TERM; while :; do sleep 0.1; done";
+    let ignores_sigterm = "trap '' TERM; while :; do sleep 0.1; done";
     let keys = ["lock = \"shared\"", "kill_grace = \"1s\""];
-    let schedule = Schedule::new(&fleet, &database).job("deaf", EVERY_SECOND, deaf, &keys).job(
+    let schedule = Schedule::new(&fleet, &database).job("deaf", EVERY_SECOND, ignores_sigterm, &keys).job(
         "report",
         EVERY_SECOND,
         "true",
         &["lock = \"shared\""],
     );
     fleet.start(&["a"], |host| schedule.on(host));
-    database.wait_for_run("deaf", "is under way", |run| run.state == "running");
+    database.wait_for_run("deaf", "is running", |run| run.state == "running");
     let config = fleet.config_path("a");
     database.stop_between_writes(fleet["a"].pid());
     let forced = ask(&config, &["locks", "release", "shared", "--force", "--reason", "it hangs"]);

@@ -1,4 +1,4 @@
-//! A daemon that died is told until it is forgotten; one that stopped, or has started again, is not.
+//! A crashed daemon is reported until it restarts or is forgotten. One that shut down cleanly is not reported.
 
 use rustix::process::Signal;
 
@@ -8,7 +8,7 @@ use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
+fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]);
     fleet.start(&["a", "b", "c"], |host| schedule.on(host));
     fleet.wait_until_up();
@@ -26,14 +26,14 @@ fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
     assert_eq!((of_kind("dead_host"), dead_in_doctor()["status"].clone()), (vec![], "ok".into()));
     fleet["b"].kill9();
     eventually("b counts as dead", PATIENCE, || of_kind("dead_host") == ["b"]);
-    assert_eq!(of_kind("host"), ["a"], "whoever counts the living counts none of the dead");
+    assert_eq!(of_kind("host"), ["a"], "dead hosts are not listed as live");
     let status = ask(&config, &["status"]);
     let line = status.stdout.lines().find(|line| line.starts_with("b ")).unwrap_or_else(|| panic!("{status:?}"));
     assert!(status.code == 0 && line.contains("DEAD, ") && line.contains(" ago"), "{line}");
     assert!(!status.stdout.lines().any(|line| line.starts_with("c ")), "{status:?}");
-    let told = dead_in_doctor();
-    assert_eq!(told["status"], "warn");
-    assert!(told["found"].as_str().unwrap().starts_with("These hosts stopped unexpectedly: b (last seen "), "{told}");
+    let finding = dead_in_doctor();
+    assert_eq!(finding["status"], "warn");
+    assert!(finding["found"].as_str().unwrap().starts_with("These hosts stopped unexpectedly: b (last seen "), "{finding}");
 
     fleet.launch("b");
     fleet["b"].wait_for_event("daemon.started", |_| true);
@@ -48,12 +48,12 @@ fn it_is_told_until_it_is_back(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
-fn a_daemon_that_died_is_told_by_status_and_doctor_until_it_is_back_on_postgres() {
-    it_is_told_until_it_is_back(&Database::postgres(), &mut Fleet::new());
+fn status_and_doctor_report_a_dead_host_until_it_restarts_on_postgres() {
+    check_dead_host_reports(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn a_daemon_that_died_is_told_by_status_and_doctor_until_it_is_back_on_sqlite() {
+fn status_and_doctor_report_a_dead_host_until_it_restarts_on_sqlite() {
     let mut fleet = Fleet::new();
-    it_is_told_until_it_is_back(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_dead_host_reports(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }

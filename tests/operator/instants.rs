@@ -1,4 +1,4 @@
-//! Instants and ids, as listings show them and as people write them, mean the same to all commands.
+//! All commands accept the same time and run ID formats, including those that listings print.
 
 use chrono::{Days, Utc};
 
@@ -7,7 +7,7 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 
-fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
+fn check_why_by_second_and_day(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]).job("future", NEVER, "true", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
@@ -18,15 +18,15 @@ fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
     for run in database.runs_of("report") {
         let shown = run.scheduled_at.format("%Y-%m-%d %H:%M:%SZ").to_string();
         assert!(ask(&config, &["runs"]).stdout.contains(&shown));
-        let told = ask(&config, &["why", "report", &shown]);
-        assert!(told.stdout.contains(&format!("run {}", run.id)), "{told:?}");
+        let by_second = ask(&config, &["why", "report", &shown]);
+        assert!(by_second.stdout.contains(&format!("run {}", run.id)), "{by_second:?}");
         let by_json = ask(&config, &["why", "report", &shown, "--json"]).objects();
         assert!(by_json.iter().any(|finding| finding["run"] == run.id.as_str()), "{by_json:?}");
     }
     let day = database.runs_of("report")[0].scheduled_at.date_naive();
-    let of_the_day = ask(&config, &["why", "report", &day.to_string()]);
+    let by_day = ask(&config, &["why", "report", &day.to_string()]);
     for run in database.runs_of("report").iter().filter(|run| run.scheduled_at.date_naive() == day) {
-        assert!(of_the_day.stdout.contains(&format!("run {}", run.id)), "{of_the_day:?}");
+        assert!(by_day.stdout.contains(&format!("run {}", run.id)), "{by_day:?}");
     }
     let none = ask(&config, &["why", "future", "2026-03-04"]);
     assert!(none.code == 0 && none.stdout.contains("not a scheduled time of the job"), "{none:?}");
@@ -35,18 +35,18 @@ fn why_by_the_second_and_by_the_day(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
-fn why_finds_a_trigger_by_hand_by_the_second_that_runs_shows_and_all_of_a_day_on_postgres() {
-    why_by_the_second_and_by_the_day(&Database::postgres(), &mut Fleet::new());
+fn why_finds_manual_triggers_by_second_or_day_on_postgres() {
+    check_why_by_second_and_day(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn why_finds_a_trigger_by_hand_by_the_second_that_runs_shows_and_all_of_a_day_on_sqlite() {
+fn why_finds_manual_triggers_by_second_or_day_on_sqlite() {
     let mut fleet = Fleet::new();
-    why_by_the_second_and_by_the_day(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_why_by_second_and_day(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
-fn instants_and_ids_mean_the_same_to_all_commands() {
+fn all_commands_accept_the_same_time_and_id_formats() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("fails", EVERY_SECOND, "exit 3", &[]).job(
@@ -63,13 +63,13 @@ fn instants_and_ids_mean_the_same_to_all_commands() {
     let config = fleet.config_path("a");
     let day = Utc::now().date_naive();
     let later_day = day.checked_add_days(Days::new(2)).unwrap().to_string();
-    for instant in ["00:00", "today 00:00", "today", "yesterday 08:00", "24h", "24h ago", "2026-01-01", "now"] {
-        let since = |command: &str| ask(&config, &[command, "--since", instant]).code;
-        assert_eq!((since("runs"), since("contention")), (0, 0), "{instant}");
+    for time in ["00:00", "today 00:00", "today", "yesterday 08:00", "24h", "24h ago", "2026-01-01", "now"] {
+        let since = |command: &str| ask(&config, &[command, "--since", time]).code;
+        assert_eq!((since("runs"), since("contention")), (0, 0), "{time}");
     }
-    for instant in ["23:59:59", "tomorrow 08:00", "tomorrow", "in 2h", "2h", &later_day] {
-        assert_eq!(ask(&config, &["pause", "works", "--until", instant]).code, 0, "{instant}");
-        assert_eq!(ask(&config, &["next", "works", "--from", instant]).code, 0, "{instant}");
+    for time in ["23:59:59", "tomorrow 08:00", "tomorrow", "in 2h", "2h", &later_day] {
+        assert_eq!(ask(&config, &["pause", "works", "--until", time]).code, 0, "{time}");
+        assert_eq!(ask(&config, &["next", "works", "--from", time]).code, 0, "{time}");
     }
     assert_eq!(ask(&config, &["resume", "works"]).code, 0);
     assert_eq!(ask(&config, &["pause", "works"]).code, 0);
@@ -84,16 +84,16 @@ fn instants_and_ids_mean_the_same_to_all_commands() {
         &["pause", "works", "--until", "noon"],
         &["why", "works", "noon"],
     ] {
-        let said = refused(&config, arguments, 64);
-        assert!(said.contains("\"noon\"") && said.contains("yesterday 08:00"), "{said}");
+        let stderr = refused(&config, arguments, 64);
+        assert!(stderr.contains("\"noon\"") && stderr.contains("yesterday 08:00"), "{stderr}");
     }
 
     let run = database.wait_for_run("fails", "ends", |run| run.state == "failed").id;
     let digits = &run[run.len() - 8..];
     let whole = ask(&config, &["runs", "--before", &run, "--json"]).objects();
     assert_eq!(ask(&config, &["runs", "--before", digits, "--json"]).objects(), whole);
-    let said = refused(&config, &["runs", "--before", "nothing"], 64);
-    assert!(said.contains("no run \"nothing\""), "{said}");
+    let stderr = refused(&config, &["runs", "--before", "nothing"], 64);
+    assert!(stderr.contains("no run \"nothing\""), "{stderr}");
 
     let states = |arguments: &[&str]| {
         let objects = ask(&config, arguments).objects();

@@ -18,7 +18,7 @@ const PASSWORD: &str = "hunter2";
 enum Outcome {
     Encrypted,
     Plain,
-    /// With a part of cronlatch's error message.
+    /// Holds a substring of cronlatch's error message.
     Refused(&'static str),
 }
 
@@ -184,7 +184,7 @@ impl Bench {
         cases.iter().for_each(|case| self.compare(case, Some(case.2)));
     }
 
-    fn compare(&mut self, &(target, environment, expected): &Case, of_psql: Option<Outcome>) {
+    fn compare(&mut self, &(target, environment, expected): &Case, psql_outcome: Option<Outcome>) {
         let (authority, query) = target.split_once('?').unwrap_or((target, ""));
         let socket = self.cluster.folder().to_str().unwrap().replace('/', "%2F");
         let authority = authority.replace('@', &format!(":{PASSWORD}@")).replace("SOCKET", &socket);
@@ -204,7 +204,7 @@ impl Bench {
         if !is_right || answer.stderr.contains(PASSWORD) {
             self.failures.push(format!("cronlatch {target} {environment}: {outcome:?}, not {expected:?}: {answer:?}"));
         }
-        let Some(expected) = of_psql else { return };
+        let Some(expected) = psql_outcome else { return };
         let mut psql = Command::new(self.cluster.bin().join("psql"));
         psql.args(["-Xw", "-c", "SELECT", &url]);
         let answer = self.run(psql, environment, &format!("psql {name}"));
@@ -222,7 +222,7 @@ impl Bench {
         command.output().unwrap().into()
     }
 
-    /// How the server admitted an application, if it did.
+    /// Returns how the application connected according to the server's log, or `None` if it was not authorized.
     fn logged(&self, application: &str) -> Option<Outcome> {
         let log = self.cluster.log();
         let line = log.lines().find(|line| line.contains("connection authorized") && line.contains(application))?;
@@ -270,7 +270,7 @@ fn tls_settings_have_the_same_effect_as_in_psql() {
     [MODES, ROOTS, OTHER_SETTINGS].into_iter().for_each(|cases| bench.check(cases));
     let is_recent = bench.cluster.major_version() >= 17;
     SINCE_LIBPQ_17.iter().for_each(|case| bench.compare(case, is_recent.then_some(case.2)));
-    DIFFERENCES.iter().for_each(|(case, of_psql)| bench.compare(case, Some(*of_psql)));
+    DIFFERENCES.iter().for_each(|(case, psql_outcome)| bench.compare(case, Some(*psql_outcome)));
     bench.finish();
 }
 

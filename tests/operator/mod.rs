@@ -1,4 +1,4 @@
-//! What an operator types at night, and what they are told: the real binary on real databases, a file a subject.
+//! Tests operator commands and their output, using the real binary and real databases.
 
 mod certificates;
 mod check;
@@ -17,10 +17,10 @@ use std::path::Path;
 use crate::support::asking::ask;
 use crate::support::schedule::NEVER;
 
-/// What a command refused says on standard error.
+/// Asserts that a command exits with `code` and prints nothing to stdout. Returns its stderr.
 #[track_caller]
 fn refused(config: &Path, arguments: &[&str], code: i32) -> String {
-    let said = ask(config, arguments);
-    assert_eq!((said.code, said.stdout.as_str()), (code, ""), "{arguments:?}: {said:?}");
-    said.stderr
+    let output = ask(config, arguments);
+    assert_eq!((output.code, output.stdout.as_str()), (code, ""), "{arguments:?}: {output:?}");
+    output.stderr
 }

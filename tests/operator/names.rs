@@ -1,4 +1,4 @@
-//! A name that nobody knows is told apart from good news, with the one that was meant.
+//! An unknown job or lock name gives an error with a suggestion, not an empty result.
 
 use std::fs;
 
@@ -28,18 +28,18 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
         &["why", "tik", "08:00"],
         &["next", "tik"],
     ] {
-        let said = refused(&config, arguments, 64);
-        assert!(said.contains("\"tik\"") && said.contains("did you mean \"tick\"?"), "{arguments:?}: {said}");
+        let stderr = refused(&config, arguments, 64);
+        assert!(stderr.contains("\"tik\"") && stderr.contains("did you mean \"tick\"?"), "{arguments:?}: {stderr}");
     }
-    for (name, meant) in [("tick", "job:tick"), ("job:tik", "job:tick"), ("warehuose", "warehouse")] {
+    for (name, suggestion) in [("tick", "job:tick"), ("job:tik", "job:tick"), ("warehuose", "warehouse")] {
         for command in ["locks", "contention"] {
             for json in [[].as_slice(), &["--json"]] {
-                let said = refused(&config, &[&[command, name], json].concat(), 64);
-                assert!(said.contains("no lock") && said.contains(&format!("did you mean {meant:?}?")), "{said}");
+                let stderr = refused(&config, &[&[command, name], json].concat(), 64);
+                assert!(stderr.contains("no lock") && stderr.contains(&format!("did you mean {suggestion:?}?")), "{stderr}");
             }
         }
     }
-    // That nobody holds one that is known is an answer.
+    // A known lock that is not held is not an error.
     assert_eq!(ask(&config, &["locks", "warehouse"]).stdout, "Lock warehouse is not held.\n");
     assert_eq!(ask(&config, &["locks", "warehouse", "--json"]).stdout, "[]\n");
     assert!(ask(&config, &["contention", "warehouse"]).stdout.contains("No lock was held"));
@@ -48,34 +48,34 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
     fs::write(&log, fleet["a"].log().lines().iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
     let from_log = ["--from-log", log.to_str().unwrap()];
     assert_eq!(ask(&config, &[&["contention", "job:tick"], &from_log[..]].concat()).code, 0);
-    let said = refused(&config, &[&["contention", "job:tik"], &from_log[..]].concat(), 64);
-    assert!(said.contains("no lock \"job:tik\" in the logs; did you mean \"job:tick\"?"), "{said}");
+    let stderr = refused(&config, &[&["contention", "job:tik"], &from_log[..]].concat(), 64);
+    assert!(stderr.contains("no lock \"job:tik\" in the logs; did you mean \"job:tick\"?"), "{stderr}");
 }
 
 #[test]
-fn an_unknown_job_or_lock_is_refused_with_the_one_that_was_meant_on_postgres() {
+fn an_unknown_job_or_lock_is_refused_with_a_suggestion_on_postgres() {
     unknown_names_are_refused(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn an_unknown_job_or_lock_is_refused_with_the_one_that_was_meant_on_sqlite() {
+fn an_unknown_job_or_lock_is_refused_with_a_suggestion_on_sqlite() {
     let mut fleet = Fleet::new();
     unknown_names_are_refused(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
-fn a_lock_that_has_expired_is_listed_only_by_its_name() {
+fn an_expired_lock_is_listed_only_when_requested_by_name() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("holder", EVERY_SECOND, "sleep 60", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
-    database.wait_for_run("holder", "is under way", |run| run.state == "running");
+    database.wait_for_run("holder", "is running", |run| run.state == "running");
     let config = fleet.config_path("a");
     assert!(ask(&config, &["locks"]).stdout.contains("job:holder"));
     fleet["a"].kill9();
-    eventually("it is held by nobody", PATIENCE, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
+    eventually("the lock has expired", PATIENCE, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
     assert_eq!(ask(&config, &["locks", "--json"]).stdout, "[]\n");
-    let told = ask(&config, &["locks", "job:holder"]).stdout;
-    assert!(told.contains("expired"), "{told}");
+    let listing = ask(&config, &["locks", "job:holder"]).stdout;
+    assert!(listing.contains("expired"), "{listing}");
     assert_eq!(ask(&config, &["locks", "job:holder", "--json"]).objects()[0]["state"], "expired");
 }

@@ -1,4 +1,4 @@
-//! `config/postgresql-roles.sql`: what its roles may do suffices, and is no more.
+//! The roles in `config/postgresql-roles.sql` have the privileges they need and no others.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -10,13 +10,13 @@ use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::Database;
+use crate::support::fixture::Database;
 use crate::support::wait::PATIENCE;
 
 const ROLES: &str = include_str!("../../config/postgresql-roles.sql");
 
-/// All that only tells.
-const LOOKING: [&[&str]; 12] = [
+/// Read-only commands.
+const READ_COMMANDS: [&[&str]; 12] = [
     &["status"],
     &["status", "--json"],
     &["hosts"],
@@ -31,8 +31,8 @@ const LOOKING: [&[&str]; 12] = [
     &["env", "works"],
 ];
 
-/// All that does something; each finds what the one before has left.
-const ACTING: [&[&str]; 13] = [
+/// Commands to run as the daemon role. The order matters: each depends on the state left by the previous one.
+const DAEMON_COMMANDS: [&[&str]; 13] = [
     &["trigger", "by-hand", "--wait"],
     &["trigger", "by-hand", "--at", "24h"],
     &["rerun", "by-hand", "--wait"],
@@ -48,28 +48,28 @@ const ACTING: [&[&str]; 13] = [
     &["status", "--check"],
 ];
 
-/// The tables, made by their owner, and a login of each role.
-struct Tables {
+/// A database migrated by its owner, with a login for each role.
+struct Fixture {
     cluster: Cluster,
     database: Database,
     runtime: Runtime,
 }
 
-impl Tables {
+impl Fixture {
     fn new(fleet: &Fleet) -> Self {
         let cluster = Cluster::start();
         let database = Database::postgres_in(&cluster);
         fleet.configure("owner", &schedule(fleet, &database).on("owner"));
-        let made = ask(&fleet.config_path("owner"), &["migrate"]);
-        assert_eq!(made.code, 0, "{made:?}");
-        let tables = Self { cluster, database, runtime: Runtime::new().unwrap() };
+        let migrated = ask(&fleet.config_path("owner"), &["migrate"]);
+        assert_eq!(migrated.code, 0, "{migrated:?}");
+        let fixture = Self { cluster, database, runtime: Runtime::new().unwrap() };
         let logins =
             "CREATE ROLE web_1 LOGIN IN ROLE cronlatch_daemon; CREATE ROLE anna LOGIN IN ROLE cronlatch_reader";
-        // Twice, as after an upgrade.
+        // Apply the roles script twice, as happens after an upgrade.
         for script in [ROLES, logins, ROLES] {
-            tables.run(script).unwrap();
+            fixture.run(script).unwrap();
         }
-        tables
+        fixture
     }
 
     fn run(&self, script: &str) -> Result<String, sqlx::Error> {
@@ -95,45 +95,45 @@ fn ask(config: &Path, arguments: &[&str]) -> Answer {
 }
 
 #[test]
-fn daemons_and_all_commands_work_as_the_one_role_and_those_that_look_as_the_other() {
+fn the_daemon_role_runs_all_commands_and_the_reader_role_only_reads() {
     let mut fleet = Fleet::new();
-    let tables = Tables::new(&fleet);
-    let schedule = schedule(&fleet, &tables.database);
-    fleet.start(&["a"], |host| schedule.clone().url(tables.url_as("web_1")).on(host));
-    fleet.configure("anna", &schedule.url(tables.url_as("anna")).on("anna"));
-    tables.database.wait_for_run("works", "ends", |run| run.state == "succeeded");
-    tables.database.wait_for_run("long", "starts", |run| run.state == "running");
+    let fixture = Fixture::new(&fleet);
+    let schedule = schedule(&fleet, &fixture.database);
+    fleet.start(&["a"], |host| schedule.clone().url(fixture.url_as("web_1")).on(host));
+    fleet.configure("anna", &schedule.url(fixture.url_as("anna")).on("anna"));
+    fixture.database.wait_for_run("works", "ends", |run| run.state == "succeeded");
+    fixture.database.wait_for_run("long", "starts", |run| run.state == "running");
 
-    let (of_daemon, of_reader) = (fleet.config_path("a"), fleet.config_path("anna"));
-    for (config, arguments) in [&of_daemon, &of_reader].into_iter().flat_map(|config| LOOKING.map(|one| (config, one)))
+    let (daemon_config, reader_config) = (fleet.config_path("a"), fleet.config_path("anna"));
+    for (config, arguments) in [&daemon_config, &reader_config].into_iter().flat_map(|config| READ_COMMANDS.map(|one| (config, one)))
     {
-        let said = ask(config, arguments);
-        assert_eq!(said.code, 0, "{arguments:?}: {said:?}");
+        let output = ask(config, arguments);
+        assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
     }
-    for arguments in ACTING {
-        let said = ask(&of_daemon, arguments);
-        assert_eq!(said.code, 0, "{arguments:?}: {said:?}");
+    for arguments in DAEMON_COMMANDS {
+        let output = ask(&daemon_config, arguments);
+        assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
     }
-    let refused = ask(&of_reader, &["pause", "works"]);
+    let refused = ask(&reader_config, &["pause", "works"]);
     assert_eq!(refused.code, 69, "{refused:?}");
     assert!(refused.stderr.contains("refused the request: permission denied for table"), "{refused:?}");
 
     fleet.drain_and_keep(PATIENCE);
-    let refusals = tables.cluster.errors_in_log().into_iter().filter(|line| line.contains("permission denied"));
-    assert_eq!(refusals.count(), 1, "but for the one above: {:?}", tables.cluster.errors_in_log());
+    let refusals = fixture.cluster.errors_in_log().into_iter().filter(|line| line.contains("permission denied"));
+    assert_eq!(refusals.count(), 1, "only the reader's pause is denied: {:?}", fixture.cluster.errors_in_log());
 }
 
 #[test]
-fn neither_role_changes_the_tables_their_version_or_what_is_not_its_own() {
-    let tables = Tables::new(&Fleet::new());
+fn neither_role_can_change_the_schema_or_write_protected_data() {
+    let fixture = Fixture::new(&Fleet::new());
     let refused = |role: &str, statement: &str| {
-        let answer = tables.run(&format!("SET ROLE {role}; {statement}"));
-        let error = answer.expect_err(&format!("{role} may: {statement}"));
+        let answer = fixture.run(&format!("SET ROLE {role}; {statement}"));
+        let error = answer.expect_err(&format!("{role} was allowed to run: {statement}"));
         let code = error.as_database_error().and_then(|error| error.code().map(|code| code.into_owned()));
         // insufficient_privilege
         assert_eq!(code.as_deref(), Some("42501"), "{role}: {statement}: {error}");
     };
-    let of_nobody_else = [
+    let owner_only = [
         "DROP TABLE runs",
         "ALTER TABLE runs ADD COLUMN a integer",
         "TRUNCATE runs",
@@ -146,7 +146,7 @@ fn neither_role_changes_the_tables_their_version_or_what_is_not_its_own() {
         "SELECT setval('fencing_tokens', 1)",
         "CREATE ROLE mine",
     ];
-    for statement in of_nobody_else {
+    for statement in owner_only {
         refused("web_1", statement);
         refused("anna", statement);
     }
@@ -161,9 +161,9 @@ fn neither_role_changes_the_tables_their_version_or_what_is_not_its_own() {
     }
 }
 
-/// A daemon that may not bring the tables to its version says who does.
+/// The error must say which role can run the migration.
 #[test]
-fn a_daemon_without_tables_and_without_the_right_to_make_them_says_so() {
+fn a_daemon_without_the_privilege_to_migrate_reports_the_fix() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();
     let database = Database::postgres_in(&cluster);
@@ -176,6 +176,6 @@ fn a_daemon_without_tables_and_without_the_right_to_make_them_says_so() {
     assert_eq!(refused.code, 69, "{refused:?}");
     assert!(refused.stderr.contains("run `cronlatch migrate` as the role that owns the tables"), "{refused:?}");
     fleet.launch("a");
-    let is_told = |reason: &str| reason.contains("as the role that owns the tables");
-    fleet["a"].wait_for_event("database.not_reached", |event| is_told(event["reason"].as_str().unwrap()));
+    let names_fix = |reason: &str| reason.contains("as the role that owns the tables");
+    fleet["a"].wait_for_event("database.not_reached", |event| names_fix(event["reason"].as_str().unwrap()));
 }

@@ -1,4 +1,4 @@
-//! What a schedule file holds that nobody else is to know is in no log, at whatever level, and in no answer.
+//! Secrets in the configuration never appear in logs, at any level, or in command output.
 
 use crate::operator::ask;
 use crate::support::fleet::Fleet;
@@ -8,17 +8,17 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::PATIENCE;
 
-/// In the database's URL, in variables, in an address that is as good as a password, and in a file of variables.
+/// Used in the database URL, `env`, `env_file` and `ping_url`, which is as sensitive as a password.
 const SECRET: &str = "hunter2";
 
 #[test]
-fn a_secret_is_in_no_log_and_in_no_answer_whether_the_database_is_there_or_not() {
+fn secrets_never_appear_in_logs_or_output_even_during_an_outage() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     let url = proxy.url(database.url());
     let (scheme, rest) = url.split_once("://").unwrap();
-    let (user, place) = rest.split_once('@').unwrap();
+    let (user, address) = rest.split_once('@').unwrap();
     let secrets = fleet.folder().join("secrets");
     std::fs::write(&secrets, format!("DB_PASSWORD={SECRET}\n")).unwrap();
     let keys = [
@@ -27,7 +27,7 @@ fn a_secret_is_in_no_log_and_in_no_answer_whether_the_database_is_there_or_not()
         &*format!("ping_url = \"http://127.0.0.1:1/{SECRET}\""),
     ];
     let schedule = Schedule::new(&fleet, &database)
-        .url(format!("{scheme}://{user}:{SECRET}@{place}"))
+        .url(format!("{scheme}://{user}:{SECRET}@{address}"))
         .job("works", EVERY_SECOND, "test $API_TOKEN = $DB_PASSWORD", &keys)
         .job("fails", EVERY_SECOND, "exit 3", &keys);
     fleet.start(&["a"], |host| schedule.on(host).replace("level = \"info\"", "level = \"trace\""));
@@ -35,7 +35,7 @@ fn a_secret_is_in_no_log_and_in_no_answer_whether_the_database_is_there_or_not()
     database.wait_for_run("fails", "ends", |run| run.state == "failed");
     fleet["a"].wait_for_event("ping.failed", |_| true);
     let config = fleet.config_path("a");
-    let questions: [&[&str]; 14] = [
+    let commands: [&[&str]; 14] = [
         &["status"],
         &["status", "--check"],
         &["status", "--json"],
@@ -53,9 +53,9 @@ fn a_secret_is_in_no_log_and_in_no_answer_whether_the_database_is_there_or_not()
     ];
     for mode in [Mode::Ok, Mode::Reset] {
         proxy.set(mode);
-        for question in questions {
-            let answer = ask(&config, question);
-            assert!(!format!("{answer:?}").contains(SECRET), "{question:?}: {answer:?}");
+        for arguments in commands {
+            let answer = ask(&config, arguments);
+            assert!(!format!("{answer:?}").contains(SECRET), "{arguments:?}: {answer:?}");
         }
     }
     fleet["a"].wait_for_event("database.lost", |_| true);
@@ -63,8 +63,8 @@ fn a_secret_is_in_no_log_and_in_no_answer_whether_the_database_is_there_or_not()
     fleet["a"].wait_for_event("database.recovered", |_| true);
     fleet.drain_and_keep(PATIENCE);
     let lines = fleet["a"].log().lines();
-    let telling = lines.iter().find(|line| line.to_string().contains(SECRET));
-    assert!(telling.is_none(), "{telling:?}");
-    // It says all that it can say, or this would show nothing.
+    let leak = lines.iter().find(|line| line.to_string().contains(SECRET));
+    assert!(leak.is_none(), "{leak:?}");
+    // The check above is meaningful only if verbose logging was on.
     assert!(lines.iter().any(|line| line["level"] == "DEBUG"), "{lines:#?}");
 }

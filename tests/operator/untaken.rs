@@ -1,4 +1,4 @@
-//! A trigger by hand that no host has taken is seen, can be taken back, and is refused at once where nobody may take it.
+//! Unclaimed manual triggers are listed and can be cancelled. A trigger that no host can run is refused immediately.
 
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
@@ -11,7 +11,7 @@ use crate::support::schedule::Schedule;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
+fn check_unclaimed_triggers(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).timing(60_000, 15_000, 5_000).job("report", NEVER, "true", &[]).job(
         "brief",
         NEVER,
@@ -21,11 +21,11 @@ fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
-    // It lives by the tables, and takes nothing.
+    // The stopped daemon still looks alive in the database, but claims nothing.
     database.stop_between_writes(fleet["a"].pid());
     for job in ["report", "brief"] {
-        let asked = ask(&config, &["trigger", job, "--reason", "it was empty"]);
-        assert!(asked.code == 0 && asked.stdout.contains("No host has claimed the run yet"), "{asked:?}");
+        let triggered = ask(&config, &["trigger", job, "--reason", "it was empty"]);
+        assert!(triggered.code == 0 && triggered.stdout.contains("No host has claimed the run yet"), "{triggered:?}");
     }
     let status = ask(&config, &["status"]).stdout;
     let line = status.lines().find(|line| line.starts_with("report ")).unwrap_or_else(|| panic!("{status}"));
@@ -39,17 +39,17 @@ fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
     let id = request["id"].as_str().unwrap();
     assert!(line.contains(&id[id.len() - 8..]), "{line}");
 
-    let back = ask(&config, &["cancel", &id[id.len() - 8..], "--reason", "a mistake"]);
-    assert!(back.code == 0 && back.stdout.contains("Cancelled the request for job report"), "{back:?}");
+    let cancelled = ask(&config, &["cancel", &id[id.len() - 8..], "--reason", "a mistake"]);
+    assert!(cancelled.code == 0 && cancelled.stdout.contains("Cancelled the request for job report"), "{cancelled:?}");
     assert!(requests().iter().all(|request| request["job"] == "brief"));
-    let said = refused(&config, &["cancel", "report"], 1);
-    assert!(said.contains("job report has no active or waiting run"), "{said}");
-    let run = database.wait_for_run("report", "is over", |run| run.state == "cancelled");
+    let output = refused(&config, &["cancel", "report"], 1);
+    assert!(output.contains("job report has no active or waiting run"), "{output}");
+    let run = database.wait_for_run("report", "has ended", |run| run.state == "cancelled");
     assert!(run.reason.as_deref().unwrap().contains(": a mistake"), "{run:?}");
 
-    let asked_at = database.rows("requests").into_iter().find(|row| row["job"] == "brief").unwrap();
-    let asked_at = crate::support::tables::instant(&asked_at["made_at"]).unwrap();
-    eventually("its time is over", PATIENCE, || Utc::now() - asked_at > TimeDelta::seconds(4));
+    let requested_at = database.rows("requests").into_iter().find(|row| row["job"] == "brief").unwrap();
+    let requested_at = crate::support::tables::instant(&requested_at["made_at"]).unwrap();
+    eventually("the start deadline has passed", PATIENCE, || Utc::now() - requested_at > TimeDelta::seconds(4));
     fleet["a"].signal(Signal::CONT);
     let missed = database.wait_for_run("brief", "is missed", |run| run.state == "missed");
     assert_eq!(missed.reason.as_deref(), Some("start_deadline"));
@@ -59,18 +59,18 @@ fn it_is_seen_and_taken_back(database: &Database, fleet: &mut Fleet) {
 }
 
 #[test]
-fn a_trigger_that_no_host_has_taken_is_seen_taken_back_and_missed_in_the_end_on_postgres() {
-    it_is_seen_and_taken_back(&Database::postgres(), &mut Fleet::new());
+fn unclaimed_triggers_are_listed_then_cancelled_or_missed_on_postgres() {
+    check_unclaimed_triggers(&Database::postgres(), &mut Fleet::new());
 }
 
 #[test]
-fn a_trigger_that_no_host_has_taken_is_seen_taken_back_and_missed_in_the_end_on_sqlite() {
+fn unclaimed_triggers_are_listed_then_cancelled_or_missed_on_sqlite() {
     let mut fleet = Fleet::new();
-    it_is_seen_and_taken_back(&Database::sqlite_in(fleet.folder()), &mut fleet);
+    check_unclaimed_triggers(&Database::sqlite_in(fleet.folder()), &mut fleet);
 }
 
 #[test]
-fn a_host_that_may_not_take_a_trigger_is_refused_at_once() {
+fn a_trigger_for_an_ineligible_host_is_refused_immediately() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("bound", NEVER, "true", &["hosts = [\"web-1\"]"]).job(
@@ -84,31 +84,31 @@ fn a_host_that_may_not_take_a_trigger_is_refused_at_once() {
     });
     fleet.wait_until_up();
     let config = fleet.config_path("web-1");
-    for (job, host, able) in [("bound", "web-2", "web-1"), ("labelled", "web-1", "web-2")] {
-        let said = refused(&config, &["trigger", job, "--host", host], 64);
+    for (job, host, eligible) in [("bound", "web-2", "web-1"), ("labelled", "web-1", "web-2")] {
+        let output = refused(&config, &["trigger", job, "--host", host], 64);
         assert!(
-            said.contains(&format!("cannot start job {job}: host {host} is not eligible")) && said.contains(able),
-            "{said}"
+            output.contains(&format!("cannot start job {job}: host {host} is not eligible")) && output.contains(eligible),
+            "{output}"
         );
-        assert_eq!(ask(&config, &["trigger", job, "--host", able, "--wait"]).code, 0);
+        assert_eq!(ask(&config, &["trigger", job, "--host", eligible, "--wait"]).code, 0);
     }
-    let said = refused(&config, &["trigger", "bound", "--host", "web1"], 64);
-    assert!(said.contains("no host \"web1\"") && said.contains("; did you mean \"web-"), "{said}");
+    let output = refused(&config, &["trigger", "bound", "--host", "web1"], 64);
+    assert!(output.contains("no host \"web1\"") && output.contains("; did you mean \"web-"), "{output}");
 
-    // Who asks from a host without the file hears it from the daemon.
+    // A host without the job definition cannot check eligibility, so the refusal comes from the daemon.
     fleet.configure("bare", &Schedule::new(&fleet, &database).on("bare"));
-    let said = ask(&fleet.config_path("bare"), &["trigger", "bound", "--host", "web-2"]);
-    assert!(said.code == 1 && said.stderr.contains("no_host"), "{said:?}");
+    let output = ask(&fleet.config_path("bare"), &["trigger", "bound", "--host", "web-2"]);
+    assert!(output.code == 1 && output.stderr.contains("no_host"), "{output:?}");
 
     fleet["web-2"].kill9();
     let dead = || ask(&config, &["trigger", "labelled", "--host", "web-2"]).code == 69;
     eventually("web-2 counts as dead", PATIENCE, dead);
-    let said = refused(&config, &["trigger", "labelled", "--host", "web-2"], 69);
-    assert!(said.contains("host \"web-2\" is down or unreachable (last seen "), "{said}");
+    let output = refused(&config, &["trigger", "labelled", "--host", "web-2"], 69);
+    assert!(output.contains("host \"web-2\" is down or unreachable (last seen "), "{output}");
 }
 
 #[test]
-fn a_trigger_that_only_a_drained_host_may_take_is_refused_though_others_have_the_job() {
+fn a_trigger_is_refused_if_its_only_eligible_host_is_drained() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("bound", NEVER, "true", &["hosts = [\"web-1\"]"]);
@@ -116,11 +116,11 @@ fn a_trigger_that_only_a_drained_host_may_take_is_refused_though_others_have_the
     fleet.wait_until_up();
     let config = fleet.config_path("web-2");
     assert_eq!(ask(&config, &["hosts", "drain", "web-1", "--reason", "new disks"]).code, 0);
-    let said = refused(&config, &["trigger", "bound"], 69);
+    let output = refused(&config, &["trigger", "bound"], 69);
     assert!(
-        said.contains("cannot start job bound: every host that could run it is drained")
-            && said.contains("web-1 is drained by "),
-        "{said}"
+        output.contains("cannot start job bound: every host that could run it is drained")
+            && output.contains("web-1 is drained by "),
+        "{output}"
     );
     assert_eq!(ask(&config, &["hosts", "undrain", "web-1"]).code, 0);
     assert_eq!(ask(&config, &["trigger", "bound", "--wait"]).code, 0);

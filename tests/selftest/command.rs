@@ -1,4 +1,4 @@
-//! The command: hosts under faults keep their promises, and nothing of it stays.
+//! The `selftest` command's fault injection, cleanup and error handling.
 
 use std::fs;
 
@@ -9,31 +9,31 @@ use crate::support::length::is_long;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// Longer with `tests/run --long`.
-fn lasts() -> &'static str {
+/// Returns the self-test's duration, which is longer with `tests/run --long`.
+fn duration() -> &'static str {
     if is_long() { "15m" } else { "45s" }
 }
 
 #[track_caller]
-fn is_kept_under_faults(corner: &Corner, seed: &str) {
-    let command = corner.start(&["--chaos", "--for", lasts(), "--seed", seed, "--json"], &[]);
+fn check_guarantees_under_faults(corner: &Corner, seed: &str) {
+    let command = corner.start(&["--chaos", "--for", duration(), "--seed", seed, "--json"], &[]);
     let outcome = kept(&command.wait_with_output().unwrap());
     assert!(outcome["faults"]["daemon killed (-9)"].as_u64().unwrap() > 1, "{outcome:#}");
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
 #[test]
-fn promises_are_kept_under_faults_on_postgresql() {
-    is_kept_under_faults(&Corner::new(|_| Database::postgres()), "3");
+fn guarantees_hold_under_faults_on_postgresql() {
+    check_guarantees_under_faults(&Corner::new(|_| Database::postgres()), "3");
 }
 
 #[test]
-fn promises_are_kept_under_faults_on_sqlite() {
-    is_kept_under_faults(&Corner::new(Database::sqlite_in), "4");
+fn guarantees_hold_under_faults_on_sqlite() {
+    check_guarantees_under_faults(&Corner::new(Database::sqlite_in), "4");
 }
 
 #[test]
-fn who_is_told_to_end_clears_away() {
+fn selftest_cleans_up_on_sigterm() {
     let corner = Corner::new(|_| Database::postgres());
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_work();
@@ -43,7 +43,7 @@ fn who_is_told_to_end_clears_away() {
 }
 
 #[test]
-fn nothing_runs_on_when_it_is_killed() {
+fn no_daemon_survives_when_selftest_is_killed() {
     let corner = Corner::new(Database::sqlite_in);
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_work();
@@ -63,22 +63,22 @@ fn commands() -> Vec<String> {
 }
 
 #[test]
-fn a_database_that_never_answers_is_not_waited_for() {
+fn selftest_gives_up_on_an_unresponsive_database() {
     let silent = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let corner = Corner::new(Database::sqlite_in);
     corner.lead_to(&format!("postgres://nobody@{}/none", silent.local_addr().unwrap()));
     let mut command = corner.start(&[], &[]);
-    let status = eventually_some("it gives up", PATIENCE, || command.try_wait().unwrap());
+    let status = eventually_some("selftest exits", PATIENCE, || command.try_wait().unwrap());
     assert_eq!(status.code(), Some(69));
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
 #[test]
-fn a_database_that_is_away_is_named() {
+fn selftest_reports_an_unreachable_database() {
     let corner = Corner::new(Database::sqlite_in);
     corner.lead_to("postgres://nobody@127.0.0.1:1/none");
     let output = corner.start(&[], &[]).wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!((output.status.code(), said.contains("cannot use the temporary schema")), (Some(69), true), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!((output.status.code(), stderr.contains("cannot use the temporary schema")), (Some(69), true), "{stderr}");
     assert_eq!(corner.left(), Vec::<String>::new());
 }

@@ -1,4 +1,4 @@
-//! Where a self-test happens.
+//! Test fixture for running `cronlatch selftest`.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -12,7 +12,7 @@ use crate::support::scratch::{Farewell, Scratch};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A folder with a schedule file for a database, where everything of it happens.
+/// A database and a temporary directory that holds the configuration and all of the self-test's files.
 pub struct Corner {
     pub scratch: Scratch,
     pub database: Database,
@@ -26,7 +26,7 @@ impl Corner {
         corner
     }
 
-    /// Writes where the database is.
+    /// Writes a configuration with the given database URL.
     pub fn lead_to(&self, url: &str) {
         fs::write(self.scratch.path().join("cronlatch.toml"), format!("[database]\nurl = {url:?}\n")).unwrap();
     }
@@ -39,7 +39,7 @@ impl Corner {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// What a self-test has made and not removed.
+    /// Returns the directories and schemas that the self-test has created and not removed.
     pub fn left(&self) -> Vec<String> {
         let mut left = self.folders();
         if self.database.url().starts_with("postgres") {
@@ -49,17 +49,17 @@ impl Corner {
         left
     }
 
-    /// How much the jobs have written by now.
+    /// Returns the number of bytes that jobs have written to the ledger.
     pub fn written(&self) -> u64 {
         let ledgers = self.folders().into_iter().map(|folder| self.scratch.path().join(folder).join("ledger"));
         ledgers.filter_map(|ledger| Some(fs::metadata(ledger).ok()?.len())).sum()
     }
 
-    /// Waits until jobs write again.
+    /// Waits until jobs write more to the ledger.
     #[track_caller]
     pub fn wait_for_work(&self) {
         let before = self.written();
-        eventually("jobs work", PATIENCE, || self.written() > before + 1_000);
+        eventually("jobs write to the ledger", PATIENCE, || self.written() > before + 1_000);
     }
 
     fn folders(&self) -> Vec<String> {
@@ -69,12 +69,12 @@ impl Corner {
     }
 }
 
-/// What a self-test with `--json` has found out, if all promises were kept.
+/// Asserts that a self-test with `--json` found no violations, and returns its report.
 #[track_caller]
 pub fn kept(output: &Output) -> Value {
-    let [said, told] = [&output.stdout, &output.stderr].map(|stream| String::from_utf8_lossy(stream).into_owned());
-    assert!(output.status.success(), "{said}\n{told}");
-    let outcome = serde_json::from_str::<Value>(&said).unwrap()[0].take();
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|stream| String::from_utf8_lossy(stream).into_owned());
+    assert!(output.status.success(), "{stdout}\n{stderr}");
+    let outcome = serde_json::from_str::<Value>(&stdout).unwrap()[0].take();
     assert_eq!(outcome["broken"], serde_json::json!([]));
     assert!(outcome["ran"].as_u64().unwrap() > 10, "{outcome:#}");
     outcome

@@ -1,4 +1,4 @@
-//! A disk that is full below the tables of SQLite.
+//! Runs the self-test while the SQLite database's disk is full.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -9,7 +9,7 @@ use crate::selftest::corner::Corner;
 use crate::selftest::server::{judged, start, wait_for_silence};
 use crate::support::tables::Database;
 
-/// A file system of its own, in memory. Gone when it is dropped.
+/// A small tmpfs, unmounted on drop.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
@@ -20,7 +20,7 @@ impl SmallDisk {
         Self(at.to_owned())
     }
 
-    /// Writes until nothing more has room.
+    /// Writes until the file system is full.
     fn fill(&self) {
         let mut file = File::create(self.0.join("filler")).unwrap();
         for size in [1 << 16, 1 << 10, 1] {
@@ -35,14 +35,14 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: a process that is being killed may still have a file of it.
+        // Unmount lazily, because a process that is being killed may still have a file open.
         Command::new("umount").arg("--lazy").arg(&self.0).status().ok();
     }
 }
 
 #[test]
 #[ignore = "needs root with namespaces"]
-fn promises_are_kept_on_sqlite_when_its_disk_is_full_for_a_while() {
+fn guarantees_hold_on_sqlite_when_the_disk_is_temporarily_full() {
     let mut disk = None;
     let corner = Corner::new(|folder| {
         disk = Some(SmallDisk::mount(&folder.join("disk")));

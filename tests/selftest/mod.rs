@@ -1,4 +1,4 @@
-//! `cronlatch selftest`: hosts under faults keep their promises, and nothing of it stays.
+//! `cronlatch selftest`: the guarantees hold under faults, and the command cleans up after itself.
 
 mod command;
 mod corner;

@@ -1,4 +1,4 @@
-//! What befalls the database itself, or all clocks, while hosts work.
+//! Runs the self-test during database server faults and with skewed host clocks.
 
 use std::process::Child;
 use std::time::{Duration, Instant};
@@ -16,17 +16,17 @@ use crate::support::proxy::Proxy;
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// How many the server gives.
+/// The server's `max_connections`.
 const CONNECTIONS: usize = 50;
 
-/// Starts one that goes on until it is [`judged`].
+/// Starts a self-test that runs until [`judged`] stops it.
 pub fn start(corner: &Corner, env: &[(&str, &str)]) -> Child {
     let command = corner.start(&["--for", "10m", "--json"], env);
     corner.wait_for_work();
     command
 }
 
-/// Ends one, and what it found. Jobs work for a while before: there has to be something to judge.
+/// Stops a self-test and asserts that it passed and cleaned up. Jobs run for a while first, to give it data to check.
 #[track_caller]
 pub fn judged(corner: &Corner, command: Child) {
     wait_for_a_while(corner);
@@ -35,18 +35,18 @@ pub fn judged(corner: &Corner, command: Child) {
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
-/// Waits until jobs have done what takes them some seconds.
+/// Waits until jobs have done several seconds of work.
 #[track_caller]
 fn wait_for_a_while(corner: &Corner) {
     let written = corner.written();
-    eventually("jobs work for a while", PATIENCE, || corner.written() > written + 200_000);
+    eventually("jobs run for a while", PATIENCE, || corner.written() > written + 200_000);
 }
 
-/// Waits until no job writes any more.
+/// Waits until jobs have stopped writing.
 #[track_caller]
 pub fn wait_for_silence(corner: &Corner) {
     let mut last = (0, Instant::now());
-    eventually("no job works", PATIENCE, || {
+    eventually("jobs stop writing", PATIENCE, || {
         let written = corner.written();
         if written != last.0 {
             last = (written, Instant::now());
@@ -56,7 +56,7 @@ pub fn wait_for_silence(corner: &Corner) {
 }
 
 #[test]
-fn promises_are_kept_whatever_the_server_does() {
+fn guarantees_hold_under_database_server_faults() {
     let settings = vec![("max_connections".to_owned(), CONNECTIONS.to_string())];
     let mut cluster = Cluster::start_with(Setup { settings, ..Setup::default() });
     let corner = Corner::new(|_| Database::postgres_in(&cluster));
@@ -66,7 +66,7 @@ fn promises_are_kept_whatever_the_server_does() {
         corner.wait_for_work();
     }
     cluster.kill9();
-    // Longer than a lease: the hosts end everything by themselves.
+    // The outage outlasts a lease, so the hosts must stop their jobs without the database.
     wait_for_silence(&corner);
     cluster.start_again();
     corner.wait_for_work();
@@ -75,10 +75,10 @@ fn promises_are_kept_whatever_the_server_does() {
     paused.resume();
     corner.wait_for_work();
     let runtime = Runtime::new().unwrap();
-    // What a standby says, or a full disk.
-    runtime.block_on(write(&cluster, false));
+    // Reject writes, as a standby or a server with a full disk would.
+    runtime.block_on(set_writable(&cluster, false));
     wait_for_silence(&corner);
-    runtime.block_on(write(&cluster, true));
+    runtime.block_on(set_writable(&cluster, true));
     corner.wait_for_work();
     let others = runtime.block_on(take_all_connections(&cluster));
     wait_for_silence(&corner);
@@ -87,27 +87,27 @@ fn promises_are_kept_whatever_the_server_does() {
     judged(&corner, command);
 }
 
-/// Lets sessions write, or none.
-async fn write(cluster: &Cluster, may: bool) {
+/// Allows or forbids writes in all sessions.
+async fn set_writable(cluster: &Cluster, writable: bool) {
     let url = format!("{}&options[default_transaction_read_only]=off", cluster.url("postgres"));
     let mut connection = PgConnection::connect(&url).await.unwrap();
-    let set = format!("ALTER SYSTEM SET default_transaction_read_only = {}", if may { "off" } else { "on" });
+    let set = format!("ALTER SYSTEM SET default_transaction_read_only = {}", if writable { "off" } else { "on" });
     for statement in [set.as_str(), "SELECT pg_reload_conf()"] {
         sqlx::raw_sql(AssertSqlSafe(statement.to_owned())).execute(&mut connection).await.unwrap();
     }
 }
 
-/// Has every connection that the server gives, those of the hosts, too.
+/// Occupies every connection slot of the server, including those that the hosts were using.
 async fn take_all_connections(cluster: &Cluster) -> Vec<PgConnection> {
     let url = format!("{}&application_name=taker", cluster.url("postgres"));
     let mut own = vec![PgConnection::connect(&url).await.unwrap()];
-    // Whoever was thrown out may be faster to take the place than we are, and isn't seen until it has it.
-    let throw_out = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+    // Repeat, because a terminated client may reconnect before we take its slot and is not visible until it has.
+    let terminate_others = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
                      WHERE backend_type = 'client backend' AND application_name <> 'taker'";
     let until = Instant::now() + PATIENCE;
     while own.len() < CONNECTIONS {
-        assert!(Instant::now() < until, "hosts have connections again and again");
-        sqlx::query(throw_out).execute(&mut own[0]).await.unwrap();
+        assert!(Instant::now() < until, "the hosts keep reconnecting");
+        sqlx::query(terminate_others).execute(&mut own[0]).await.unwrap();
         while let Ok(one) = PgConnection::connect(&url).await {
             own.push(one);
         }
@@ -115,27 +115,27 @@ async fn take_all_connections(cluster: &Cluster) -> Vec<PgConnection> {
     own
 }
 
-/// Nothing that was answered is lost: the other server had it before.
+/// No acknowledged commit is lost, because the standby received it first.
 #[test]
-fn promises_are_kept_when_a_synchronous_standby_takes_over() {
+fn guarantees_hold_when_a_synchronous_standby_takes_over() {
     let runtime = Runtime::new().unwrap();
-    let mut first = Cluster::start();
-    let corner = Corner::new(|_| Database::postgres_in(&first));
-    let second = runtime.block_on(first.start_standby());
-    let way = Proxy::to_port(first.port());
-    corner.lead_to(&way.url(corner.database.url()));
+    let mut primary = Cluster::start();
+    let corner = Corner::new(|_| Database::postgres_in(&primary));
+    let standby = runtime.block_on(primary.start_standby());
+    let proxy = Proxy::to_port(primary.port());
+    corner.lead_to(&proxy.url(corner.database.url()));
     let command = start(&corner, &[]);
     wait_for_a_while(&corner);
-    first.kill9();
-    runtime.block_on(second.promote());
-    way.redirect(Server::Tcp("127.0.0.1".to_owned(), second.port()));
+    primary.kill9();
+    runtime.block_on(standby.promote());
+    proxy.redirect(Server::Tcp("127.0.0.1".to_owned(), standby.port()));
     wait_for_a_while(&corner);
     kill_process(Pid::from_child(&command), Signal::INT).unwrap();
     kept(&command.wait_with_output().unwrap());
 }
 
 #[test]
-fn promises_are_kept_where_the_hosts_clocks_are_an_hour_off_and_run_too_fast() {
+fn guarantees_hold_when_host_clocks_are_an_hour_off_and_drift() {
     let corner = Corner::new(|_| Database::postgres());
     let library = libfaketime();
     for offset in ["+1h x1.01", "-1h x0.99"] {

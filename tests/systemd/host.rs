@@ -1,5 +1,5 @@
-//! A host with a real systemd as its first process: a container of `systemd-nspawn` over the programs of this
-//! machine, which needs no image. It shares the network, so that a database at 127.0.0.1 is reached from all.
+//! A `systemd-nspawn` container with a real systemd as PID 1. It mounts this machine's `/usr`, so it needs no image.
+//! It shares the machine's network, so all containers can reach a database at 127.0.0.1.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -15,42 +15,42 @@ use crate::support::daemon::BINARY;
 use crate::support::scratch::{Farewell, Scratch};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// Where the binary under test is in the container, whose `/usr` is the machine's own.
+/// The path of the binary under test in the container. It cannot be in `/usr`, which is the machine's own.
 const PROGRAM: &str = "/opt/cronlatch";
 
-/// What each container's root holds of the machine, besides `/usr`.
+/// Files copied from the machine into each container's `/etc`.
 const COPIED: [&str; 5] =
     ["/etc/passwd", "/etc/group", "/etc/nsswitch.conf", "/etc/ld.so.cache", "/usr/lib/os-release"];
 
-/// Puts itself into the control groups that are named, one a line of `$1`, and becomes the rest. The new PID
-/// namespace ends, and with it all that is in the container, when its parent is killed, however that was.
+/// Joins the cgroups listed in `$1` and executes the remaining arguments in a new PID namespace. However its
+/// parent is killed, the namespace ends, and with it every process in the container.
 const ENTER: &str = r#"
 for folder in $1; do echo 0 >"$folder/cgroup.procs" || exit; done
 shift
 exec unshare --pid --fork --kill-child=KILL --mount-proc "$@"
 "#;
 
-/// One such host. Dropping it is a power failure.
+/// A running container. Dropping it simulates a power failure.
 #[derive(Debug)]
 pub struct Host {
     name: String,
-    /// First, so that its guard ends what is left.
+    /// Declared before the process so that its guard kills any remaining processes.
     scratch: Scratch,
     outside: Child,
-    /// The process id of its systemd, as this machine sees it.
+    /// The pid of the container's systemd, as seen from outside.
     init: i32,
     groups: Vec<PathBuf>,
 }
 
 impl Host {
-    /// Boots a host with the two units and waits until its systemd is up. `config` is its schedule file.
+    /// Boots a container with both units installed and waits for systemd. `config` is the text of `cronlatch.toml`.
     pub fn boot(name: &str, config: &str) -> Self {
         let scratch = Scratch::new("systemd", Farewell::Kill);
-        furnish(&scratch.path().join("root"), name, config);
-        let own = scratch.path().file_name().unwrap().to_str().unwrap().to_owned();
-        let groups = groups(&own);
+        create_root(&scratch.path().join("root"), name, config);
+        let machine_name = scratch.path().file_name().unwrap().to_str().unwrap().to_owned();
+        let groups = groups(&machine_name);
         groups.iter().for_each(|group| fs::create_dir_all(group).unwrap());
-        let outside = start(&scratch, name, &own, &groups);
+        let outside = start(&scratch, name, &machine_name, &groups);
         let mut host = Self { name: name.to_owned(), scratch, outside, init: 0, groups };
         host.init = eventually_some("the container starts", PATIENCE, || {
             let nspawn = only_child(i32::try_from(host.outside.id()).unwrap())?;
@@ -63,14 +63,14 @@ impl Host {
         host
     }
 
-    /// Runs a command in it.
+    /// Runs a command in the container.
     pub fn run<A: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = A>) -> Answer {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.init.to_string(), "-m", "-u", "-i", "-n", "-p", "-C", "--"]).args(arguments);
         command.stdin(Stdio::null()).output().unwrap().into()
     }
 
-    /// Runs a command in it that must not fail, and gives what it printed.
+    /// Runs a command in the container, asserts that it succeeds and returns its stdout.
     #[track_caller]
     pub fn must(&self, line: &str) -> String {
         let answer = self.run(line.split_whitespace());
@@ -79,13 +79,13 @@ impl Host {
         answer.stdout
     }
 
-    /// The entries of the journal that match, oldest first.
+    /// Returns the matching journal entries, oldest first.
     pub fn journal(&self, matches: &[&str]) -> Vec<Value> {
         let lines = self.run(["journalctl", "-o", "json"].iter().chain(matches)).stdout;
         lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// Waits for entries that match, as `CRONLATCH_EVENT=run.started`, and gives them.
+    /// Waits for journal entries that match, such as `CRONLATCH_EVENT=run.started`, and returns them.
     #[track_caller]
     pub fn wait_for(&self, matches: &[&str]) -> Vec<Value> {
         let what = || format!("{matches:?} on {}:\n{}", self.name, self.run(["journalctl", "-n", "100"]).stdout);
@@ -93,22 +93,22 @@ impl Host {
         let until = std::time::Instant::now() + PATIENCE;
         eventually_some(format!("{matches:?}"), 2 * PATIENCE, || {
             let found = found();
-            assert!(found.is_some() || std::time::Instant::now() < until, "waited in vain: {}", what());
+            assert!(found.is_some() || std::time::Instant::now() < until, "timed out waiting for {}", what());
             found
         })
     }
 
-    /// A property of a unit.
+    /// Returns a property of a unit.
     pub fn property(&self, unit: &str, name: &str) -> String {
         self.must(&format!("systemctl show {unit} --value -p {name}")).trim_end().to_owned()
     }
 
-    /// Writes a file in it.
+    /// Writes a file in the container.
     pub fn write(&self, path: &str, text: &str) {
         write(&self.scratch.path().join("root"), path, text);
     }
 
-    /// Changes some of a unit's `[Service]`.
+    /// Overrides settings in a unit's `[Service]` section.
     pub fn drop_in(&self, unit: &str, keys: &str) {
         self.write(&format!("/etc/systemd/system/{unit}.d/test.conf"), &format!("[Service]\n{keys}\n"));
         self.must("systemctl daemon-reload");
@@ -130,15 +130,15 @@ impl Drop for Host {
     fn drop(&mut self) {
         self.outside.kill().ok();
         self.outside.wait().ok();
-        eventually("its control groups are empty", PATIENCE, || {
+        eventually("the container's cgroups are empty", PATIENCE, || {
             self.groups.iter().for_each(|group| remove(group));
             self.groups.iter().all(|group| !group.exists())
         });
     }
 }
 
-/// Makes the root of a container.
-fn furnish(root: &Path, name: &str, config: &str) {
+/// Creates the container's root file system.
+fn create_root(root: &Path, name: &str, config: &str) {
     for folder in ["etc/systemd/system", "var/lib", "var/log", "run", "proc", "sys", "dev", "usr", "root", "opt"] {
         fs::create_dir_all(root.join(folder)).unwrap();
     }
@@ -154,7 +154,7 @@ fn furnish(root: &Path, name: &str, config: &str) {
     }
     write(root, "/etc/passwd", &format!("{}cronlatch:x:977:977::/var/lib/cronlatch:/bin/false\n", read("/etc/passwd")));
     write(root, "/etc/group", &format!("{}cronlatch:x:977:\n", read("/etc/group")));
-    // Not empty, so that it is no first boot, which would enable all units of this machine.
+    // An empty machine ID would mean a first boot, which enables all of this machine's units.
     let id = read("/proc/sys/kernel/random/uuid").replace('-', "");
     write(root, "/etc/machine-id", &id);
     write(root, "/etc/hostname", &format!("{name}\n"));
@@ -168,18 +168,18 @@ fn furnish(root: &Path, name: &str, config: &str) {
     }
 }
 
-fn start(scratch: &Scratch, name: &str, own: &str, groups: &[PathBuf]) -> Child {
+fn start(scratch: &Scratch, name: &str, machine_name: &str, groups: &[PathBuf]) -> Child {
     let console = fs::File::create(scratch.path().join("console")).unwrap();
     let groups: Vec<_> = groups.iter().map(|group| group.to_str().unwrap()).collect();
     Command::new("/bin/sh")
         .args(["-c", ENTER, "enter", &groups.join(" ")])
-        // Control groups as all of today's distributions have them, whatever this machine has.
+        // Use cgroup v2, as current distributions do, regardless of this machine's setup.
         .args(["env", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1", "systemd-nspawn", "--quiet", "--boot"])
         .args(["--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--timezone=off"])
         .args(["--console=pipe", "--bind-ro=/usr"])
         .arg(format!("--bind-ro={BINARY}:{PROGRAM}"))
         .arg(format!("--directory={}", scratch.path().join("root").display()))
-        .arg(format!("--machine={own}"))
+        .arg(format!("--machine={machine_name}"))
         .arg(format!("--hostname={name}"))
         .current_dir(scratch.path())
         .process_group(0)
@@ -190,18 +190,18 @@ fn start(scratch: &Scratch, name: &str, own: &str, groups: &[PathBuf]) -> Child 
         .unwrap()
 }
 
-/// A control group of this name in each hierarchy that a systemd works in.
+/// Returns the path of a cgroup with this name in each hierarchy that systemd uses.
 fn groups(name: &str) -> Vec<PathBuf> {
     let mounts = read("/proc/self/mountinfo");
-    let of_systemd = mounts.lines().filter_map(|line| {
+    let paths = mounts.lines().filter_map(|line| {
         let (head, tail) = line.split_once(" - ")?;
-        let is_one = tail.starts_with("cgroup2 ") || tail.contains("name=systemd");
-        is_one.then(|| Path::new(head.split(' ').nth(4).unwrap()).join(format!("cronlatch-{name}")))
+        let is_systemd_hierarchy = tail.starts_with("cgroup2 ") || tail.contains("name=systemd");
+        is_systemd_hierarchy.then(|| Path::new(head.split(' ').nth(4).unwrap()).join(format!("cronlatch-{name}")))
     });
-    of_systemd.collect()
+    paths.collect()
 }
 
-/// Removes a control group and those below it, as far as they are empty.
+/// Removes a cgroup and its descendants, if they are empty.
 fn remove(group: &Path) {
     for entry in fs::read_dir(group).into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
         remove(&entry.path());

@@ -1,4 +1,4 @@
-//! The units under a real systemd as PID 1, the journal included.
+//! Tests the unit files and journal logging under a real systemd as PID 1.
 
 mod host;
 
@@ -13,18 +13,18 @@ use host::Host;
 const UNIT: &str = "cronlatch.service";
 const UNPRIVILEGED: &str = "cronlatch-unprivileged.service";
 
-/// SQLite where the unit's state folder is.
+/// A SQLite database in the unit's state directory.
 const SQLITE: &str = "[database]\nurl = \"sqlite:///var/lib/cronlatch/cronlatch.db\"\n";
 
-/// Jobs as another user than the daemon's, in a folder that is theirs, too.
+/// Runs jobs as a different user than the daemon, in a directory that this user can write to.
 const AS_NOBODY: &str = "[defaults]\nuser = \"nobody\"\ndirectory = \"/tmp\"\n";
 
-/// A job that is due each second.
+/// Returns a job that runs every second.
 fn job(name: &str, shell: &str, keys: &str) -> String {
     format!("[jobs.{name}]\nschedule = \"* * * * * *\"\nshell = {shell:?}\n{keys}\n")
 }
 
-/// A job whose first run writes the file `NAME.began` and lasts `seconds`; the others do nothing.
+/// Returns a job whose first run creates `NAME.began` and sleeps for `seconds`. Later runs do nothing.
 fn first_run_lasts(name: &str, seconds: u32) -> String {
     job(name, &format!("mkdir {name}.began 2>/dev/null && exec sleep {seconds}; true"), "")
 }
@@ -35,7 +35,7 @@ fn field<'a>(entry: &'a Value, name: &str) -> &'a str {
 
 #[test]
 #[ignore = "needs root with containers"]
-fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
+fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     let tick = job("tick", "echo \"as $(id -un)\"; grep ^0:: /proc/self/cgroup", "");
     let config = format!("{SQLITE}{AS_NOBODY}{tick}");
     let host = Host::boot("one", &config);
@@ -47,11 +47,11 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
     let ended = &host.wait_for(&["CRONLATCH_JOB=tick", "CRONLATCH_EVENT=run.succeeded"])[0];
     let known = ["PRIORITY", "SYSLOG_IDENTIFIER", "CRONLATCH_HOST", "CRONLATCH_LOCK", "_SYSTEMD_UNIT", "_TRANSPORT"];
     assert_eq!(known.map(|name| field(ended, name)), ["6", "cronlatch", "one", "job:tick", UNIT, "journal"]);
-    let of_run = format!("CRONLATCH_RUN={}", field(ended, "CRONLATCH_RUN"));
-    let output = host.journal(&[&of_run, "CRONLATCH_EVENT=run.output"]);
+    let run_filter = format!("CRONLATCH_RUN={}", field(ended, "CRONLATCH_RUN"));
+    let output = host.journal(&[&run_filter, "CRONLATCH_EVENT=run.output"]);
     assert_eq!((output.len(), field(&output[0], "CRONLATCH_LINE")), (2, "as nobody"));
     let group = field(&output[1], "CRONLATCH_LINE");
-    assert!(group.contains("/cronlatch.service/") && !group.ends_with(UNIT), "a group of its own: {group}");
+    assert!(group.contains("/cronlatch.service/") && !group.ends_with(UNIT), "the job has its own cgroup: {group}");
 
     host.write("/etc/cronlatch/cronlatch.toml", &format!("{config}{}", first_run_lasts("slow", 4)));
     host.must("systemctl reload cronlatch");
@@ -62,41 +62,41 @@ fn a_service_starts_is_reloaded_and_stops_when_its_jobs_have_ended() {
     assert_eq!(field(&host.wait_for(&["CRONLATCH_EVENT=daemon.reload_refused"])[0], "PRIORITY"), "3");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
 
-    // Shorter than the job takes: the daemon asks for the time that its own `drain` allows.
+    // The timeout is shorter than the job, so the daemon must ask systemd to extend it to the `drain` time.
     host.drop_in(UNIT, "TimeoutStopSec=1s");
     host.must("systemctl stop cronlatch");
-    let of_slow = format!("CRONLATCH_RUN={}", field(slow, "CRONLATCH_RUN"));
-    assert_eq!(host.journal(&[&of_slow, "CRONLATCH_EVENT=run.succeeded"]).len(), 1, "it was let end");
+    let slow_filter = format!("CRONLATCH_RUN={}", field(slow, "CRONLATCH_RUN"));
+    assert_eq!(host.journal(&[&slow_filter, "CRONLATCH_EVENT=run.succeeded"]).len(), 1, "the job was allowed to finish");
     assert_eq!(host.journal(&["CRONLATCH_EVENT=daemon.stopped"]).len(), 1);
     assert_eq!((host.property(UNIT, "Result"), host.property(UNIT, "NRestarts")), ("success".into(), "0".into()));
 }
 
 #[test]
 #[ignore = "needs root with containers"]
-fn a_daemon_that_stands_still_is_ended_with_all_its_jobs_and_started_again() {
-    let beats = "[lock]\nttl = \"60s\"\nheartbeat = \"1200ms\"\nkill_grace = \"500ms\"\n";
-    let host = Host::boot("one", &format!("{SQLITE}{beats}{AS_NOBODY}{}", first_run_lasts("long", 600)));
+fn the_watchdog_kills_a_frozen_daemon_and_its_jobs_and_restarts_it() {
+    let lock_settings = "[lock]\nttl = \"60s\"\nheartbeat = \"1200ms\"\nkill_grace = \"500ms\"\n";
+    let host = Host::boot("one", &format!("{SQLITE}{lock_settings}{AS_NOBODY}{}", first_run_lasts("long", 600)));
     host.drop_in(UNIT, "WatchdogSec=6s\nRestartSec=100ms");
     host.must("systemctl start cronlatch");
     host.wait_for(&["CRONLATCH_JOB=long", "CRONLATCH_EVENT=run.started"]);
     let sleeps = || host.processes(UNIT).iter().filter(|line| line.contains("sleep 600")).count();
     eventually("the job is a single process", PATIENCE, || sleeps() == 1);
-    // Longer than a heartbeat that has stopped is waited for, and the watchdog's interval after it.
-    stays("a daemon that works is left alone", Duration::from_secs(18), || host.property(UNIT, "NRestarts") == "0");
+    // Wait longer than it takes to detect a stalled heartbeat plus the watchdog interval.
+    stays("a healthy daemon is not restarted", Duration::from_secs(18), || host.property(UNIT, "NRestarts") == "0");
     assert_eq!(sleeps(), 1, "the job is still running");
     host.must(&format!("kill -STOP {}", host.property(UNIT, "MainPID")));
-    eventually("it is started again", PATIENCE, || host.property(UNIT, "NRestarts") == "1");
-    eventually("it is ready", PATIENCE, || host.property(UNIT, "ActiveState") == "active");
+    eventually("the daemon is restarted", PATIENCE, || host.property(UNIT, "NRestarts") == "1");
+    eventually("the daemon is ready", PATIENCE, || host.property(UNIT, "ActiveState") == "active");
     let entries = host.journal(&["-u", UNIT, "_PID=1"]);
-    let said = |text: &str| entries.iter().any(|entry| field(entry, "MESSAGE").contains(text));
-    assert!(said("Watchdog timeout") && said("Failed with result 'watchdog'"), "{entries:#?}");
+    let logged = |text: &str| entries.iter().any(|entry| field(entry, "MESSAGE").contains(text));
+    assert!(logged("Watchdog timeout") && logged("Failed with result 'watchdog'"), "{entries:#?}");
     assert_eq!(sleeps(), 0, "{:#?}", host.processes(UNIT));
     host.must("systemctl stop cronlatch");
 }
 
 #[test]
 #[ignore = "needs root with containers"]
-fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
+fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     let database = Database::postgres();
     let schedule = format!(
         "[database]\nurl = {:?}\npassword_file = \"/run/credentials/cronlatch.service/db-password\"\n\
@@ -111,41 +111,41 @@ fn two_hosts_on_one_postgres_hold_each_other_off_and_take_over_after_a_crash() {
         host.must("systemctl start cronlatch");
     }
     let first = database.wait_for_run("backup", "runs", |run| run.state == "running");
-    let (at, other) = if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
-    let holds_off = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended"];
-    let held_off = eventually_some("a report is held off", PATIENCE, || {
-        hosts.iter().flat_map(|host| host.journal(&holds_off)).next()
+    let (holder, other) = if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
+    let contention_filter = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended"];
+    let blocked = eventually_some("a report run is blocked", PATIENCE, || {
+        hosts.iter().flat_map(|host| host.journal(&contention_filter)).next()
     });
-    assert_eq!(field(&held_off, "PRIORITY"), "4");
-    assert_eq!(Some(field(&held_off, "CRONLATCH_HOLDER_HOST")), first.host.as_deref());
-    assert_eq!(field(&held_off, "CRONLATCH_LOCK"), "disk");
-    assert!(field(&held_off, "MESSAGE").contains("is blocked"));
+    assert_eq!(field(&blocked, "PRIORITY"), "4");
+    assert_eq!(Some(field(&blocked, "CRONLATCH_HOLDER_HOST")), first.host.as_deref());
+    assert_eq!(field(&blocked, "CRONLATCH_LOCK"), "disk");
+    assert!(field(&blocked, "MESSAGE").contains("is blocked"));
 
-    at.must(&format!("kill -KILL {}", at.property(UNIT, "MainPID")));
-    eventually("nothing of it is left", PATIENCE, || at.processes(UNIT).is_empty());
+    holder.must(&format!("kill -KILL {}", holder.property(UNIT, "MainPID")));
+    eventually("the unit has no processes left", PATIENCE, || holder.processes(UNIT).is_empty());
     let lost = database.wait_for_run("backup", "is lost", |run| run.id == first.id && run.state == "lost");
     assert_eq!(lost.reason.as_deref(), Some("lease_expired"));
     let next = database.wait_for_run("backup", "is taken over", |run| run.state == "running" && run.id != first.id);
     assert!(next.token > first.token, "{next:?}");
-    eventually("the host that crashed is back", PATIENCE, || at.property(UNIT, "ActiveState") == "active");
-    assert_eq!((at.property(UNIT, "NRestarts").as_str(), other.property(UNIT, "NRestarts").as_str()), ("1", "0"));
+    eventually("the host that crashed is back", PATIENCE, || holder.property(UNIT, "ActiveState") == "active");
+    assert_eq!((holder.property(UNIT, "NRestarts").as_str(), other.property(UNIT, "NRestarts").as_str()), ("1", "0"));
     for host in &hosts {
-        let told = host.journal(&[]);
-        let secret = told.iter().find(|entry| entry.to_string().contains("hunter2"));
-        assert!(told.len() > 10 && secret.is_none(), "{secret:?}");
+        let entries = host.journal(&[]);
+        let secret = entries.iter().find(|entry| entry.to_string().contains("hunter2"));
+        assert!(entries.len() > 10 && secret.is_none(), "{secret:?}");
     }
 }
 
 #[test]
 #[ignore = "needs root with containers"]
-fn an_unprivileged_daemon_runs_jobs_as_itself_without_a_way_to_more() {
-    let tells = "id -un; grep -E '^(NoNewPrivs|CapBnd):' /proc/self/status | tr -d '\\t'; grep ^0:: /proc/self/cgroup; touch ~/made /tmp/made";
-    let config = format!("{SQLITE}[defaults]\nuser = \"@daemon\"\n{}", job("tells", tells, ""));
+fn an_unprivileged_daemon_runs_jobs_as_itself_with_no_new_privileges() {
+    let script = "id -un; grep -E '^(NoNewPrivs|CapBnd):' /proc/self/status | tr -d '\\t'; grep ^0:: /proc/self/cgroup; touch ~/made /tmp/made";
+    let config = format!("{SQLITE}[defaults]\nuser = \"@daemon\"\n{}", job("tells", script, ""));
     let host = Host::boot("one", &config);
     host.must("systemctl start cronlatch-unprivileged");
     let ended = &host.wait_for(&["CRONLATCH_JOB=tells", "CRONLATCH_EVENT=run.succeeded"])[0];
-    let of_run = format!("CRONLATCH_RUN={}", field(ended, "CRONLATCH_RUN"));
-    let output = host.journal(&[&of_run, "CRONLATCH_EVENT=run.output"]);
+    let run_filter = format!("CRONLATCH_RUN={}", field(ended, "CRONLATCH_RUN"));
+    let output = host.journal(&[&run_filter, "CRONLATCH_EVENT=run.output"]);
     let lines: Vec<_> = output.iter().map(|entry| field(entry, "CRONLATCH_LINE")).collect();
     assert_eq!(lines[0], "cronlatch");
     assert!(lines.contains(&"NoNewPrivs:1") && lines.contains(&"CapBnd:0000000000000000"), "{lines:?}");
@@ -157,8 +157,8 @@ fn an_unprivileged_daemon_runs_jobs_as_itself_without_a_way_to_more() {
 
 #[test]
 #[ignore = "needs root with containers"]
-fn a_journal_that_stands_still_or_is_restarted_stops_no_job_and_loses_no_event() {
-    // Each run writes more than the socket and the output's share of the queue have room for.
+fn a_frozen_or_restarted_journal_blocks_no_job_and_loses_no_event() {
+    // Each run writes more than fits in the socket and in the queue's space for job output.
     let flood = job("flood", "head -c 1000000 /dev/zero | tr '\\0' x | fold -w 10000; date >>flood.ended", "");
     let host = Host::boot("one", &format!("{SQLITE}{AS_NOBODY}{flood}"));
     host.must("systemctl start cronlatch");
@@ -168,16 +168,16 @@ fn a_journal_that_stands_still_or_is_restarted_stops_no_job_and_loses_no_event()
     host.must(&format!("kill -STOP {journald}"));
     let mut before = ends();
     for _ in 0..3 {
-        eventually("a flood more is over", PATIENCE, || ends() != before);
+        eventually("another run has ended", PATIENCE, || ends() != before);
         before = ends();
     }
     host.must(&format!("kill -KILL {journald}"));
     eventually("the journal is back", PATIENCE, || host.property("systemd-journald.service", "MainPID") != journald);
     let runs = |event: &str| host.journal(&[&format!("CRONLATCH_EVENT={event}")]).len();
     let succeeded = runs("run.succeeded");
-    eventually("events come again", PATIENCE, || runs("run.succeeded") > succeeded);
-    // What waited in the queue comes meanwhile, between one question and the next; what was lost would be missing for ever.
-    eventually("as many began as have ended", PATIENCE, || {
+    eventually("events arrive again", PATIENCE, || runs("run.succeeded") > succeeded);
+    // Queued events may arrive between the two queries, so retry. Lost events would never arrive.
+    eventually("start and success events match", PATIENCE, || {
         let (started, succeeded) = (runs("run.started"), runs("run.succeeded"));
         started.abs_diff(succeeded) <= 1
     });
