@@ -1,5 +1,4 @@
-//! Jobs that somebody pauses: nothing of them is claimed, nothing that waited runs, and catch-up
-//! hears of it.
+//! Paused jobs: no trigger is claimed, no waiting run starts, and the pause is reported to catch-up.
 
 use std::time::Duration;
 
@@ -15,21 +14,21 @@ use super::fixtures::*;
 
 on_both_databases!(
     a_paused_job_is_not_claimed_until_it_is_resumed,
-    a_pause_says_by_whom_and_why,
-    a_pause_closes_what_waits_and_leaves_what_runs,
-    a_pause_with_an_end_ends_by_itself,
-    a_pause_that_would_be_over_changes_nothing,
-    a_job_that_nobody_registered_is_unknown,
-    a_job_that_is_not_paused_is_not_resumed,
-    a_pause_is_told_until_everything_is_accounted_for_past_it,
-    a_pause_is_told_to_each_target_by_its_own_watermark,
-    a_pause_that_is_changed_keeps_its_beginning,
-    a_pause_soon_after_another_is_one_of_its_own,
-    old_pauses_are_pruned_and_one_that_goes_on_stays,
-    what_came_to_wait_in_a_pause_is_closed_with_it,
+    a_pause_records_the_user_and_the_reason,
+    a_pause_closes_waiting_runs_but_not_running_ones,
+    a_timed_pause_ends_automatically,
+    a_pause_that_ends_in_the_past_changes_nothing,
+    an_unregistered_job_cannot_be_paused_or_resumed,
+    resuming_an_unpaused_job_changes_nothing,
+    a_pause_is_reported_until_the_watermark_reaches_its_end,
+    a_pause_is_reported_to_each_target_by_its_own_watermark,
+    a_changed_pause_keeps_its_start_time,
+    consecutive_pauses_are_recorded_separately,
+    old_pauses_are_pruned_but_an_active_one_is_kept,
+    a_run_requeued_during_a_pause_is_closed_on_resume,
     a_resumed_job_stays_resumed_when_the_clock_steps_back,
-    nothing_is_left_waiting_when_a_pause_and_claims_come_at_once,
-    a_waiting_run_is_taken_or_closed_when_a_pause_comes_at_once,
+    no_run_is_left_waiting_when_a_pause_races_with_claims,
+    a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take,
 );
 
 fn until(at: DateTime<Utc>) -> PauseRequest {
@@ -43,22 +42,22 @@ async fn registered(db: &TestDb) -> Host {
     host
 }
 
-async fn pause(host: &Host, how: &PauseRequest) -> Paused {
-    host.store.pause(&job("backup"), how).await.unwrap()
+async fn pause(host: &Host, request: &PauseRequest) -> Paused {
+    host.store.pause(&job("backup"), request).await.unwrap()
 }
 
 async fn resume(host: &Host) -> Resumed {
     host.store.resume(&job("backup")).await.unwrap()
 }
 
-async fn told(host: &Host, target: Target) -> Option<Pause> {
-    let asked = [ProgressQuery { job: job("backup"), target }];
-    host.store.progress(&asked).await.unwrap()[0].pauses.last().copied()
+async fn last_pause(host: &Host, target: Target) -> Option<Pause> {
+    let queries = [ProgressQuery { job: job("backup"), target }];
+    host.store.progress(&queries).await.unwrap()[0].pauses.last().copied()
 }
 
-async fn all_told(host: &Host) -> Vec<Pause> {
-    let asked = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
-    host.store.progress(&asked).await.unwrap().remove(0).pauses
+async fn all_pauses(host: &Host) -> Vec<Pause> {
+    let queries = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
+    host.store.progress(&queries).await.unwrap().remove(0).pauses
 }
 
 async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
@@ -72,20 +71,20 @@ async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
     host.run(&claim).await;
 }
 
-async fn a_pause_says_by_whom_and_why(db: &TestDb) {
+async fn a_pause_records_the_user_and_the_reason(db: &TestDb) {
     let host = registered(db).await;
-    let how = PauseRequest { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
-    pause(&host, &how).await;
-    let said = db.sql("SELECT paused_by, paused_reason FROM jobs WHERE paused").await;
-    assert_eq!(said, ["anna|it's \"moving\""]);
-    let instants = format!("paused_at = '{}' AND paused_until = '{}'", text(noon()), text(noon() + TTL));
-    assert_eq!(db.count("jobs", &instants).await, 1);
+    let request = PauseRequest { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
+    pause(&host, &request).await;
+    let recorded = db.sql("SELECT paused_by, paused_reason FROM jobs WHERE paused").await;
+    assert_eq!(recorded, ["anna|it's \"moving\""]);
+    let condition = format!("paused_at = '{}' AND paused_until = '{}'", text(noon()), text(noon() + TTL));
+    assert_eq!(db.count("jobs", &condition).await, 1);
 }
 
-async fn a_pause_closes_what_waits_and_leaves_what_runs(db: &TestDb) {
+async fn a_pause_closes_waiting_runs_but_not_running_ones(db: &TestDb) {
     let host = registered(db).await;
-    let given_back = host.claim("backup", noon());
-    host.store.give_back(&host.run(&given_back).await, "drain").await.unwrap();
+    let requeued = host.claim("backup", noon());
+    host.store.give_back(&host.run(&requeued).await, "drain").await.unwrap();
     let running = host.run(&host.claim("backup", noon() - SECOND)).await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", noon() - 2 * SECOND) };
     host.store.claim(&waits).await.unwrap();
@@ -98,7 +97,7 @@ async fn a_pause_closes_what_waits_and_leaves_what_runs(db: &TestDb) {
 
     db.freeze_clock(noon() + SECOND).await;
     assert_eq!(pause(&host, &pausing()).await, Paused::Paused { from: noon() + SECOND, closed: 3 });
-    for run in [given_back.run, waits.run, on_host.run] {
+    for run in [requeued.run, waits.run, on_host.run] {
         let closed = row(&host.store, run).await;
         assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));
         assert_eq!(closed.finished_at, Some(noon() + SECOND));
@@ -107,20 +106,20 @@ async fn a_pause_closes_what_waits_and_leaves_what_runs(db: &TestDb) {
     assert_eq!(host.store.finish(&running, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn a_pause_with_an_end_ends_by_itself(db: &TestDb) {
+async fn a_timed_pause_ends_automatically(db: &TestDb) {
     let host = registered(db).await;
     pause(&host, &until(noon() + TTL)).await;
     let claim = host.claim("backup", noon());
     db.freeze_clock(noon() + TTL - MILLISECOND).await;
     assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Paused);
-    assert_eq!(told(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
+    assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
     db.freeze_clock(noon() + TTL).await;
     assert_eq!(resume(&host).await, Resumed::NotPaused);
-    assert_eq!(told(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
+    assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
     host.run(&claim).await;
 }
 
-async fn a_pause_that_would_be_over_changes_nothing(db: &TestDb) {
+async fn a_pause_that_ends_in_the_past_changes_nothing(db: &TestDb) {
     let host = registered(db).await;
     let waiting = host.claim("backup", noon());
     host.store.give_back(&host.run(&waiting).await, "drain").await.unwrap();
@@ -128,54 +127,54 @@ async fn a_pause_that_would_be_over_changes_nothing(db: &TestDb) {
         assert_eq!(pause(&host, &until(at)).await, Paused::Over);
     }
     assert_eq!(row(&host.store, waiting.run).await.state, RunState::Waiting);
-    assert_eq!(told(&host, Target::fleet()).await, None);
+    assert_eq!(last_pause(&host, Target::fleet()).await, None);
     assert_eq!(db.count("jobs", "paused_at IS NULL AND paused_by IS NULL").await, 1);
 }
 
-async fn a_job_that_nobody_registered_is_unknown(db: &TestDb) {
+async fn an_unregistered_job_cannot_be_paused_or_resumed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     assert_eq!(pause(&host, &pausing()).await, Paused::Unknown);
     assert_eq!(resume(&host).await, Resumed::Unknown);
     host.run(&host.claim("backup", db.now().await)).await;
 }
 
-async fn a_job_that_is_not_paused_is_not_resumed(db: &TestDb) {
+async fn resuming_an_unpaused_job_changes_nothing(db: &TestDb) {
     let host = registered(db).await;
     let waiting = host.claim("backup", noon());
     host.store.give_back(&host.run(&waiting).await, "drain").await.unwrap();
     assert_eq!(resume(&host).await, Resumed::NotPaused);
     assert_eq!(row(&host.store, waiting.run).await.state, RunState::Waiting);
-    assert_eq!(told(&host, Target::fleet()).await, None);
+    assert_eq!(last_pause(&host, Target::fleet()).await, None);
 }
 
 async fn watermark(host: &Host) -> DateTime<Utc> {
-    let asked = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
-    host.store.progress(&asked).await.unwrap()[0].caught_up_through
+    let queries = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
+    host.store.progress(&queries).await.unwrap()[0].caught_up_through
 }
 
 async fn account_through(host: &Host, through: DateTime<Utc>) {
     assert!(host.store.catch_up(&accounted(watermark(host).await, through)).await.unwrap());
 }
 
-async fn a_pause_is_told_until_everything_is_accounted_for_past_it(db: &TestDb) {
+async fn a_pause_is_reported_until_the_watermark_reaches_its_end(db: &TestDb) {
     let host = registered(db).await;
-    assert_eq!(told(&host, Target::fleet()).await, None);
+    assert_eq!(last_pause(&host, Target::fleet()).await, None);
     pause(&host, &pausing()).await;
-    assert_eq!(told(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
+    assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
     account_through(&host, noon() + SECOND).await;
-    assert_eq!(told(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
+    assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
     let end = noon() + TTL;
     db.freeze_clock(end).await;
     resume(&host).await;
     db.freeze_clock(end + TTL).await;
     for through in [end - MILLISECOND, end] {
-        assert_eq!(told(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(end) }));
+        assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(end) }));
         account_through(&host, through).await;
     }
-    assert_eq!(told(&host, Target::fleet()).await, None);
+    assert_eq!(last_pause(&host, Target::fleet()).await, None);
 }
 
-async fn a_pause_is_told_to_each_target_by_its_own_watermark(db: &TestDb) {
+async fn a_pause_is_reported_to_each_target_by_its_own_watermark(db: &TestDb) {
     let host = registered(db).await;
     db.sql(format!(
         "INSERT INTO job_progress (job, target, digest, caught_up_through, seen_at) VALUES ('backup', 'web-1', 'digest', '{0}', '{0}'), ('backup', 'web-2', 'digest', '{1}', '{1}')",
@@ -186,11 +185,11 @@ async fn a_pause_is_told_to_each_target_by_its_own_watermark(db: &TestDb) {
     pause(&host, &pausing()).await;
     db.freeze_clock(noon() + TTL).await;
     resume(&host).await;
-    assert!(told(&host, Target::from_column("web-1")).await.is_some());
-    assert_eq!(told(&host, Target::from_column("web-2")).await, None);
+    assert!(last_pause(&host, Target::from_column("web-1")).await.is_some());
+    assert_eq!(last_pause(&host, Target::from_column("web-2")).await, None);
 }
 
-async fn a_pause_that_is_changed_keeps_its_beginning(db: &TestDb) {
+async fn a_changed_pause_keeps_its_start_time(db: &TestDb) {
     let host = registered(db).await;
     pause(&host, &pausing()).await;
     db.freeze_clock(noon() + TTL).await;
@@ -200,7 +199,7 @@ async fn a_pause_that_is_changed_keeps_its_beginning(db: &TestDb) {
     host.run(&host.claim("backup", noon() + 2 * TTL)).await;
 }
 
-async fn a_pause_soon_after_another_is_one_of_its_own(db: &TestDb) {
+async fn consecutive_pauses_are_recorded_separately(db: &TestDb) {
     let host = registered(db).await;
     let by = |name: &str| PauseRequest { by: name.to_owned(), reason: Some(format!("{name} moves it")), until: None };
     let at = |seconds: u32| noon() + seconds * SECOND;
@@ -208,19 +207,19 @@ async fn a_pause_soon_after_another_is_one_of_its_own(db: &TestDb) {
     db.freeze_clock(at(1)).await;
     assert_eq!(resume(&host).await, Resumed::Resumed { from: noon(), closed: 0 });
     db.freeze_clock(at(2)).await;
-    // What the first one took is not accounted for yet.
+    // The triggers of the first pause are not accounted for yet.
     assert_eq!(pause(&host, &by("bert")).await, Paused::Paused { from: at(2), closed: 0 });
     let first = Pause { from: noon(), until: Some(at(1)) };
-    assert_eq!(all_told(&host).await, [first, Pause { from: at(2), until: None }]);
+    assert_eq!(all_pauses(&host).await, [first, Pause { from: at(2), until: None }]);
     db.freeze_clock(at(3)).await;
     assert_eq!(resume(&host).await, Resumed::Resumed { from: at(2), closed: 0 });
-    assert_eq!(all_told(&host).await, [first, Pause { from: at(2), until: Some(at(3)) }]);
+    assert_eq!(all_pauses(&host).await, [first, Pause { from: at(2), until: Some(at(3)) }]);
 
     let paused = |from, to| TriggerRange { kind: RangeKind::Paused, from, to, count: 1, reason: MissedReason::Paused };
     let ranges = vec![paused(at(1), at(1)), paused(at(3), at(3))];
     let plan = CatchUpPlan { ranges, ..accounted(watermark(&host).await, at(3)) };
     assert!(host.store.catch_up(&plan).await.unwrap());
-    assert_eq!(all_told(&host).await, []);
+    assert_eq!(all_pauses(&host).await, []);
     for (instant, name) in [(at(1), "anna"), (at(3), "bert")] {
         let found = host.store.ranges_at(&job("backup"), instant).await.unwrap();
         let [range] = &found[..] else { panic!("{found:?}") };
@@ -231,7 +230,7 @@ async fn a_pause_soon_after_another_is_one_of_its_own(db: &TestDb) {
     assert_eq!(db.sql(rows).await, ["anna|anna moves it", "bert|bert moves it"]);
 }
 
-async fn old_pauses_are_pruned_and_one_that_goes_on_stays(db: &TestDb) {
+async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
     let host = registered(db).await;
     pause(&host, &until(noon() + SECOND)).await;
     let week = Duration::from_secs(7 * 24 * 60 * 60);
@@ -239,22 +238,22 @@ async fn old_pauses_are_pruned_and_one_that_goes_on_stays(db: &TestDb) {
     pause(&host, &pausing()).await;
     let retention = Retention { keep: TTL, keep_runs: 1, horizon: TTL, after: None };
     host.store.prune(&retention).await.unwrap();
-    assert_eq!(db.count("pauses", "1 = 1").await, 2, "somebody may still have to account for it");
+    assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up may still need the old pause");
     db.freeze_clock(noon() + 3 * week).await;
     host.store.prune(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "paused_until IS NULL").await, 1);
     assert_eq!(db.count("pauses", "1 = 1").await, 1);
 }
 
-async fn what_came_to_wait_in_a_pause_is_closed_with_it(db: &TestDb) {
+async fn a_run_requeued_during_a_pause_is_closed_on_resume(db: &TestDb) {
     let host = registered(db).await;
-    let given_back = host.run(&host.claim("backup", noon() - SECOND)).await;
+    let requeued = host.run(&host.claim("backup", noon() - SECOND)).await;
     pause(&host, &pausing()).await;
-    host.store.give_back(&given_back, "drain").await.unwrap();
-    assert_eq!(host.store.take(given_back.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
+    host.store.give_back(&requeued, "drain").await.unwrap();
+    assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert_eq!(resume(&host).await, Resumed::Resumed { from: noon(), closed: 1 });
-    assert_eq!(host.store.take(given_back.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
-    let closed = row(&host.store, given_back.run).await;
+    assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
+    let closed = row(&host.store, requeued.run).await;
     assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));
 }
 
@@ -267,7 +266,7 @@ async fn a_resumed_job_stays_resumed_when_the_clock_steps_back(db: &TestDb) {
     host.run(&host.claim("backup", noon())).await;
 }
 
-async fn nothing_is_left_waiting_when_a_pause_and_claims_come_at_once(db: &TestDb) {
+async fn no_run_is_left_waiting_when_a_pause_races_with_claims(db: &TestDb) {
     db.look_for_deadlocks().await;
     let hosts: Vec<_> = warm_stores(db, 4).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     let now = db.now().await;
@@ -300,7 +299,7 @@ async fn nothing_is_left_waiting_when_a_pause_and_claims_come_at_once(db: &TestD
     assert_eq!(db.deadlocks_logged(), [""; 0]);
 }
 
-async fn a_waiting_run_is_taken_or_closed_when_a_pause_comes_at_once(db: &TestDb) {
+async fn a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take(db: &TestDb) {
     db.look_for_deadlocks().await;
     let hosts: Vec<_> = warm_stores(db, 2).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     let now = db.now().await - TimeDelta::seconds(1);

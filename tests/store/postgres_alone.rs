@@ -1,5 +1,5 @@
-//! What PostgreSQL alone can do to a host: isolation levels, time zones, sessions ended by an
-//! administrator, a server process that hangs. Rows locked by somebody: `postgres_locking`.
+//! Failures specific to PostgreSQL: isolation levels, time zones, terminated sessions and hung backends. Row locks are
+//! covered in `postgres_locking`.
 
 use std::time::{Duration, Instant};
 
@@ -16,29 +16,29 @@ use super::fixtures::*;
 use super::pruning::keep;
 
 on_postgres!(
-    a_role_with_repeatable_read_as_its_default_claims_without_an_error,
-    a_role_with_serializable_as_its_default_claims_without_an_error,
-    a_database_with_serializable_as_its_default_claims_without_an_error,
-    behind_a_pooler_each_trigger_is_won_once_whatever_the_default_isolation,
+    claims_succeed_when_the_role_defaults_to_repeatable_read,
+    claims_succeed_when_the_role_defaults_to_serializable,
+    claims_succeed_when_the_database_defaults_to_serializable,
+    behind_a_pooler_each_trigger_is_granted_once_under_serializable,
     checking_idle_connections_opens_no_more_than_the_limit,
     everything_works_without_named_statements,
-    sessions_in_different_time_zones_see_the_same_instants,
-    a_host_whose_sessions_were_ended_goes_on,
-    a_session_that_hangs_costs_one_call_only,
-    a_heartbeat_that_hangs_costs_one_call_only,
-    an_abandoned_acquire_is_found_again_under_its_owner,
-    a_refused_claim_writes_nothing_to_the_log,
-    a_role_without_rights_is_told_of_every_table,
-    hosts_that_have_read_the_same_have_it_written_down_once,
+    sessions_in_different_time_zones_see_the_same_timestamps,
+    a_host_reconnects_after_its_sessions_are_terminated,
+    a_hung_session_fails_only_one_call,
+    a_hung_renewal_session_fails_only_one_call,
+    an_abandoned_acquire_can_be_repeated_by_its_owner,
+    a_refused_claim_logs_no_server_error,
+    missing_privileges_are_reported_for_every_table,
+    identical_job_definitions_are_stored_once,
 );
 
-/// How long a call of an impatient store waits.
+/// The call timeout of `store_with_short_timeout`.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// What a call that gives up may take, on a loaded machine.
+/// The longest that a call may take to time out on a loaded machine.
 const BOUND: Duration = Duration::from_secs(10);
 
-/// A login of this database alone, with settings of its own.
+/// Creates a login role for this test database, with the given settings.
 async fn role(db: &TestDb, suffix: &str, settings: &str) -> String {
     let role = format!("{}_{suffix}", db.as_postgres().name());
     db.sql(format!("CREATE ROLE {role} LOGIN SUPERUSER")).await;
@@ -57,7 +57,7 @@ fn store_as(db: &TestDb, role: &str, pooler: bool) -> SharedStore {
     db.store_with(|options| options.location = Location::Postgres { url, password: None, pooler, direct_url: None })
 }
 
-async fn races_under(db: &TestDb, settings: &str) {
+async fn race_with_role_settings(db: &TestDb, settings: &str) {
     db.wait_for_rows_at_length().await;
     let role = role(db, "isolated", settings).await;
     let stores: Vec<_> = (0..10).map(|_| store_as(db, &role, false)).collect();
@@ -66,23 +66,23 @@ async fn races_under(db: &TestDb, settings: &str) {
     drop_role(db, &role).await;
 }
 
-async fn a_role_with_repeatable_read_as_its_default_claims_without_an_error(db: &TestDb) {
-    races_under(db, "default_transaction_isolation = 'repeatable read'").await;
+async fn claims_succeed_when_the_role_defaults_to_repeatable_read(db: &TestDb) {
+    race_with_role_settings(db, "default_transaction_isolation = 'repeatable read'").await;
 }
 
-async fn a_role_with_serializable_as_its_default_claims_without_an_error(db: &TestDb) {
-    races_under(db, "default_transaction_isolation = 'serializable'").await;
+async fn claims_succeed_when_the_role_defaults_to_serializable(db: &TestDb) {
+    race_with_role_settings(db, "default_transaction_isolation = 'serializable'").await;
 }
 
-async fn a_database_with_serializable_as_its_default_claims_without_an_error(db: &TestDb) {
+async fn claims_succeed_when_the_database_defaults_to_serializable(db: &TestDb) {
     let name = db.as_postgres().name();
     db.sql(format!("ALTER DATABASE {name} SET default_transaction_isolation = 'serializable'")).await;
     let stores = warm_stores(db, 10).await;
     each_is_won_once(db, &stores, 10, 200).await;
 }
 
-/// A pooler refuses the startup option that sets the level; what it then costs are calls sent again.
-async fn behind_a_pooler_each_trigger_is_won_once_whatever_the_default_isolation(db: &TestDb) {
+/// A pooler refuses the startup option that sets the isolation level, so some calls have to be retried.
+async fn behind_a_pooler_each_trigger_is_granted_once_under_serializable(db: &TestDb) {
     let role = role(db, "pooled", "default_transaction_isolation = 'serializable'").await;
     let hosts: Vec<_> = (0..4).map(|_| Host::with_store(store_as(db, &role, true), "web")).collect();
     let due = db.now().await;
@@ -124,13 +124,13 @@ async fn everything_works_without_named_statements(db: &TestDb) {
     assert_eq!(host.store.history(&everything()).await.unwrap().len(), 3);
 }
 
-async fn sessions_in_different_time_zones_see_the_same_instants(db: &TestDb) {
+async fn sessions_in_different_time_zones_see_the_same_timestamps(db: &TestDb) {
     let name = db.as_postgres().name();
     db.sql(format!("ALTER DATABASE {name} SET timezone = 'America/St_Johns'")).await;
     let settings = "timezone = 'Pacific/Chatham';datestyle = 'German, DMY';intervalstyle = 'sql_standard'";
     let role = role(db, "far", settings).await;
     let (here, there) = (Host::new(db, "here"), Host::with_store(store_as(db, &role, false), "there"));
-    // In the hour that Chatham has twice, and around the hours that St. John's and Chatham skip.
+    // Times in Chatham's repeated hour, and around the hours that St. John's and Chatham skip.
     for at in ["2031-04-05T14:30:00Z", "2031-03-09T05:30:00Z", "2031-09-27T14:00:00Z"] {
         let at = at.parse().unwrap();
         db.freeze_clock(at).await;
@@ -147,7 +147,7 @@ async fn sessions_in_different_time_zones_see_the_same_instants(db: &TestDb) {
     drop_role(db, &role).await;
 }
 
-async fn a_host_whose_sessions_were_ended_goes_on(db: &TestDb) {
+async fn a_host_reconnects_after_its_sessions_are_terminated(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
@@ -161,7 +161,7 @@ async fn a_host_whose_sessions_were_ended_goes_on(db: &TestDb) {
             )
             .await;
         assert!(!ended.is_empty() && ended.iter().all(|ended| ended == "t"), "{ended:?}");
-        // The call that finds out may fail, and says that it is weather; the next does not.
+        // The call that finds the connection closed may fail with a transient error. The next call succeeds.
         for _ in 0..2 {
             if let Err(error) = host.store.renew(&batch, WITHIN).await {
                 assert!(error.is_transient() && error.may_have_committed(), "{error}");
@@ -176,8 +176,8 @@ async fn a_host_whose_sessions_were_ended_goes_on(db: &TestDb) {
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-/// A store whose calls wait for some seconds at most, known to the server by a name of its own.
-fn impatient(db: &TestDb, application: &str) -> SharedStore {
+/// A store with short timeouts and its own `application_name`, by which its sessions can be found.
+fn store_with_short_timeout(db: &TestDb, application: &str) -> SharedStore {
     db.store_with(|options: &mut OpenOptions| {
         options.call_timeout = TIMEOUT;
         options.heartbeat_timeout = TIMEOUT;
@@ -185,7 +185,7 @@ fn impatient(db: &TestDb, application: &str) -> SharedStore {
     })
 }
 
-/// The one server process behind a store.
+/// The PID of a store's only backend.
 async fn backend(db: &TestDb, application: &str) -> i32 {
     let sql = format!(
         "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND application_name = '{application}'"
@@ -197,14 +197,14 @@ async fn backend(db: &TestDb, application: &str) -> i32 {
 
 #[track_caller]
 fn assert_timed_out<T: std::fmt::Debug>(began: Instant, answer: Result<T, StoreError>) {
-    let error = answer.expect_err("a process that is stopped can't answer");
+    let error = answer.expect_err("a stopped backend cannot answer");
     assert!(matches!(error, StoreError::TimedOut { .. }), "{error:?}");
     assert!(error.is_transient() && error.may_have_committed());
     assert!(began.elapsed() < BOUND, "{:?}", began.elapsed());
 }
 
-async fn a_session_that_hangs_costs_one_call_only(db: &TestDb) {
-    let store = impatient(db, "hanging");
+async fn a_hung_session_fails_only_one_call(db: &TestDb) {
+    let store = store_with_short_timeout(db, "hanging");
     acquire(&store, "report", "a").await;
     let paused = cluster().pause_backend(backend(db, "hanging").await);
     let began = Instant::now();
@@ -214,8 +214,8 @@ async fn a_session_that_hangs_costs_one_call_only(db: &TestDb) {
     paused.resume();
 }
 
-async fn a_heartbeat_that_hangs_costs_one_call_only(db: &TestDb) {
-    let (store, others) = (impatient(db, "beating"), db.store());
+async fn a_hung_renewal_session_fails_only_one_call(db: &TestDb) {
+    let (store, others) = (store_with_short_timeout(db, "beating"), db.store());
     acquire(&others, "report", "a").await;
     let batch = [renewal("report", "a", None)];
     store.renew(&batch, WITHIN).await.unwrap();
@@ -226,9 +226,9 @@ async fn a_heartbeat_that_hangs_costs_one_call_only(db: &TestDb) {
     paused.resume();
 }
 
-/// The server carries out, late, what nobody waits for any more.
-async fn an_abandoned_acquire_is_found_again_under_its_owner(db: &TestDb) {
-    let store = impatient(db, "abandoned");
+/// The server executes the call after the client has stopped waiting for it.
+async fn an_abandoned_acquire_can_be_repeated_by_its_owner(db: &TestDb) {
+    let store = store_with_short_timeout(db, "abandoned");
     store.locks().await.unwrap();
     let paused = cluster().pause_backend(backend(db, "abandoned").await);
     assert_timed_out(Instant::now(), store.acquire(&attempt("report", "a")).await);
@@ -243,7 +243,7 @@ async fn an_abandoned_acquire_is_found_again_under_its_owner(db: &TestDb) {
     assert!(held.expires_at >= grant.expires_at);
 }
 
-async fn a_refused_claim_writes_nothing_to_the_log(db: &TestDb) {
+async fn a_refused_claim_logs_no_server_error(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     host.run(&host.claim("backup", now - SECOND)).await;
@@ -263,18 +263,18 @@ async fn a_refused_claim_writes_nothing_to_the_log(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn a_role_without_rights_is_told_of_every_table(db: &TestDb) {
+async fn missing_privileges_are_reported_for_every_table(db: &TestDb) {
     let role = role(db, "poor", "jit = off").await;
     db.sql(format!("ALTER ROLE {role} NOSUPERUSER")).await;
     let store = store_as(db, &role, false);
-    let DatabaseFacts::Postgres(facts) = store.examine().await.unwrap() else { panic!("it is PostgreSQL") };
+    let DatabaseFacts::Postgres(facts) = store.examine().await.unwrap() else { panic!("expected PostgreSQL") };
     let missing: Vec<_> =
         facts.missing_rights.iter().filter_map(|missing| missing.strip_prefix("SELECT on ")).collect();
     let tables = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')";
     for table in db.sql(tables).await {
         assert!(missing.contains(&table.as_str()), "{table} is not among {missing:?}");
     }
-    // What `doctor` asks for is what hosts have in all these tests, and no more.
+    // `doctor` requires exactly the privileges that hosts have in these tests.
     let granted = "SELECT privilege_type || ' on ' || table_name FROM information_schema.role_table_grants \
                    WHERE grantee = 'cronlatch_daemon' UNION SELECT 'USAGE on fencing_tokens'";
     let in_order = |mut rights: Vec<String>| {
@@ -286,8 +286,8 @@ async fn a_role_without_rights_is_told_of_every_table(db: &TestDb) {
     drop_role(db, &role).await;
 }
 
-/// A daemon that starts has one row to write then, however many jobs there are.
-async fn hosts_that_have_read_the_same_have_it_written_down_once(db: &TestDb) {
+/// A starting daemon then writes one row, regardless of the number of jobs.
+async fn identical_job_definitions_are_stored_once(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let written = async || (db.count("scheduled_jobs", "1 = 1").await, db.count("job_definitions", "1 = 1").await);
     let register = async |host: &Host, digest: &str| {
@@ -301,7 +301,7 @@ async fn hosts_that_have_read_the_same_have_it_written_down_once(db: &TestDb) {
     assert_eq!(written().await, (6, 6));
     register(&other, "new").await;
     other.store.prune(&keep(10)).await.unwrap();
-    assert_eq!(written().await, (3, 6), "what nobody has read any more goes");
+    assert_eq!(written().await, (3, 6), "unused definitions are pruned");
 }
 
 async fn checking_idle_connections_opens_no_more_than_the_limit(db: &TestDb) {

@@ -1,5 +1,4 @@
-//! Rows and jobs that somebody has locked, on PostgreSQL: every wait has a bound, nobody waits for
-//! what is another's, and no two wait for one another.
+//! Row and job locks on PostgreSQL: every wait is bounded, unrelated work is not delayed, and there are no deadlocks.
 
 use std::time::{Duration, Instant};
 
@@ -18,25 +17,25 @@ use super::restoring::restore;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_postgres!(
-    a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted,
-    a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed,
-    a_trigger_that_somebody_is_claiming_is_busy_within_two_seconds,
-    a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_two_seconds,
-    of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other,
-    a_success_whose_follower_somebody_is_claiming_is_busy_within_two_seconds,
+    a_locked_lock_row_returns_busy_in_time_and_is_not_granted,
+    a_locked_run_row_returns_busy_in_time_and_is_not_changed,
+    an_uncommitted_claim_of_the_trigger_causes_busy_in_time,
+    an_uncommitted_claim_of_the_job_under_another_lock_causes_busy_in_time,
+    blocked_claims_in_a_batch_do_not_delay_the_others,
+    a_finish_returns_busy_in_time_while_its_downstream_job_is_being_claimed,
     hosts_that_do_everything_at_once_never_deadlock,
     a_watermark_moves_without_touching_an_index,
     a_renewal_of_a_locked_row_is_unknown_and_delays_no_other,
-    a_locked_row_does_not_keep_others_from_being_recovered,
-    a_run_that_can_not_be_recovered_now_swallows_no_other,
-    what_replaces_older_runs_does_not_wait_for_one_that_is_being_closed,
-    tables_are_put_right_behind_whoever_may_still_grant,
+    a_locked_row_does_not_block_the_recovery_of_other_runs,
+    a_blocked_recovery_does_not_hide_the_other_recovered_runs,
+    a_replacing_claim_does_not_wait_for_a_run_that_is_being_closed,
+    a_restore_waits_for_claims_in_progress,
 );
 
-/// What a wait for a row may take: `lock_timeout`, and time enough for a loaded machine.
+/// The longest wait for a row: `lock_timeout` plus a margin for a loaded machine.
 const BOUND: Duration = Duration::from_secs(2);
 
-/// Asserts that a call gives up for a locked row, and in time. It may be late, though not each time.
+/// Asserts that a call returns `Busy`, and does so within `BOUND` in at least one of three attempts.
 pub async fn assert_busy<T: std::fmt::Debug>(what: &str, call: impl AsyncFn() -> Result<T, StoreError>) {
     let mut took = Vec::new();
     while took.len() < 3 {
@@ -51,7 +50,7 @@ pub async fn assert_busy<T: std::fmt::Debug>(what: &str, call: impl AsyncFn() ->
     panic!("{what}: after {took:?}");
 }
 
-async fn a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted(db: &TestDb) {
+async fn a_locked_lock_row_returns_busy_in_time_and_is_not_granted(db: &TestDb) {
     let store = db.store();
     for name in ["expired", "own"] {
         acquire(&store, name, "a").await;
@@ -60,9 +59,9 @@ async fn a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted(d
     let before = db.sql("SELECT * FROM distributed_locks ORDER BY id").await;
     let blocker = db.block("distributed_locks", "true").await;
     assert_busy("a takeover", async || store.acquire(&attempt("expired", "b")).await).await;
-    assert_busy("one's own again", async || store.acquire(&attempt("own", "a")).await).await;
+    assert_busy("a repeated acquire", async || store.acquire(&attempt("own", "a")).await).await;
     assert_busy("a release", async || store.release(&resource("own"), &owner("a"), None).await).await;
-    // A lock that another holds needs no row lock to be refused.
+    // Refusing a lock that another owner holds needs no row lock.
     assert!(!store.acquire(&attempt("own", "b")).await.unwrap().is_granted());
     assert!(is_held(&store, "own").await);
     blocker.end().await;
@@ -70,7 +69,7 @@ async fn a_lock_whose_row_is_locked_is_busy_within_two_seconds_and_not_granted(d
     assert!(acquire(&store, "expired", "b").await.taken_from.is_some());
 }
 
-async fn a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed(db: &TestDb) {
+async fn a_locked_run_row_returns_busy_in_time_and_is_not_changed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
@@ -79,8 +78,8 @@ async fn a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed(db
     let before = db.sql("SELECT * FROM runs ORDER BY id").await;
     let blocker = db.block("runs", "true").await;
     assert_busy("a start", async || host.store.start(&run, now).await).await;
-    assert_busy("an end", async || host.store.finish(&run, &success(), &[]).await).await;
-    assert_busy("giving back", async || host.store.give_back(&run, "drain").await).await;
+    assert_busy("a finish", async || host.store.finish(&run, &success(), &[]).await).await;
+    assert_busy("a requeue", async || host.store.give_back(&run, "drain").await).await;
     let answer = host.store.take(waiting.run, &host.claimant("job:waiting")).await.unwrap();
     assert!(matches!(answer, Taken::Gone | Taken::NotNow), "{answer:?}");
     blocker.end().await;
@@ -90,11 +89,11 @@ async fn a_run_whose_row_is_locked_is_busy_within_two_seconds_and_not_changed(db
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn a_trigger_that_somebody_is_claiming_is_busy_within_two_seconds(db: &TestDb) {
+async fn an_uncommitted_claim_of_the_trigger_causes_busy_in_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let claim = host.claim("backup", now);
-    // A claim that never ends: its host stopped between two packets.
+    // A claim that never commits, as if its host had stopped between two packets.
     let insert = format!(
         "BEGIN; INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, \
          start_by) VALUES (gen_random_uuid(), 'backup', '{}', 'schedule', 'claimed', now(), 'job:backup', 0, now())",
@@ -117,17 +116,17 @@ async fn claiming(db: &TestDb, at: DateTime<Utc>) -> Blocker {
     Blocker::begin(db.as_postgres().connect().await, &claiming).await
 }
 
-async fn a_job_that_somebody_is_claiming_under_another_lock_is_busy_within_two_seconds(db: &TestDb) {
+async fn an_uncommitted_claim_of_the_job_under_another_lock_causes_busy_in_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let blocker = claiming(db, now - SECOND).await;
     assert_busy("a claim", async || host.store.claim(&host.claim("backup", now)).await).await;
-    assert!(host.store.claim(&host.claim("other", now)).await.unwrap().is_granted(), "other jobs go on");
+    assert!(host.store.claim(&host.claim("other", now)).await.unwrap().is_granted(), "other jobs are not blocked");
     blocker.end().await;
     host.run(&host.claim("backup", now)).await;
 }
 
-async fn of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other(db: &TestDb) {
+async fn blocked_claims_in_a_batch_do_not_delay_the_others(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let blocked = |number: usize| format!("blocked-{number}");
@@ -137,7 +136,7 @@ async fn of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other(db: &Te
     }
     let blocker = db.block("distributed_locks", "resource LIKE 'blocked-%'").await;
     let mut wanted: Vec<_> = (0..60).map(|number| host.claim(&format!("job-{number}"), now)).collect();
-    // In the middle, so that they go with others. Each would wait for half a second.
+    // Placed in the middle so that they are batched with other claims. Each would wait for half a second.
     let waiting =
         (0..24).map(|number| Claim { claimant: host.claimant(&blocked(number)), ..host.claim(&blocked(number), now) });
     wanted.splice(30..30, waiting);
@@ -147,33 +146,32 @@ async fn of_many_claims_at_once_those_that_have_to_wait_hold_up_no_other(db: &Te
         async move { (store.claim(&claim).await, began.elapsed()) }
     }))
     .await;
-    for (place, (answer, took)) in answers.iter().enumerate() {
-        if (30..54).contains(&place) {
-            assert!(matches!(answer, Err(StoreError::Busy { .. })), "{place}: {answer:?}");
+    for (index, (answer, took)) in answers.iter().enumerate() {
+        if (30..54).contains(&index) {
+            assert!(matches!(answer, Err(StoreError::Busy { .. })), "{index}: {answer:?}");
         } else {
-            assert!(matches!(answer, Ok(Claimed::Granted(_))), "{place}: {answer:?}");
-            assert!(*took < 2 * SECOND, "{place}: {took:?}");
+            assert!(matches!(answer, Ok(Claimed::Granted(_))), "{index}: {answer:?}");
+            assert!(*took < 2 * SECOND, "{index}: {took:?}");
         }
     }
     blocker.end().await;
 }
 
-async fn a_success_whose_follower_somebody_is_claiming_is_busy_within_two_seconds(db: &TestDb) {
+async fn a_finish_returns_busy_in_time_while_its_downstream_job_is_being_claimed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("extract", now)).await;
     let follower = follower("backup", &["extract"]);
     let blocker = claiming(db, now).await;
-    assert_busy("an end", async || host.store.finish(&run, &success(), std::slice::from_ref(&follower)).await).await;
-    // All of it, or nothing.
+    assert_busy("a finish", async || host.store.finish(&run, &success(), std::slice::from_ref(&follower)).await).await;
+    // The finish is atomic.
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
     assert!(is_held(&host.store, "job:extract").await);
     blocker.end().await;
     assert_eq!(host.store.finish(&run, &success(), &[follower]).await.unwrap().followed.len(), 1);
 }
 
-/// Jobs that follow one another, are claimed, taken, given back, paused, caught up, registered and
-/// pruned, by all hosts at once.
+/// All hosts concurrently claim, take, requeue, pause, catch up, register and prune jobs that depend on each other.
 async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
     db.look_for_deadlocks().await;
     let hosts: Vec<_> = warm_stores(db, 8).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
@@ -183,7 +181,7 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
         for round in 0..40 {
             let name = names[(number + round) % names.len()];
             let seconds = i64::try_from((round * 7 + number) % 5).unwrap();
-            let error = one_of_everything(&host, name, round + number, began - TimeDelta::seconds(seconds)).await.err();
+            let error = run_mixed_operations(&host, name, round + number, began - TimeDelta::seconds(seconds)).await.err();
             assert!(matches!(error, None | Some(StoreError::Busy { .. })), "{error:?}");
         }
     });
@@ -191,8 +189,8 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
     assert_eq!(db.deadlocks_logged(), [""; 0]);
 }
 
-/// No job follows itself, not even by way of others: a schedule that says so is refused.
-fn followers_of(name: &str) -> Vec<DownstreamJob> {
+/// The dependencies have no cycle, because a configuration with one is rejected.
+fn downstream_jobs_of(name: &str) -> Vec<DownstreamJob> {
     match name {
         "extract" => ["report", "load"].map(|name| follower(name, &["extract"])).into(),
         "load" => vec![follower("report", &["load"])],
@@ -200,7 +198,7 @@ fn followers_of(name: &str) -> Vec<DownstreamJob> {
     }
 }
 
-async fn one_of_everything(host: &Host, name: &str, which: usize, at: DateTime<Utc>) -> Result<(), StoreError> {
+async fn run_mixed_operations(host: &Host, name: &str, which: usize, at: DateTime<Utc>) -> Result<(), StoreError> {
     let digest = format!("digest-{}", which % 3);
     let jobs = ["report", "load", "extract", "clean"].map(|name| seen(name, &digest));
     host.store.register(host.instance, &jobs, Duration::ZERO).await?;
@@ -211,7 +209,7 @@ async fn one_of_everything(host: &Host, name: &str, which: usize, at: DateTime<U
             0 => drop(host.store.give_back(&run, "drain").await?),
             1 => drop(host.store.finish(&run, &ending(RunState::Lost), &[]).await?),
             _ => {
-                host.store.finish(&run, &success(), &followers_of(name)).await?;
+                host.store.finish(&run, &success(), &downstream_jobs_of(name)).await?;
             }
         }
     }
@@ -221,8 +219,8 @@ async fn one_of_everything(host: &Host, name: &str, which: usize, at: DateTime<U
         3 => drop(host.store.prune(&Retention { keep: TTL, keep_runs: 2, horizon: SECOND, after: None }).await?),
         _ => drop(host.store.recover(None).await?),
     }
-    let asked = ProgressQuery { job: job(name), target: Target::fleet() };
-    if let Some(progress) = host.store.progress(&[asked]).await?.pop() {
+    let query = ProgressQuery { job: job(name), target: Target::fleet() };
+    if let Some(progress) = host.store.progress(&[query]).await?.pop() {
         let from = progress.caught_up_through;
         let plan = CatchUpPlan { job: job(name), ..plan(from) };
         host.store.catch_up(&CatchUpPlan { through: from, ..plan }).await?;
@@ -232,7 +230,7 @@ async fn one_of_everything(host: &Host, name: &str, which: usize, at: DateTime<U
         if let Taken::Granted(grant) = host.store.take(waiting.run, &claimant).await? {
             let Claimant { owner, resource, .. } = claimant;
             let run = RunKey { run: waiting.run, owner, resource, token: grant.token };
-            host.store.finish(&run, &success(), &followers_of(waiting.trigger.job.as_str())).await?;
+            host.store.finish(&run, &success(), &downstream_jobs_of(waiting.trigger.job.as_str())).await?;
         }
     }
     Ok(())
@@ -283,46 +281,47 @@ async fn a_renewal_of_a_locked_row_is_unknown_and_delays_no_other(db: &TestDb) {
     assert!(matches!(store.renew(&batch[1..2], WITHIN).await.unwrap()[..], [Renewed::Renewed { .. }]));
 }
 
-/// Runs that may be run again, each of which is to be recovered, in this order; and one that is overdue.
-async fn to_be_recovered(db: &TestDb, host: &Host, names: [&str; 3]) -> Vec<RunId> {
+/// Creates three expired runs that may be rerun, and one overdue run. Returns the expired runs in recovery order.
+async fn recoverable_runs(db: &TestDb, host: &Host, names: [&str; 3]) -> Vec<RunId> {
     let now = db.now().await;
     let mut runs = Vec::new();
     for name in names {
         runs.push(host.run(&Claim { reruns_left: 1, ..host.claim(name, now) }).await.run);
         db.let_expire(&format!("job:{name}")).await;
     }
-    let given_back = host.run(&host.claim("overdue", now)).await;
-    host.store.give_back(&given_back, "drain").await.unwrap();
+    let requeued = host.run(&host.claim("overdue", now)).await;
+    host.store.give_back(&requeued, "drain").await.unwrap();
     db.sql(format!("UPDATE runs SET wait_until = '{}' WHERE state = 'waiting'", text(now))).await;
     runs
 }
 
-/// The runs that are lost, and how many are overdue.
-fn found(recovered: &Recovered) -> (Vec<RunId>, usize) {
+/// The IDs of the lost runs and the number of overdue runs.
+fn lost_and_overdue(recovered: &Recovered) -> (Vec<RunId>, usize) {
     (recovered.lost.iter().map(|lost| lost.run).collect(), recovered.overdue.len())
 }
 
-async fn a_locked_row_does_not_keep_others_from_being_recovered(db: &TestDb) {
+async fn a_locked_row_does_not_block_the_recovery_of_other_runs(db: &TestDb) {
     let host = Host::new(db, "web-1");
     for (table, condition) in [("runs", "job LIKE 'locked%'"), ("distributed_locks", "resource LIKE 'job:locked%'")] {
-        let runs = to_be_recovered(db, &host, ["a", "locked", "z"]).await;
+        let runs = recoverable_runs(db, &host, ["a", "locked", "z"]).await;
         let blocker = db.block(table, condition).await;
         let began = Instant::now();
         let recovered = host.store.recover(None).await.unwrap();
         assert!(began.elapsed() < 5 * BOUND, "{:?}", began.elapsed());
-        assert_eq!(found(&recovered), (vec![runs[0], runs[2]], 1), "{table}");
+        assert_eq!(lost_and_overdue(&recovered), (vec![runs[0], runs[2]], 1), "{table}");
         assert_eq!(host.store.recover(None).await.unwrap(), Recovered::default(), "{table}");
         blocker.end().await;
-        assert_eq!(found(&host.store.recover(None).await.unwrap()), (vec![runs[1]], 0), "{table}");
+        assert_eq!(lost_and_overdue(&host.store.recover(None).await.unwrap()), (vec![runs[1]], 0), "{table}");
         db.sql("DELETE FROM runs").await;
     }
 }
 
-/// What was done is said, for nobody else will, and the others have their turn.
-async fn a_run_that_can_not_be_recovered_now_swallows_no_other(db: &TestDb) {
+/// Recovery must return the runs that it marked, because no other host will report them, and continue past the blocked
+/// one.
+async fn a_blocked_recovery_does_not_hide_the_other_recovered_runs(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let runs = to_be_recovered(db, &host, ["a", "stuck", "z"]).await;
-    // The next attempt of one is about to be made already, by a host that stopped between two packets.
+    let runs = recoverable_runs(db, &host, ["a", "stuck", "z"]).await;
+    // Another host has inserted the next attempt of one run, but stopped before committing.
     let insert = format!(
         "BEGIN; INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, resource, \
          start_deadline_ms, start_by) SELECT gen_random_uuid(), job, scheduled_at, target, origin, 2, 'rerun', 'waiting', \
@@ -330,14 +329,14 @@ async fn a_run_that_can_not_be_recovered_now_swallows_no_other(db: &TestDb) {
         runs[1]
     );
     let blocker = Blocker::begin(db.as_postgres().connect().await, &insert).await;
-    assert_eq!(found(&host.store.recover(None).await.unwrap()), (vec![runs[0], runs[2]], 1));
-    assert_busy("one that found nothing else", async || host.store.recover(None).await).await;
+    assert_eq!(lost_and_overdue(&host.store.recover(None).await.unwrap()), (vec![runs[0], runs[2]], 1));
+    assert_busy("a recovery with only the blocked run left", async || host.store.recover(None).await).await;
     blocker.end().await;
-    assert_eq!(found(&host.store.recover(None).await.unwrap()), (vec![runs[1]], 0));
+    assert_eq!(lost_and_overdue(&host.store.recover(None).await.unwrap()), (vec![runs[1]], 0));
 }
 
-/// A late success closes its rerun and then looks at the lock that the newer run is being granted.
-async fn what_replaces_older_runs_does_not_wait_for_one_that_is_being_closed(db: &TestDb) {
+/// A late success closes its rerun and then reads the lock that is being granted to the newer run.
+async fn a_replacing_claim_does_not_wait_for_a_run_that_is_being_closed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     host.run(&Claim { reruns_left: 1, ..host.claim("backup", now - SECOND) }).await;
@@ -348,16 +347,16 @@ async fn what_replaces_older_runs_does_not_wait_for_one_that_is_being_closed(db:
     blocker.end().await;
 }
 
-/// A claim looks first whether something is held back, and grants after that.
-async fn tables_are_put_right_behind_whoever_may_still_grant(db: &TestDb) {
-    let looking = "BEGIN; SELECT FROM restores WHERE held_until IS NULL";
-    let claiming = Blocker::begin(db.as_postgres().connect().await, looking).await;
+/// A claim first checks whether a restore blocks grants, and only then grants.
+async fn a_restore_waits_for_claims_in_progress(db: &TestDb) {
+    let check = "BEGIN; SELECT FROM restores WHERE held_until IS NULL";
+    let claiming = Blocker::begin(db.as_postgres().connect().await, check).await;
     let store = db.store();
     let mut restoring = tokio::task::JoinSet::new();
     restoring.spawn(async move { store.restore(&restore()).await.map(drop) });
     let blocked = "NOT granted AND relation = 'restores'::regclass AND datname = current_database()";
     let waits = async || db.count("pg_locks JOIN pg_database d ON d.oid = database", blocked).await > 0;
-    eventually_async("the claim is waited for", PATIENCE, waits).await;
+    eventually_async("the restore waits for the claim", PATIENCE, waits).await;
     assert!(restoring.try_join_next().is_none());
     claiming.end().await;
     restoring.join_next().await.unwrap().unwrap().unwrap();

@@ -1,5 +1,5 @@
-//! Tables that somebody has locked, on PostgreSQL: a migration waits for them in short tries, so that no
-//! host of the version before waits for long, and no session waits on for nobody.
+//! Table locks on PostgreSQL. A migration waits for them in short attempts, so that hosts of the previous version are
+//! not blocked for long. No session keeps waiting after its client has given up.
 
 use std::time::{Duration, Instant};
 
@@ -13,13 +13,13 @@ use super::fixtures::*;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_postgres!(
-    a_migration_that_waits_for_a_long_reader_lets_others_claim,
-    hosts_claim_while_a_history_is_indexed,
-    an_index_that_was_broken_off_is_built_anew,
-    no_call_waits_for_a_locked_table_until_its_host_gives_up,
+    a_migration_waiting_for_a_long_reader_does_not_block_claims,
+    hosts_can_claim_while_the_history_is_indexed,
+    an_invalid_index_is_rebuilt,
+    a_call_on_a_locked_table_returns_busy_before_the_client_times_out,
 );
 
-/// What a claim may take while a migration wants the tables: a try of that, and time enough for a loaded machine.
+/// The longest that a claim may take during a migration: one lock attempt plus a margin for a loaded machine.
 const BOUND: Duration = Duration::from_secs(10);
 
 /// How many sessions wait for a lock on a table of the database.
@@ -27,7 +27,7 @@ async fn waiting(db: &TestDb) -> u64 {
     db.count("pg_locks JOIN pg_database d ON d.oid = database", "NOT granted AND datname = current_database()").await
 }
 
-/// As a host of the second version does on a new connection.
+/// Claims as a version 2 host does on a new connection, and returns the time taken.
 async fn claim(db: &TestDb, number: u32) -> Duration {
     let at = text(noon() + number * SECOND);
     let began = Instant::now();
@@ -42,7 +42,7 @@ async fn claim(db: &TestDb, number: u32) -> Duration {
     began.elapsed()
 }
 
-async fn a_migration_that_waits_for_a_long_reader_lets_others_claim(db: &TestDb) {
+async fn a_migration_waiting_for_a_long_reader_does_not_block_claims(db: &TestDb) {
     let old = db.of_version(2).await;
     old.freeze_clock(noon() + TTL).await;
     let reading = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM runs";
@@ -51,7 +51,7 @@ async fn a_migration_that_waits_for_a_long_reader_lets_others_claim(db: &TestDb)
     let mut migrating = JoinSet::new();
     migrating.spawn(async move { store.migrate().await.unwrap() });
     for number in 0..2 {
-        eventually_async("the table is waited for", PATIENCE, async || waiting(&old).await > 0).await;
+        eventually_async("the migration waits for the table", PATIENCE, async || waiting(&old).await > 0).await;
         let took = claim(&old, number).await;
         assert!(took < BOUND, "it took {took:?}");
     }
@@ -62,8 +62,7 @@ async fn a_migration_that_waits_for_a_long_reader_lets_others_claim(db: &TestDb)
     old.remove().await;
 }
 
-/// Whole ones.
-async fn indexes(db: &TestDb) -> Vec<String> {
+async fn valid_indexes(db: &TestDb) -> Vec<String> {
     let names = "('runs_by_creation', 'runs_by_id_end', 'runs_ended_otherwise', 'runs_ended_otherwise_by_job')";
     db.sql(format!(
         "SELECT c.relname FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE c.relname IN {names} \
@@ -72,14 +71,14 @@ async fn indexes(db: &TestDb) -> Vec<String> {
     .await
 }
 
-/// A dump is under way, which holds a build up as a large history would.
-async fn hosts_claim_while_a_history_is_indexed(db: &TestDb) {
-    assert_eq!(indexes(db).await.len(), 4, "new tables have them");
+/// A running dump delays the index build, as a large history would.
+async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
+    assert_eq!(valid_indexes(db).await.len(), 4, "a new database has all the indexes");
     let old = db.of_version(3).await;
     old.freeze_clock(noon() + TTL).await;
     let (store, other) = (old.store(), old.store());
     store.migrate().await.unwrap();
-    assert_eq!(indexes(&old).await, [""; 0]);
+    assert_eq!(valid_indexes(&old).await, [""; 0]);
     let reading = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM hosts";
     let dump = Blocker::begin(old.as_postgres().connect().await, reading).await;
     let mut indexing = JoinSet::new();
@@ -87,36 +86,36 @@ async fn hosts_claim_while_a_history_is_indexed(db: &TestDb) {
     let waits = async || {
         old.count("pg_stat_progress_create_index", "phase LIKE 'waiting%' AND datname = current_database()").await > 0
     };
-    eventually_async("the dump is waited for", PATIENCE, waits).await;
+    eventually_async("the index build waits for the dump", PATIENCE, waits).await;
     let took = claim(&old, 0).await;
     assert!(took < BOUND, "it took {took:?}");
     let claimed = other.history(&everything()).await.unwrap()[0].run;
     let id_end = RunIdSuffix::new(&claimed.short());
-    assert_eq!(other.history(&RunFilter { id_end, ..everything() }).await.unwrap().len(), 1, "found all the same");
-    assert!(!other.index_history().await.unwrap(), "one host is enough");
+    assert_eq!(other.history(&RunFilter { id_end, ..everything() }).await.unwrap().len(), 1, "the run is found without the index");
+    assert!(!other.index_history().await.unwrap(), "only one host builds the indexes");
     dump.end().await;
     assert!(indexing.join_next().await.unwrap().unwrap());
     assert_eq!(
-        indexes(&old).await,
+        valid_indexes(&old).await,
         ["runs_by_creation", "runs_by_id_end", "runs_ended_otherwise", "runs_ended_otherwise_by_job"]
     );
     assert!(other.index_history().await.unwrap());
     old.remove().await;
 }
 
-async fn an_index_that_was_broken_off_is_built_anew(db: &TestDb) {
+async fn an_invalid_index_is_rebuilt(db: &TestDb) {
     db.sql("UPDATE pg_index SET indisvalid = false WHERE indexrelid = 'runs_by_creation'::regclass").await;
-    assert_eq!(indexes(db).await.len(), 3);
+    assert_eq!(valid_indexes(db).await.len(), 3);
     assert!(db.store().index_history().await.unwrap());
-    assert_eq!(indexes(db).await.len(), 4);
+    assert_eq!(valid_indexes(db).await.len(), 4);
 }
 
-/// Calls have twenty seconds here. Behind a pooler the time is the transaction's, else the session's.
-async fn no_call_waits_for_a_locked_table_until_its_host_gives_up(db: &TestDb) {
+/// The call timeout is 20 seconds here. The lock timeout is set per transaction behind a pooler, otherwise per session.
+async fn a_call_on_a_locked_table_returns_busy_before_the_client_times_out(db: &TestDb) {
     let blocker = Blocker::begin(db.as_postgres().connect().await, "BEGIN; LOCK TABLE runs").await;
     for pooled in [false, true] {
         let store = db.store_with(|options| {
-            let Location::Postgres { pooler, .. } = &mut options.location else { panic!("it is PostgreSQL") };
+            let Location::Postgres { pooler, .. } = &mut options.location else { panic!("expected PostgreSQL") };
             *pooler = pooled;
         });
         let host = Host::with_store(store, "web-1");
@@ -125,6 +124,6 @@ async fn no_call_waits_for_a_locked_table_until_its_host_gives_up(db: &TestDb) {
         assert!(matches!(answer, Err(StoreError::Busy { .. })), "{answer:?}");
         assert!(began.elapsed() < BOUND, "after {:?}", began.elapsed());
     }
-    assert_eq!(waiting(db).await, 0, "no session waits on");
+    assert_eq!(waiting(db).await, 0, "no session is still waiting");
     blocker.end().await;
 }

@@ -1,5 +1,5 @@
-//! What PostgreSQL reads of a long history. Of a statement that is asked often it may make a plan for whatever is asked, and
-//! that knows neither how many runs a job has nor how few are wanted.
+//! How much of a long history PostgreSQL reads. It may switch a frequent statement to a generic plan, which knows
+//! neither how many runs a job has nor how few are requested.
 
 use std::time::{Duration, Instant};
 
@@ -11,27 +11,27 @@ use super::fixtures::*;
 use crate::support::wait::{PATIENCE, eventually, eventually_some_async};
 
 on_postgres!(
-    a_listing_that_is_asked_often_reads_what_it_lists,
-    an_old_run_is_found_by_the_end_of_its_id_alone,
-    a_job_that_was_never_skipped_is_known_at_once_for_it,
-    a_listing_starts_no_other_process,
-    a_step_of_pruning_reads_what_it_deletes,
-    what_has_become_of_some_jobs_is_read_of_those,
-    a_claim_and_an_end_read_their_own_rows_however_long_the_history_has_grown,
-    many_leases_are_renewed_by_a_session_that_has_known_one,
-    a_daemon_makes_a_long_schedule_known_to_tables_that_have_not_seen_it,
-    the_grant_log_is_pruned_and_read_without_a_scan_or_a_right_on_it,
+    a_repeated_listing_does_not_scan_the_history,
+    an_old_run_is_found_by_its_id_suffix_without_a_scan,
+    listing_a_state_that_a_job_never_had_reads_few_pages,
+    a_listing_uses_no_parallel_workers,
+    a_pruning_step_reads_little_more_than_it_deletes,
+    a_progress_query_does_not_scan_the_history,
+    claims_and_finishes_do_not_scan_a_growing_history,
+    a_renewal_plan_cached_for_one_lease_scales_to_many,
+    a_new_daemon_registers_ten_thousand_jobs_in_time,
+    the_grant_log_is_pruned_and_read_without_a_scan_or_table_privileges,
 );
 
 const HUNDRED_YEARS: Duration = Duration::from_secs(100 * 365 * 86_400);
 
-/// Nearly half of them are of one job. With fewer a look at all of them may be the best.
+/// Nearly half of the runs belong to one job. With fewer runs, a sequential scan could be the best plan.
 const RUNS: usize = 80_000;
 
-/// More often than a plan is made for each question.
-const OFTEN: usize = 12;
+/// Enough executions for PostgreSQL to switch from custom plans to a generic one.
+const REPEATS: usize = 12;
 
-/// Runs that are over, of two jobs that run often and are never skipped, and of many that run seldom and are.
+/// Inserts finished runs of two frequent jobs that are never skipped, and of many infrequent jobs that sometimes are.
 async fn fill(db: &TestDb) {
     db.sql(format!(
         "INSERT INTO jobs (name, digest) VALUES ('backup', 'd'); \
@@ -50,35 +50,35 @@ async fn fill(db: &TestDb) {
 /// How many rows of `runs` were read.
 const ROWS: &str = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'runs'";
 
-/// How many pages of its indexes were looked at.
+/// How many index pages of `runs` were read.
 const INDEX_PAGES: &str = "SELECT idx_blks_hit + idx_blks_read FROM pg_statio_user_tables WHERE relname = 'runs'";
 
 async fn count(db: &TestDb, counter: &str) -> usize {
     db.sql(counter).await[0].parse().unwrap()
 }
 
-async fn has_ended(db: &TestDb) -> bool {
+async fn has_reader_disconnected(db: &TestDb) -> bool {
     let open = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'reader'";
     db.sql(open).await.is_empty()
 }
 
-/// By how much what is done over one connection raises a counter.
-async fn read_by(db: &TestDb, counter: &str, what: impl AsyncFnOnce(&Host)) -> usize {
+/// Returns how much a statistics counter rises when `work` runs on one connection.
+async fn counter_increase(db: &TestDb, counter: &str, work: impl AsyncFnOnce(&Host)) -> usize {
     let before = count(db, counter).await;
     let store = db.store_with(|options| {
         options.max_connections = 2;
         options.application = "reader".to_owned();
     });
-    what(&Host::with_store(store, "web-1")).await;
-    // That is known when its session has ended.
-    let more = async || match has_ended(db).await {
+    work(&Host::with_store(store, "web-1")).await;
+    // The statistics are complete once the session has ended.
+    let more = async || match has_reader_disconnected(db).await {
         true => Some(count(db, counter).await - before).filter(|read| *read > 0),
         false => None,
     };
-    eventually_some_async("what was read is known", PATIENCE, more).await
+    eventually_some_async("the statistics are updated", PATIENCE, more).await
 }
 
-async fn many_leases_are_renewed_by_a_session_that_has_known_one(db: &TestDb) {
+async fn a_renewal_plan_cached_for_one_lease_scales_to_many(db: &TestDb) {
     const LEASES: usize = 2_000;
     const LOCKS: &str =
         "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'distributed_locks'";
@@ -92,8 +92,8 @@ async fn many_leases_are_renewed_by_a_session_that_has_known_one(db: &TestDb) {
         )
     };
     db.sql(format!("{}; ANALYZE distributed_locks", hold(1, 1))).await;
-    let read = read_by(db, LOCKS, async |host| {
-        for _ in 0..OFTEN {
+    let read = counter_increase(db, LOCKS, async |host| {
+        for _ in 0..REPEATS {
             host.store.renew(&[lease(1)], within).await.unwrap();
         }
         db.sql(hold(2, LEASES)).await;
@@ -105,12 +105,12 @@ async fn many_leases_are_renewed_by_a_session_that_has_known_one(db: &TestDb) {
     assert!(read < 10 * LEASES, "{read}");
 }
 
-async fn the_grant_log_is_pruned_and_read_without_a_scan_or_a_right_on_it(db: &TestDb) {
+async fn the_grant_log_is_pruned_and_read_without_a_scan_or_table_privileges(db: &TestDb) {
     const LOG: &str = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'grant_log'";
     // The roles script of the release grants nothing on this table.
     db.sql("REVOKE ALL ON grant_log FROM cronlatch_daemon; ANALYZE grant_log").await;
-    let read = read_by(db, LOG, async |host| {
-        for number in 0..OFTEN {
+    let read = counter_increase(db, LOG, async |host| {
+        for number in 0..REPEATS {
             acquire(&host.store, &format!("early-{number}"), "a").await;
             host.beat().await;
         }
@@ -127,7 +127,7 @@ async fn the_grant_log_is_pruned_and_read_without_a_scan_or_a_right_on_it(db: &T
     assert_eq!(db.count("grant_log", "true").await, 100_000);
 }
 
-async fn a_listing_that_is_asked_often_reads_what_it_lists(db: &TestDb) {
+async fn a_repeated_listing_does_not_scan_the_history(db: &TestDb) {
     fill(db).await;
     let of_job = RunFilter { job: Some(job("backup")), limit: 20, ..everything() };
     let failed = RunFilter { state: Some(RunState::Failed), ..of_job.clone() };
@@ -135,8 +135,8 @@ async fn a_listing_that_is_asked_often_reads_what_it_lists(db: &TestDb) {
     let last = db.sql("SELECT id FROM runs WHERE job = 'backup' ORDER BY id DESC LIMIT 1").await.remove(0);
     let older = RunFilter { before: Some(RunId::from_uuid(last.parse().unwrap())), ..of_job.clone() };
     for filter in [of_job, failed, since, older] {
-        let read = read_by(db, ROWS, async |host| {
-            for _ in 0..OFTEN {
+        let read = counter_increase(db, ROWS, async |host| {
+            for _ in 0..REPEATS {
                 assert_eq!(host.store.history(&filter).await.unwrap().len(), 20);
             }
         });
@@ -145,28 +145,28 @@ async fn a_listing_that_is_asked_often_reads_what_it_lists(db: &TestDb) {
     }
 }
 
-async fn an_old_run_is_found_by_the_end_of_its_id_alone(db: &TestDb) {
+async fn an_old_run_is_found_by_its_id_suffix_without_a_scan(db: &TestDb) {
     fill(db).await;
     let filter = RunFilter { id_end: RunIdSuffix::new("00000000000a"), limit: 10, ..everything() };
-    let read = read_by(db, ROWS, async |host| assert_eq!(host.store.history(&filter).await.unwrap().len(), 1));
+    let read = counter_increase(db, ROWS, async |host| assert_eq!(host.store.history(&filter).await.unwrap().len(), 1));
     let read = read.await;
     assert!(read < 100, "{read} rows");
 }
 
-async fn a_job_that_was_never_skipped_is_known_at_once_for_it(db: &TestDb) {
+async fn listing_a_state_that_a_job_never_had_reads_few_pages(db: &TestDb) {
     fill(db).await;
     let skipped = RunFilter { job: Some(job("import")), state: Some(RunState::Skipped), limit: 20, ..everything() };
-    let read = read_by(db, INDEX_PAGES, async |host| {
-        for _ in 0..OFTEN {
+    let read = counter_increase(db, INDEX_PAGES, async |host| {
+        for _ in 0..REPEATS {
             assert_eq!(host.store.history(&skipped).await.unwrap(), []);
         }
     });
     let read = read.await;
-    // To plan it takes some, too.
-    assert!(read < 50 * OFTEN, "{read} pages");
+    // Planning also reads some pages.
+    assert!(read < 50 * REPEATS, "{read} pages");
 }
 
-async fn a_listing_starts_no_other_process(db: &TestDb) {
+async fn a_listing_uses_no_parallel_workers(db: &TestDb) {
     fill(db).await;
     let settings = [
         "session_preload_libraries = 'auto_explain'",
@@ -186,21 +186,21 @@ async fn a_listing_starts_no_other_process(db: &TestDb) {
     assert!(!cluster().log().contains("Workers Planned"));
 }
 
-async fn a_step_of_pruning_reads_what_it_deletes(db: &TestDb) {
+async fn a_pruning_step_reads_little_more_than_it_deletes(db: &TestDb) {
     const STEP: usize = 1_000;
     fill(db).await;
     let retention = Retention { keep: HUNDRED_YEARS, keep_runs: 100, horizon: Duration::from_secs(3_600), after: None };
-    let read = read_by(db, ROWS, async |host| {
-        for _ in 0..OFTEN {
+    let read = counter_increase(db, ROWS, async |host| {
+        for _ in 0..REPEATS {
             assert_eq!(host.store.prune(&retention).await.unwrap().runs, STEP as u64);
         }
     });
     let read = read.await;
-    // Found, deleted, and what has to be passed by: the failures before them.
-    assert!(read < 5 * OFTEN * STEP, "{read} rows");
+    // Rows are read to find them, to delete them, and to skip the older failures that are kept.
+    assert!(read < 5 * REPEATS * STEP, "{read} rows");
 }
 
-async fn a_daemon_makes_a_long_schedule_known_to_tables_that_have_not_seen_it(db: &TestDb) {
+async fn a_new_daemon_registers_ten_thousand_jobs_in_time(db: &TestDb) {
     let jobs: Vec<_> = (0..10_000).map(|n| seen(&format!("job-{n}"), "d")).collect();
     let register = async |host: &Host| {
         let begun = Instant::now();
@@ -213,14 +213,14 @@ async fn a_daemon_makes_a_long_schedule_known_to_tables_that_have_not_seen_it(db
     db.sql("ANALYZE").await;
     let host = Host::new(db, "web-3");
     for when in ["at its start", "when it reloads"] {
-        // A daemon gives up after five seconds, and begins again. Each job compared with each takes three times as long.
+        // A daemon times out after five seconds and starts over. A quadratic plan takes three times that long.
         let took = register(&host).await;
         assert!(took < Duration::from_secs(5), "{took:?} {when}");
     }
 }
 
-/// Runs that are over, of a hundred jobs; the first is of a time to come.
-async fn have_run(db: &TestDb, first: usize, last: usize) {
+/// Inserts finished runs of a hundred jobs. Run 1 is scheduled in the future.
+async fn insert_finished_runs(db: &TestDb, first: usize, last: usize) {
     db.sql(format!(
         "INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, token, finished_at, \
                            start_deadline_ms, start_by) \
@@ -232,7 +232,7 @@ async fn have_run(db: &TestDb, first: usize, last: usize) {
     .await;
 }
 
-async fn what_has_become_of_some_jobs_is_read_of_those(db: &TestDb) {
+async fn a_progress_query_does_not_scan_the_history(db: &TestDb) {
     const RUNS: usize = 5_000;
     let host = Host::new(db, "web-1");
     let names: Vec<_> = (0..100).map(|n| format!("job-{n}")).collect();
@@ -242,29 +242,29 @@ async fn what_has_become_of_some_jobs_is_read_of_those(db: &TestDb) {
         .unwrap();
     let query = |name: &String| ProgressQuery { job: job(name), target: Target::fleet() };
     let queries: Vec<_> = names.iter().map(query).collect();
-    let ask_often = async |host: &Host, with_row: usize| {
-        for _ in 0..OFTEN {
+    let query_often = async |host: &Host, with_row: usize| {
+        for _ in 0..REPEATS {
             let progress = host.store.progress(&queries).await.unwrap();
             assert_eq!(progress.iter().map(|progress| progress.with_row.len()).sum::<usize>(), with_row);
         }
     };
-    have_run(db, 1, 10).await;
+    insert_finished_runs(db, 1, 10).await;
     // The plan that a session made of a short history is good for a long one.
     db.sql("ANALYZE runs").await;
-    let read = read_by(db, ROWS, async |host| {
-        ask_often(host, 1).await;
-        have_run(db, 11, RUNS).await;
-        ask_often(host, 1).await;
+    let read = counter_increase(db, ROWS, async |host| {
+        query_often(host, 1).await;
+        insert_finished_runs(db, 11, RUNS).await;
+        query_often(host, 1).await;
     });
     let read = read.await;
     assert!(read < RUNS, "{read} rows");
 }
 
-async fn a_claim_and_an_end_read_their_own_rows_however_long_the_history_has_grown(db: &TestDb) {
+async fn claims_and_finishes_do_not_scan_a_growing_history(db: &TestDb) {
     const RUNS: usize = 5_000;
     let now = db.now().await;
     let run_often = async |host: &Host, begin: u32| {
-        for second in begin..begin + u32::try_from(OFTEN).unwrap() {
+        for second in begin..begin + u32::try_from(REPEATS).unwrap() {
             let claim = host.claim("backup", now - second * SECOND);
             let first = host.run(&claim).await;
             let next = RunKey { run: RunId::generate(), ..first.clone() };
@@ -276,11 +276,11 @@ async fn a_claim_and_an_end_read_their_own_rows_however_long_the_history_has_gro
             assert_eq!(host.store.unclaimed(&[claim.trigger]).await.unwrap(), []);
         }
     };
-    have_run(db, 1, 10).await;
+    insert_finished_runs(db, 1, 10).await;
     db.sql("ANALYZE runs").await;
-    let read = read_by(db, ROWS, async |host| {
+    let read = counter_increase(db, ROWS, async |host| {
         run_often(host, 100).await;
-        have_run(db, 11, RUNS).await;
+        insert_finished_runs(db, 11, RUNS).await;
         run_often(host, 200).await;
     });
     let read = read.await;

@@ -1,4 +1,4 @@
-//! What becomes of old history: it goes in steps, and nothing that went can be run again.
+//! Pruning: old history is deleted in steps, and a pruned trigger cannot run again.
 
 use std::time::Duration;
 
@@ -11,18 +11,18 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    runs_older_than_they_are_kept_go,
-    a_run_that_is_open_or_younger_than_the_horizon_never_goes,
-    a_trigger_whose_run_was_pruned_can_not_be_claimed_again,
-    runs_beyond_the_count_go_but_failures_losses_and_the_last_success_stay,
-    a_failed_attempt_goes_with_a_later_one_that_did_not_fail,
-    a_failure_that_a_later_attempt_leaves_in_force_stays,
-    requests_go_with_the_history_and_are_closed_when_their_run_is_over,
-    the_count_is_each_jobs_own,
-    old_released_locks_go_and_no_token_falls,
-    old_ranges_go,
-    a_step_is_bounded_and_says_where_to_go_on,
-    hosts_that_prune_at_once_never_meet_an_error,
+    runs_older_than_the_retention_are_pruned,
+    open_runs_and_runs_within_the_horizon_are_never_pruned,
+    a_trigger_whose_run_was_pruned_cannot_be_claimed_again,
+    pruning_by_count_keeps_failures_losses_and_the_last_success,
+    a_failed_attempt_is_pruned_with_a_later_one_that_did_not_fail,
+    a_failure_that_is_still_the_triggers_outcome_is_kept,
+    requests_are_closed_when_their_run_ends_and_pruned_with_the_history,
+    the_run_limit_applies_per_job,
+    old_released_locks_are_pruned_and_tokens_keep_rising,
+    old_ranges_are_pruned,
+    a_pruning_step_is_bounded_and_returns_a_cursor,
+    concurrent_pruning_causes_no_errors,
 );
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -35,7 +35,7 @@ pub fn keep(days: u32) -> Retention {
     Retention { keep: days * DAY, keep_runs: 1_000_000, horizon: DAY, after: None }
 }
 
-/// A run of `backup` at an instant, over at once.
+/// Claims and finishes a run of `backup` at the given time.
 async fn run_at(db: &TestDb, host: &Host, at: DateTime<Utc>, state: RunState) -> RunKey {
     db.freeze_clock(at).await;
     let run = host.run(&host.claim("backup", at)).await;
@@ -43,8 +43,8 @@ async fn run_at(db: &TestDb, host: &Host, at: DateTime<Utc>, state: RunState) ->
     run
 }
 
-/// The instants of what is left of a job, in days, oldest first.
-async fn left(host: &Host, name: &str) -> Vec<i64> {
+/// The scheduled times of a job's remaining runs, as day numbers, oldest first.
+async fn remaining(host: &Host, name: &str) -> Vec<i64> {
     let rows = host.store.history(&everything()).await.unwrap();
     let of_job = rows.iter().filter(|row| row.job == name);
     let mut days: Vec<_> = of_job.map(|row| (row.scheduled_at - noon()).num_days()).collect();
@@ -52,18 +52,18 @@ async fn left(host: &Host, name: &str) -> Vec<i64> {
     days
 }
 
-async fn runs_older_than_they_are_kept_go(db: &TestDb) {
+async fn runs_older_than_the_retention_are_pruned(db: &TestDb) {
     let host = Host::new(db, "web-1");
     for number in 0..5 {
         run_at(db, &host, day(number), RunState::Failed).await;
     }
     db.freeze_clock(day(5) + MILLISECOND).await;
     assert_eq!(host.store.prune(&keep(3)).await.unwrap().runs, 3);
-    assert_eq!(left(&host, "backup").await, [3, 4]);
+    assert_eq!(remaining(&host, "backup").await, [3, 4]);
     assert_eq!(host.store.prune(&keep(3)).await.unwrap(), Pruned::default());
 }
 
-async fn a_run_that_is_open_or_younger_than_the_horizon_never_goes(db: &TestDb) {
+async fn open_runs_and_runs_within_the_horizon_are_never_pruned(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(0)).await;
     register_long_ago(db, &host, "backup", "digest").await;
@@ -80,7 +80,7 @@ async fn a_run_that_is_open_or_younger_than_the_horizon_never_goes(db: &TestDb) 
     assert_eq!(db.count("runs", "1 = 1").await, 5);
 }
 
-async fn a_trigger_whose_run_was_pruned_can_not_be_claimed_again(db: &TestDb) {
+async fn a_trigger_whose_run_was_pruned_cannot_be_claimed_again(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(0)).await;
     register_long_ago(db, &host, "backup", "digest").await;
@@ -98,7 +98,7 @@ async fn a_trigger_whose_run_was_pruned_can_not_be_claimed_again(db: &TestDb) {
     host.run(&host.claim("backup", day(3))).await;
 }
 
-async fn runs_beyond_the_count_go_but_failures_losses_and_the_last_success_stay(db: &TestDb) {
+async fn pruning_by_count_keeps_failures_losses_and_the_last_success(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(-1)).await;
     register_long_ago(db, &host, "backup", "digest").await;
@@ -117,59 +117,59 @@ async fn runs_beyond_the_count_go_but_failures_losses_and_the_last_success_stay(
     db.freeze_clock(day(20)).await;
     let two = Retention { keep_runs: 2, ..keep(1000) };
     assert_eq!(host.store.prune(&two).await.unwrap().runs, 2);
-    assert_eq!(left(&host, "backup").await, [1, 2, 3, 5, 6]);
+    assert_eq!(remaining(&host, "backup").await, [1, 2, 3, 5, 6]);
     assert_eq!(host.store.claim(&host.claim("backup", day(4))).await.unwrap(), Claimed::Forgotten);
 }
 
-/// A failure, and how its retry ended.
-async fn tried_again(host: &Host, name: &str, at: DateTime<Utc>, state: RunState, reason: Option<&str>) {
+/// Records a failed attempt and a retry that ends in `state`.
+async fn fail_and_retry(host: &Host, name: &str, at: DateTime<Utc>, state: RunState, reason: Option<&str>) {
     let run = host.run(&host.claim(name, at)).await;
     let next = next_attempt(&run);
     host.store.retry(&run, &RunResult { finished_at: at, ..failure() }, next.run, PAUSE).await.unwrap();
-    let how = RunResult { finished_at: at, reason: reason.map(str::to_owned), ..ending(state) };
-    host.store.finish(&next, &how, &[]).await.unwrap();
+    let result = RunResult { finished_at: at, reason: reason.map(str::to_owned), ..ending(state) };
+    host.store.finish(&next, &result, &[]).await.unwrap();
 }
 
-/// What came of the trigger is told by its last attempt: without that, the others would lie.
-async fn a_failed_attempt_goes_with_a_later_one_that_did_not_fail(db: &TestDb) {
+/// The last attempt gives the trigger's outcome. Without it, the earlier attempts would be misleading.
+async fn a_failed_attempt_is_pruned_with_a_later_one_that_did_not_fail(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(-1)).await;
     register_long_ago(db, &host, "backup", "digest").await;
     for (number, state) in (0..).zip([RunState::Succeeded, RunState::Missed, RunState::Failed, RunState::Succeeded]) {
         db.freeze_clock(day(number)).await;
-        tried_again(&host, "backup", day(number), state, Some("start_deadline")).await;
+        fail_and_retry(&host, "backup", day(number), state, Some("start_deadline")).await;
     }
     db.freeze_clock(day(20)).await;
     let none = Retention { keep_runs: 0, ..keep(1000) };
     assert_eq!(host.store.prune(&none).await.unwrap().runs, 5);
     // Both failures of day 2, and the last success.
-    assert_eq!(left(&host, "backup").await, [2, 2, 3]);
+    assert_eq!(remaining(&host, "backup").await, [2, 2, 3]);
     assert_eq!(host.store.prune(&none).await.unwrap().runs, 0);
     assert_eq!(host.store.claim(&host.claim("backup", day(0))).await.unwrap(), Claimed::Forgotten);
 }
 
-async fn a_failure_that_a_later_attempt_leaves_in_force_stays(db: &TestDb) {
+async fn a_failure_that_is_still_the_triggers_outcome_is_kept(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(-1)).await;
     register_long_ago(db, &host, "backup", "digest").await;
     let endings = [(RunState::Cancelled, None), (RunState::Skipped, None), (RunState::Missed, Some("paused"))];
     for (number, (state, reason)) in (0..).zip(endings) {
         db.freeze_clock(day(number)).await;
-        tried_again(&host, "backup", day(number), state, reason).await;
+        fail_and_retry(&host, "backup", day(number), state, reason).await;
     }
     db.freeze_clock(day(20)).await;
-    let in_a_row = async || {
+    let failure_streak = async || {
         let end = OutcomeSubject::Trigger(Trigger::scheduled(job("backup"), day(2)));
         host.store.standing(&end).await.unwrap().map(|standing| (standing.state, standing.failures))
     };
-    assert_eq!(in_a_row().await, Some((RunState::Failed, 3)));
+    assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
     let none = Retention { keep_runs: 0, ..keep(1000) };
     assert_eq!(host.store.prune(&none).await.unwrap().runs, 3);
-    assert_eq!(left(&host, "backup").await, [0, 1, 2]);
-    assert_eq!(in_a_row().await, Some((RunState::Failed, 3)));
+    assert_eq!(remaining(&host, "backup").await, [0, 1, 2]);
+    assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
 }
 
-async fn requests_go_with_the_history_and_are_closed_when_their_run_is_over(db: &TestDb) {
+async fn requests_are_closed_when_their_run_ends_and_pruned_with_the_history(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(0)).await;
     let mut runs = Vec::new();
@@ -185,11 +185,11 @@ async fn requests_go_with_the_history_and_are_closed_when_their_run_is_over(db: 
     assert_eq!(db.count("requests", &format!("outcome = 'over' AND done_at = '{}'", text(day(1)))).await, 2);
     db.freeze_clock(day(4) + SECOND).await;
     host.store.prune(&keep(3)).await.unwrap();
-    let left = db.sql("SELECT run FROM requests").await;
-    assert_eq!(left, [runs[1].run.to_string()], "it is open");
+    let remaining = db.sql("SELECT run FROM requests").await;
+    assert_eq!(remaining, [runs[1].run.to_string()], "the open request is kept");
 }
 
-async fn the_count_is_each_jobs_own(db: &TestDb) {
+async fn the_run_limit_applies_per_job(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(day(9)).await;
     for name in ["backup", "restore"] {
@@ -203,11 +203,11 @@ async fn the_count_is_each_jobs_own(db: &TestDb) {
     }
     let three = Retention { keep_runs: 3, ..keep(1000) };
     assert_eq!(host.store.prune(&three).await.unwrap(), Pruned { runs: 2, next: None });
-    assert_eq!(left(&host, "backup").await, [2, 3, 4]);
-    assert_eq!(left(&host, "restore").await, [0, 1]);
+    assert_eq!(remaining(&host, "backup").await, [2, 3, 4]);
+    assert_eq!(remaining(&host, "restore").await, [0, 1]);
 }
 
-async fn old_released_locks_go_and_no_token_falls(db: &TestDb) {
+async fn old_released_locks_are_pruned_and_tokens_keep_rising(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(day(0)).await;
     let released = acquire(&store, "released", "a").await;
@@ -218,13 +218,13 @@ async fn old_released_locks_go_and_no_token_falls(db: &TestDb) {
     store.release(&resource("released just now"), &owner("a"), None).await.unwrap();
     acquire(&store, "held", "a").await;
     store.prune(&keep(3)).await.unwrap();
-    let left = db.sql("SELECT resource FROM distributed_locks ORDER BY resource").await;
-    // What nobody released still says from whom it will be taken over.
-    assert_eq!(left, ["expired", "held", "released just now"]);
+    let remaining = db.sql("SELECT resource FROM distributed_locks ORDER BY resource").await;
+    // An unreleased lock is kept so that a takeover can report the previous owner.
+    assert_eq!(remaining, ["expired", "held", "released just now"]);
     assert!(acquire(&store, "released", "b").await.token > released.token);
 }
 
-async fn old_ranges_go(db: &TestDb) {
+async fn old_ranges_are_pruned(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(day(9)).await;
     for recorded_at in [day(0), day(8)] {
@@ -240,7 +240,7 @@ async fn old_ranges_go(db: &TestDb) {
     assert_eq!(db.count("trigger_ranges", "1 = 1").await, 1);
 }
 
-/// Rows as they would be after a long time: `runs` of each of `jobs`, an hour apart, all over.
+/// Inserts `runs` finished runs, an hour apart, for each of `jobs` jobs.
 async fn make_history(db: &TestDb, jobs: usize, runs: i64) -> Vec<JobName> {
     let names: Vec<_> = (0..jobs).map(|number| job(&format!("job-{number:03}"))).collect();
     let rows = names.iter().map(|name| format!("('{name}', 'digest')"));
@@ -262,7 +262,7 @@ async fn make_history(db: &TestDb, jobs: usize, runs: i64) -> Vec<JobName> {
     names
 }
 
-async fn a_step_is_bounded_and_says_where_to_go_on(db: &TestDb) {
+async fn a_pruning_step_is_bounded_and_returns_a_cursor(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(day(30)).await;
     let names = make_history(db, 60, 30).await;
@@ -278,7 +278,7 @@ async fn a_step_is_bounded_and_says_where_to_go_on(db: &TestDb) {
     assert_eq!(store.prune(&keep(3)).await.unwrap().runs, 200);
 }
 
-async fn hosts_that_prune_at_once_never_meet_an_error(db: &TestDb) {
+async fn concurrent_pruning_causes_no_errors(db: &TestDb) {
     let stores = warm_stores(db, 4).await;
     db.freeze_clock(day(30)).await;
     make_history(db, 100, 60).await;
@@ -289,8 +289,8 @@ async fn hosts_that_prune_at_once_never_meet_an_error(db: &TestDb) {
         }
         runs
     });
-    let gone: u64 = at_once(pruning).await.into_iter().sum();
-    assert_eq!(gone + db.count("runs", "1 = 1").await, 6000);
+    let pruned: u64 = at_once(pruning).await.into_iter().sum();
+    assert_eq!(pruned + db.count("runs", "1 = 1").await, 6000);
     assert_eq!(db.count("jobs", "pruned_through IS NOT NULL").await, 100);
     assert_eq!(db.errors_logged(), [""; 0]);
 }

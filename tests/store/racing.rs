@@ -1,4 +1,4 @@
-//! However many callers race for one lock, one is granted and the others learn who it was.
+//! Races for one lock: exactly one caller is granted it, and the others see the winner.
 
 use cronlatch::lock::PublicOwner;
 use cronlatch::store::{Acquired, Recorded};
@@ -14,58 +14,58 @@ on_both_databases!(
     of_10_racing_for_an_expired_lock_one_is_granted,
     of_50_racing_for_an_expired_lock_one_is_granted,
     of_10_racing_for_a_released_lock_one_is_granted,
-    callers_with_one_owner_are_all_granted_under_one_token,
-    busy_hosts_never_meet_an_error,
+    concurrent_callers_with_the_same_owner_get_the_same_token,
+    concurrent_hosts_cause_no_database_errors,
 );
 
-/// How a lock is before the race for it.
+/// The state of the lock before the race.
 #[derive(Clone, Copy)]
-enum Before {
+enum InitialState {
     Free,
     Expired,
     Released,
 }
 
 async fn of_2_racing_for_a_free_lock_one_is_granted(db: &TestDb) {
-    race(db, 2, 20, Before::Free).await;
+    race(db, 2, 20, InitialState::Free).await;
 }
 
 async fn of_10_racing_for_a_free_lock_one_is_granted(db: &TestDb) {
-    race(db, 10, 10, Before::Free).await;
+    race(db, 10, 10, InitialState::Free).await;
 }
 
 async fn of_50_racing_for_a_free_lock_one_is_granted(db: &TestDb) {
-    race(db, 50, 5, Before::Free).await;
+    race(db, 50, 5, InitialState::Free).await;
 }
 
 async fn of_2_racing_for_an_expired_lock_one_is_granted(db: &TestDb) {
-    race(db, 2, 20, Before::Expired).await;
+    race(db, 2, 20, InitialState::Expired).await;
 }
 
 async fn of_10_racing_for_an_expired_lock_one_is_granted(db: &TestDb) {
-    race(db, 10, 10, Before::Expired).await;
+    race(db, 10, 10, InitialState::Expired).await;
 }
 
 async fn of_50_racing_for_an_expired_lock_one_is_granted(db: &TestDb) {
-    race(db, 50, 5, Before::Expired).await;
+    race(db, 50, 5, InitialState::Expired).await;
 }
 
 async fn of_10_racing_for_a_released_lock_one_is_granted(db: &TestDb) {
-    race(db, 10, 10, Before::Released).await;
+    race(db, 10, 10, InitialState::Released).await;
 }
 
-/// Several rounds, each over a lock of its own and from as many stores as racers.
-async fn race(db: &TestDb, racers: usize, rounds: usize, before: Before) {
+/// Each round uses a new lock, and each racer has its own store.
+async fn race(db: &TestDb, racers: usize, rounds: usize, initial_state: InitialState) {
     let stores = warm_stores(db, racers).await;
     for round in 0..rounds {
         let name = format!("report-{round}");
-        if !matches!(before, Before::Free) {
+        if !matches!(initial_state, InitialState::Free) {
             acquire(&stores[0], &name, "before").await;
         }
-        match before {
-            Before::Free => {}
-            Before::Expired => db.let_expire(&name).await,
-            Before::Released => {
+        match initial_state {
+            InitialState::Free => {}
+            InitialState::Expired => db.let_expire(&name).await,
+            InitialState::Released => {
                 stores[0].release(&resource(&name), &owner("before"), None).await.unwrap();
             }
         }
@@ -80,7 +80,7 @@ async fn race(db: &TestDb, racers: usize, rounds: usize, before: Before) {
         let winner = PublicOwner::of(&format!("racer-{}", winners[0]));
         for answer in answers {
             match answer {
-                Acquired::Granted(grant) => assert_eq!(grant.taken_from.is_some(), matches!(before, Before::Expired)),
+                Acquired::Granted(grant) => assert_eq!(grant.taken_from.is_some(), matches!(initial_state, InitialState::Expired)),
                 Acquired::Held(holder) => assert_eq!(holder.owner, winner),
                 other @ Acquired::ClockStepped { .. } => panic!("{other:?}"),
             }
@@ -90,7 +90,7 @@ async fn race(db: &TestDb, racers: usize, rounds: usize, before: Before) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn callers_with_one_owner_are_all_granted_under_one_token(db: &TestDb) {
+async fn concurrent_callers_with_the_same_owner_get_the_same_token(db: &TestDb) {
     let stores = warm_stores(db, 10).await;
     for round in 0..5 {
         let name = format!("report-{round}");
@@ -105,8 +105,7 @@ async fn callers_with_one_owner_are_all_granted_under_one_token(db: &TestDb) {
     }
 }
 
-/// Whatever they do at once, nobody is refused by the database itself.
-async fn busy_hosts_never_meet_an_error(db: &TestDb) {
+async fn concurrent_hosts_cause_no_database_errors(db: &TestDb) {
     db.wait_for_rows_at_length().await;
     let due = db.now().await;
     let work = (0..8).map(|number| {

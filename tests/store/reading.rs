@@ -1,15 +1,15 @@
-//! Looking at locks.
+//! Reading and listing locks.
 
 use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_lock_is_shown_while_it_is_held_only,
-    all_locks_are_listed_by_name_with_those_left_to_expire,
-    a_lock_that_guards_a_run_says_which,
+    a_lock_is_shown_only_while_it_is_held,
+    locks_are_listed_by_name_including_expired_ones,
+    a_lock_reports_the_run_that_it_guards,
 );
 
-async fn a_lock_is_shown_while_it_is_held_only(db: &TestDb) {
+async fn a_lock_is_shown_only_while_it_is_held(db: &TestDb) {
     let store = db.store();
     assert_eq!(store.lock(&resource("report")).await.unwrap(), None);
     acquire(&store, "report", "a").await;
@@ -21,7 +21,7 @@ async fn a_lock_is_shown_while_it_is_held_only(db: &TestDb) {
     assert!(!is_held(&store, "report").await);
 }
 
-async fn all_locks_are_listed_by_name_with_those_left_to_expire(db: &TestDb) {
+async fn locks_are_listed_by_name_including_expired_ones(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     for name in ["b", "a", "released", "B", "ä", "expired"] {
@@ -33,11 +33,11 @@ async fn all_locks_are_listed_by_name_with_those_left_to_expire(db: &TestDb) {
     let names: Vec<_> = locks.iter().map(|row| row.holder.resource.as_str()).collect();
     assert_eq!(names, ["B", "a", "b", "expired", "ä"]);
     assert!(locks.iter().all(|row| row.released_at.is_none()));
-    let left: Vec<_> = locks.iter().map(|row| row.holder.remaining.as_secs()).collect();
-    assert_eq!(left, [60, 60, 60, 0, 60]);
+    let remaining: Vec<_> = locks.iter().map(|row| row.holder.remaining.as_secs()).collect();
+    assert_eq!(remaining, [60, 60, 60, 0, 60]);
 }
 
-async fn a_lock_that_guards_a_run_says_which(db: &TestDb) {
+async fn a_lock_reports_the_run_that_it_guards(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let claim = host.claim("backup", db.now().await);
     let run = host.run(&claim).await;

@@ -1,4 +1,4 @@
-//! What becomes of runs that nobody ends: lost, run again, skipped or missed, each once.
+//! Recovery of runs that no host finishes: each is marked lost, rerun, skipped or missed exactly once.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,15 +15,15 @@ on_both_databases!(
     a_run_whose_lock_is_live_is_left_alone,
     a_run_whose_lock_was_released_taken_over_or_deleted_is_lost,
     a_taken_over_lock_is_not_freed_with_the_lost_run,
-    a_lost_run_is_run_again_as_often_as_it_may,
-    a_run_that_may_not_be_run_again_is_not,
+    a_lost_run_is_rerun_up_to_its_limit,
+    a_lost_run_without_reruns_is_not_rerun,
     a_waiting_run_is_closed_at_the_end_of_its_wait,
-    a_waiting_run_that_waits_for_the_lock_is_skipped_and_others_are_missed,
-    ten_hosts_that_recover_at_once_mark_each_run_once,
-    nothing_is_lost_while_the_clock_is_not_as_expected,
-    waiting_runs_are_closed_even_while_the_clock_is_not_as_expected,
+    overdue_runs_are_skipped_if_blocked_by_a_lock_and_otherwise_missed,
+    concurrent_recovery_marks_each_run_once,
+    no_run_is_marked_lost_after_a_clock_step,
+    overdue_runs_are_closed_even_after_a_clock_step,
     a_hundred_runs_are_recovered_at_a_time,
-    with_nothing_to_recover_nothing_is_done,
+    recovery_changes_nothing_when_no_run_needs_it,
 );
 
 async fn a_run_whose_lock_expired_is_lost_and_its_lock_is_free(db: &TestDb) {
@@ -50,7 +50,7 @@ async fn a_run_whose_lock_expired_is_lost_and_its_lock_is_free(db: &TestDb) {
     let after = row(&alive.store, run.run).await;
     assert_eq!((after.state, after.finished_at), (RunState::Lost, Some(noon() + TTL)));
     assert!(after.reason.is_some());
-    // Marked lost, its lock is as good as released.
+    // The lock of a run that was marked lost counts as released.
     assert_eq!(acquire(&alive.store, "job:backup", "b").await.taken_from, None);
 }
 
@@ -99,7 +99,7 @@ async fn a_taken_over_lock_is_not_freed_with_the_lost_run(db: &TestDb) {
     assert_eq!(lock(&one.store, "job:backup").await.holder.run, Some(successor.run));
 }
 
-async fn a_lost_run_is_run_again_as_often_as_it_may(db: &TestDb) {
+async fn a_lost_run_is_rerun_up_to_its_limit(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let claim = Claim { reruns_left: 2, start_deadline: 90 * SECOND, ..host.claim("backup", noon()) };
@@ -124,7 +124,7 @@ async fn a_lost_run_is_run_again_as_often_as_it_may(db: &TestDb) {
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
 }
 
-async fn a_run_that_may_not_be_run_again_is_not(db: &TestDb) {
+async fn a_lost_run_without_reruns_is_not_rerun(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;
@@ -155,14 +155,14 @@ async fn a_waiting_run_is_closed_at_the_end_of_its_wait(db: &TestDb) {
     assert_eq!(host.store.recover(None).await.unwrap(), Recovered::default());
 }
 
-async fn a_waiting_run_that_waits_for_the_lock_is_skipped_and_others_are_missed(db: &TestDb) {
+async fn overdue_runs_are_skipped_if_blocked_by_a_lock_and_otherwise_missed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     acquire(&host.store, "job:held", "by hand").await;
     let held = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("held", now) };
     host.store.claim(&held).await.unwrap();
-    let given_back = host.claim("given back", now);
-    host.store.give_back(&host.run(&given_back).await, "drain").await.unwrap();
+    let requeued = host.claim("given back", now);
+    host.store.give_back(&host.run(&requeued).await, "drain").await.unwrap();
     let crashed = Claim { reruns_left: 1, ..host.claim("crashed", now) };
     host.run(&crashed).await;
     db.let_expire("job:crashed").await;
@@ -172,7 +172,7 @@ async fn a_waiting_run_that_waits_for_the_lock_is_skipped_and_others_are_missed(
     let closed: BTreeSet<_> = overdue.iter().map(|run| (run.run, run.state.as_str(), run.reason.as_str())).collect();
     let expected = BTreeSet::from([
         (held.run, "skipped", "wait_timed_out"),
-        (given_back.run, "missed", "start_deadline"),
+        (requeued.run, "missed", "start_deadline"),
         (rerun, "missed", "start_deadline"),
     ]);
     assert_eq!(closed, expected);
@@ -182,7 +182,7 @@ async fn a_waiting_run_that_waits_for_the_lock_is_skipped_and_others_are_missed(
     }
 }
 
-async fn ten_hosts_that_recover_at_once_mark_each_run_once(db: &TestDb) {
+async fn concurrent_recovery_marks_each_run_once(db: &TestDb) {
     let stores = warm_stores(db, 10).await;
     let host = Host::with_store(stores[0].clone(), "web-1");
     let now = db.now().await;
@@ -207,20 +207,20 @@ async fn ten_hosts_that_recover_at_once_mark_each_run_once(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn nothing_is_lost_while_the_clock_is_not_as_expected(db: &TestDb) {
+async fn no_run_is_marked_lost_after_a_clock_step(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
     let now = noon() + 10 * TTL;
     db.freeze_clock(now).await;
-    for off in [TimeDelta::milliseconds(1_001), TimeDelta::hours(-1)] {
-        assert_eq!(host.store.recover(Some(Expected::new(now + off))).await.unwrap(), Recovered::default());
+    for offset in [TimeDelta::milliseconds(1_001), TimeDelta::hours(-1)] {
+        assert_eq!(host.store.recover(Some(Expected::new(now + offset))).await.unwrap(), Recovered::default());
     }
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
     assert_eq!(host.store.recover(Some(Expected::new(now + 900 * MILLISECOND))).await.unwrap().lost.len(), 1);
 }
 
-async fn waiting_runs_are_closed_even_while_the_clock_is_not_as_expected(db: &TestDb) {
+async fn overdue_runs_are_closed_even_after_a_clock_step(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
@@ -242,12 +242,12 @@ async fn a_hundred_runs_are_recovered_at_a_time(db: &TestDb) {
     }
 }
 
-async fn with_nothing_to_recover_nothing_is_done(db: &TestDb) {
+async fn recovery_changes_nothing_when_no_run_needs_it(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     assert_eq!(host.store.recover(None).await.unwrap(), Recovered::default());
-    let over = host.run(&host.claim("over", now)).await;
-    host.store.finish(&over, &success(), &[]).await.unwrap();
+    let finished = host.run(&host.claim("over", now)).await;
+    host.store.finish(&finished, &success(), &[]).await.unwrap();
     acquire(&host.store, "by hand", "b").await;
     db.let_expire("by hand").await;
     assert_eq!(host.store.recover(Some(Expected::new(now))).await.unwrap(), Recovered::default());

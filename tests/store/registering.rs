@@ -1,4 +1,4 @@
-//! What the tables learn of the jobs in the hosts' files.
+//! Registering the jobs in each host's configuration.
 
 use std::time::Duration;
 
@@ -10,29 +10,29 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_new_job_begins_now,
-    a_new_job_begins_when_its_host_has_read_it,
-    an_edited_job_begins_anew,
+    a_new_jobs_watermark_starts_now,
+    a_new_jobs_watermark_starts_when_its_host_read_the_configuration,
+    an_edit_resets_the_watermark,
     only_a_changed_schedule_counts_as_an_edit,
-    a_job_that_did_not_change_goes_on_where_it_was,
-    an_edited_job_never_falls_behind_what_is_accounted_for,
+    an_unchanged_job_keeps_its_watermark,
+    an_edit_never_moves_the_watermark_back,
     a_job_keeps_its_pause_when_it_is_edited,
-    what_each_daemon_last_read_is_kept_apart,
+    each_daemons_definitions_are_stored_separately,
     many_hosts_register_the_same_jobs_at_once,
-    hosts_that_disagree_for_whom_jobs_are_register_at_once,
-    an_edited_job_that_starts_late_leaves_the_claims_that_are_on_their_way,
-    each_target_begins_and_is_edited_by_itself,
-    a_job_that_moves_from_one_host_to_every_host_and_back_begins_now,
-    a_job_that_was_taken_out_begins_anew_when_it_comes_back,
-    a_job_that_another_host_still_has_goes_on_when_one_takes_it_out,
-    a_job_that_a_daemon_which_begins_has_goes_on_when_another_takes_it_out,
-    another_hosts_watermark_is_left_alone_when_a_job_is_taken_out,
-    a_job_that_a_host_may_not_run_has_no_watermark_there,
-    a_job_that_a_host_may_run_again_counts_as_edited_there,
-    a_job_of_one_host_of_the_fleet_has_its_watermark_wherever_it_may_run,
-    when_a_job_was_edited_is_kept_for_each_target,
-    an_edit_by_a_clock_that_was_ahead_means_nothing,
-    what_was_due_before_an_edit_is_told_by_the_schedule_of_that_time,
+    hosts_that_disagree_on_targets_can_register_concurrently,
+    an_edit_allows_for_claims_in_flight_during_the_start_delay,
+    each_target_is_registered_and_edited_independently,
+    changing_a_jobs_target_resets_the_watermark,
+    a_removed_job_gets_a_new_watermark_when_it_returns,
+    a_removed_job_keeps_its_watermark_if_another_host_has_it,
+    a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it,
+    removing_a_job_leaves_another_hosts_watermark_alone,
+    an_ineligible_host_gets_no_watermark,
+    a_job_counts_as_edited_on_a_host_that_becomes_eligible_again,
+    a_fleet_job_has_a_watermark_regardless_of_eligibility,
+    the_edit_time_is_stored_per_target,
+    an_edit_time_in_the_future_is_ignored,
+    the_former_schedule_is_reported_for_triggers_before_an_edit,
 );
 
 async fn watermark(host: &Host) -> DateTime<Utc> {
@@ -44,12 +44,12 @@ async fn watermark_of(host: &Host, target: Target) -> DateTime<Utc> {
 }
 
 async fn progress_of(host: &Host, target: Target) -> Option<JobProgress> {
-    let asked = [ProgressQuery { job: job("backup"), target }];
-    host.store.progress(&asked).await.unwrap().pop()
+    let queries = [ProgressQuery { job: job("backup"), target }];
+    host.store.progress(&queries).await.unwrap().pop()
 }
 
-/// A job that this host runs beside all others.
-fn own(host: &Host, digest: &str) -> JobRegistration {
+/// A job that runs on every host, as registered by `host`.
+fn per_host_job(host: &Host, digest: &str) -> JobRegistration {
     JobRegistration { target: Target::from_column(host.name.as_str()), ..seen("backup", digest) }
 }
 
@@ -57,14 +57,14 @@ async fn register(host: &Host, jobs: &[JobRegistration]) {
     host.store.register(host.instance, jobs, Duration::ZERO).await.unwrap();
 }
 
-async fn a_new_job_begins_now(db: &TestDb) {
+async fn a_new_jobs_watermark_starts_now(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("backup", "one").await;
     assert_eq!(watermark(&host).await, noon());
 }
 
-async fn a_new_job_begins_when_its_host_has_read_it(db: &TestDb) {
+async fn a_new_jobs_watermark_starts_when_its_host_read_the_configuration(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + TTL).await;
     for digest in ["one", "one", "two"] {
@@ -76,17 +76,17 @@ async fn a_new_job_begins_when_its_host_has_read_it(db: &TestDb) {
     assert_eq!(watermark(&host).await, noon());
 }
 
-async fn an_edited_job_begins_anew(db: &TestDb) {
+async fn an_edit_resets_the_watermark(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("backup", "one").await;
     db.freeze_clock(noon() + TTL).await;
     host.register("backup", "two").await;
-    // But for the last seconds, whose claims may be on their way.
+    // The last ten seconds are excluded because their claims may still be in flight.
     assert_eq!(watermark(&host).await, noon() + TTL - 10 * SECOND);
 }
 
-async fn a_job_that_did_not_change_goes_on_where_it_was(db: &TestDb) {
+async fn an_unchanged_job_keeps_its_watermark(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     one.register("backup", "one").await;
@@ -96,7 +96,7 @@ async fn a_job_that_did_not_change_goes_on_where_it_was(db: &TestDb) {
     assert_eq!(watermark(&one).await, noon());
 }
 
-async fn an_edited_job_never_falls_behind_what_is_accounted_for(db: &TestDb) {
+async fn an_edit_never_moves_the_watermark_back(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("backup", "one").await;
@@ -113,13 +113,13 @@ async fn a_job_keeps_its_pause_when_it_is_edited(db: &TestDb) {
     assert_eq!(db.count("jobs", "paused AND paused_by = 'anna' AND digest = 'two'").await, 1);
 }
 
-async fn what_each_daemon_last_read_is_kept_apart(db: &TestDb) {
+async fn each_daemons_definitions_are_stored_separately(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     one.register("backup", "new").await;
     other.register("backup", "old").await;
     let digests = db.sql("SELECT digest FROM job_definitions ORDER BY digest").await;
     assert_eq!(digests, ["new", "old"]);
-    // A job that is in its file no more is not in the table either.
+    // A job that was removed from the configuration is removed from the table.
     other.register("restore", "new").await;
     let jobs = db.sql("SELECT job, digest FROM job_definitions ORDER BY job").await;
     assert_eq!(jobs, ["backup|new", "restore|new"]);
@@ -131,7 +131,7 @@ async fn many_hosts_register_the_same_jobs_at_once(db: &TestDb) {
     let registering = hosts.map(|(number, host)| {
         let digest = format!("digest-{}", number % 2);
         let mut jobs: Vec<_> = names.iter().map(|name| seen(name, &digest)).collect();
-        // Files differ in their order, too.
+        // The configurations also list the jobs in different orders.
         jobs.rotate_left(number * 6);
         async move {
             for _ in 0..5 {
@@ -144,15 +144,15 @@ async fn many_hosts_register_the_same_jobs_at_once(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-/// Each makes all watermarks its own kind, while the others do the same.
-async fn hosts_that_disagree_for_whom_jobs_are_register_at_once(db: &TestDb) {
+/// Each host switches all watermarks between fleet and per-host targets while the others do the same.
+async fn hosts_that_disagree_on_targets_can_register_concurrently(db: &TestDb) {
     db.look_for_deadlocks().await;
     let hosts = warm_stores(db, 8).await.into_iter().enumerate();
     let registering = hosts.map(|(number, store)| async move {
         let host = Host::with_store(store, &format!("web-{}", number % 4));
         for round in 0..10 {
-            let is_own = (number + round) % 2 == 0;
-            let target = if is_own { Target::from_column(host.name.as_str()) } else { Target::fleet() };
+            let is_per_host = (number + round) % 2 == 0;
+            let target = if is_per_host { Target::from_column(host.name.as_str()) } else { Target::fleet() };
             let seen =
                 (0..50).map(|job| JobRegistration { target: target.clone(), ..seen(&format!("job-{job}"), "digest") });
             let mut jobs: Vec<_> = seen.collect();
@@ -166,19 +166,19 @@ async fn hosts_that_disagree_for_whom_jobs_are_register_at_once(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn an_edited_job_that_starts_late_leaves_the_claims_that_are_on_their_way(db: &TestDb) {
+async fn an_edit_allows_for_claims_in_flight_during_the_start_delay(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let late = |digest| JobRegistration { start_delay: 90 * SECOND, ..seen("backup", digest) };
     db.freeze_clock(noon()).await;
     register(&host, &[late("one")]).await;
-    // A new job has nothing on its way.
+    // A new job has no claims in flight.
     assert_eq!(watermark(&host).await, noon());
     db.freeze_clock(noon() + 5 * TTL).await;
     register(&host, &[late("two")]).await;
     assert_eq!(watermark(&host).await, noon() + 5 * TTL - 100 * SECOND);
 }
 
-async fn each_target_begins_and_is_edited_by_itself(db: &TestDb) {
+async fn each_target_is_registered_and_edited_independently(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let watermarks = async || {
         let mut found = Vec::new();
@@ -188,35 +188,35 @@ async fn each_target_begins_and_is_edited_by_itself(db: &TestDb) {
         found
     };
     db.freeze_clock(noon()).await;
-    register(&one, &[own(&one, "one")]).await;
+    register(&one, &[per_host_job(&one, "one")]).await;
     db.freeze_clock(noon() + TTL).await;
-    register(&other, &[own(&other, "one")]).await;
+    register(&other, &[per_host_job(&other, "one")]).await;
     assert_eq!(watermarks().await, [noon(), noon() + TTL]);
     db.freeze_clock(noon() + 2 * TTL).await;
-    register(&one, &[own(&one, "two")]).await;
+    register(&one, &[per_host_job(&one, "two")]).await;
     assert_eq!(watermarks().await, [noon() + 2 * TTL - 10 * SECOND, noon() + TTL]);
-    // The other host reads its file later, and is no less edited for it.
+    // The other host reloads later, which still counts as an edit for its target.
     db.freeze_clock(noon() + 3 * TTL).await;
-    register(&other, &[own(&other, "two")]).await;
+    register(&other, &[per_host_job(&other, "two")]).await;
     assert_eq!(watermarks().await, [noon() + 2 * TTL - 10 * SECOND, noon() + 3 * TTL - 10 * SECOND]);
 }
 
-async fn a_job_that_moves_from_one_host_to_every_host_and_back_begins_now(db: &TestDb) {
+async fn changing_a_jobs_target_resets_the_watermark(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let fleet = seen("backup", "one");
     db.freeze_clock(noon()).await;
-    for (number, job) in (0..).zip([fleet.clone(), own(&host, "every"), fleet, own(&host, "every")]) {
+    for (number, job) in (0..).zip([fleet.clone(), per_host_job(&host, "every"), fleet, per_host_job(&host, "every")]) {
         let now = noon() + number * TTL;
         db.freeze_clock(now).await;
         register(&host, std::slice::from_ref(&job)).await;
-        let begins = if number < 2 { now } else { now - 10 * SECOND };
-        assert_eq!(watermark_of(&host, job.target).await, begins, "reading {number}");
+        let expected = if number < 2 { now } else { now - 10 * SECOND };
+        assert_eq!(watermark_of(&host, job.target).await, expected, "reading {number}");
     }
 }
 
-async fn a_job_that_was_taken_out_begins_anew_when_it_comes_back(db: &TestDb) {
+async fn a_removed_job_gets_a_new_watermark_when_it_returns(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let both = [seen("backup", "one"), JobRegistration { job: job("rotate"), ..own(&host, "one") }];
+    let both = [seen("backup", "one"), JobRegistration { job: job("rotate"), ..per_host_job(&host, "one") }];
     db.freeze_clock(noon()).await;
     host.beat().await;
     register(&host, &both).await;
@@ -228,7 +228,7 @@ async fn a_job_that_was_taken_out_begins_anew_when_it_comes_back(db: &TestDb) {
     assert_eq!(db.count("job_progress", &format!("job = 'rotate' AND caught_up_through = '{begun}'")).await, 1);
 }
 
-async fn a_job_that_another_host_still_has_goes_on_when_one_takes_it_out(db: &TestDb) {
+async fn a_removed_job_keeps_its_watermark_if_another_host_has_it(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     for host in [&one, &other] {
@@ -241,70 +241,70 @@ async fn a_job_that_another_host_still_has_goes_on_when_one_takes_it_out(db: &Te
     assert_eq!(watermark(&one).await, noon());
 }
 
-/// Its jobs are known just before itself.
-async fn a_job_that_a_daemon_which_begins_has_goes_on_when_another_takes_it_out(db: &TestDb) {
-    let (one, begins) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
+/// A daemon registers its jobs just before its first heartbeat.
+async fn a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it(db: &TestDb) {
+    let (one, starting) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     one.beat().await;
     register(&one, &[seen("backup", "one")]).await;
-    register(&begins, &[seen("backup", "one")]).await;
+    register(&starting, &[seen("backup", "one")]).await;
     register(&one, &[]).await;
-    begins.beat().await;
+    starting.beat().await;
     db.freeze_clock(noon() + TTL).await;
-    register(&begins, &[seen("backup", "one")]).await;
-    assert_eq!(watermark(&begins).await, noon());
+    register(&starting, &[seen("backup", "one")]).await;
+    assert_eq!(watermark(&starting).await, noon());
 }
 
-async fn another_hosts_watermark_is_left_alone_when_a_job_is_taken_out(db: &TestDb) {
+async fn removing_a_job_leaves_another_hosts_watermark_alone(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     for host in [&one, &other] {
         host.beat().await;
-        register(host, &[own(host, "one")]).await;
+        register(host, &[per_host_job(host, "one")]).await;
     }
-    // Away for a while, and it will account for that itself.
+    // This host is down for a while and will catch up on that period itself.
     other.store.leave(other.instance).await.unwrap();
     register(&one, &[]).await;
     db.freeze_clock(noon() + TTL).await;
     for host in [&one, &other] {
-        register(host, &[own(host, "one")]).await;
+        register(host, &[per_host_job(host, "one")]).await;
     }
     assert_eq!(watermark_of(&one, Target::from_column("web-1")).await, noon() + TTL - 10 * SECOND);
     assert_eq!(watermark_of(&one, Target::from_column("web-2")).await, noon());
 }
 
-async fn a_job_that_a_host_may_not_run_has_no_watermark_there(db: &TestDb) {
+async fn an_ineligible_host_gets_no_watermark(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
-    register(&one, &[JobRegistration { serves: false, ..own(&one, "one") }]).await;
-    register(&other, &[own(&other, "one")]).await;
+    register(&one, &[JobRegistration { serves: false, ..per_host_job(&one, "one") }]).await;
+    register(&other, &[per_host_job(&other, "one")]).await;
     let target = |host: &Host| Target::from_column(host.name.as_str());
     assert_eq!(progress_of(&one, target(&one)).await, None);
     assert_eq!(watermark_of(&one, target(&other)).await, noon());
-    // It is in its file all the same.
+    // The definition is stored anyway.
     assert_eq!(db.count("job_definitions", "job = 'backup' AND digest = 'one'").await, 2);
-    // New there, once it may run it.
+    // The job counts as new on this host once the host is eligible.
     db.freeze_clock(noon() + TTL).await;
-    register(&one, &[own(&one, "one")]).await;
+    register(&one, &[per_host_job(&one, "one")]).await;
     let begun = progress_of(&one, target(&one)).await.unwrap();
     assert_eq!((begun.caught_up_through, begun.edited_at), (noon() + TTL, None));
 }
 
-async fn a_job_that_a_host_may_run_again_counts_as_edited_there(db: &TestDb) {
+async fn a_job_counts_as_edited_on_a_host_that_becomes_eligible_again(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let target = |host: &Host| Target::from_column(host.name.as_str());
     db.freeze_clock(noon()).await;
     for host in [&one, &other] {
-        register(host, &[own(host, "one")]).await;
+        register(host, &[per_host_job(host, "one")]).await;
     }
     for _ in 0..2 {
-        register(&one, &[JobRegistration { serves: false, ..own(&one, "one") }]).await;
+        register(&one, &[JobRegistration { serves: false, ..per_host_job(&one, "one") }]).await;
         assert_eq!(watermark_of(&one, target(&one)).await, noon());
     }
     let again = noon() + TTL;
     db.freeze_clock(again).await;
     for host in [&one, &other] {
-        register(host, &[own(host, "one")]).await;
+        register(host, &[per_host_job(host, "one")]).await;
     }
     let edited = progress_of(&one, target(&one)).await.unwrap();
     assert_eq!((edited.caught_up_through, edited.edited_at), (again - 10 * SECOND, Some(again)));
@@ -312,7 +312,7 @@ async fn a_job_that_a_host_may_run_again_counts_as_edited_there(db: &TestDb) {
     assert_eq!((untouched.caught_up_through, untouched.edited_at), (noon(), None));
 }
 
-async fn a_job_of_one_host_of_the_fleet_has_its_watermark_wherever_it_may_run(db: &TestDb) {
+async fn a_fleet_job_has_a_watermark_regardless_of_eligibility(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     register(&one, &[JobRegistration { serves: false, ..seen("backup", "one") }]).await;
@@ -322,7 +322,7 @@ async fn a_job_of_one_host_of_the_fleet_has_its_watermark_wherever_it_may_run(db
     assert_eq!(watermark(&one).await, noon());
 }
 
-async fn when_a_job_was_edited_is_kept_for_each_target(db: &TestDb) {
+async fn the_edit_time_is_stored_per_target(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let edits = async || {
         let mut found = Vec::new();
@@ -333,20 +333,20 @@ async fn when_a_job_was_edited_is_kept_for_each_target(db: &TestDb) {
     };
     for (number, digest) in [(0, "one"), (1, "one"), (2, "two"), (3, "two")] {
         db.freeze_clock(noon() + number * TTL).await;
-        register(&one, &[own(&one, digest)]).await;
-        register(&other, &[own(&other, "one")]).await;
+        register(&one, &[per_host_job(&one, digest)]).await;
+        register(&other, &[per_host_job(&other, "one")]).await;
         let edited_at = (number >= 2).then(|| noon() + 2 * TTL);
         assert_eq!(edits().await, [edited_at, None], "{digest}, reading {number}");
     }
-    // Nor does a reading that only says that it is still there.
+    // A registration that only refreshes `seen_at` is not an edit either.
     db.sql("UPDATE job_progress SET seen_at = '2001-01-01T00:00:00.000Z'").await;
-    register(&one, &[own(&one, "two")]).await;
+    register(&one, &[per_host_job(&one, "two")]).await;
     assert_eq!(edits().await, [Some(noon() + 2 * TTL), None]);
-    register(&one, &[own(&one, "three")]).await;
+    register(&one, &[per_host_job(&one, "three")]).await;
     assert_eq!(edits().await, [Some(noon() + 3 * TTL), None]);
 }
 
-async fn an_edit_by_a_clock_that_was_ahead_means_nothing(db: &TestDb) {
+async fn an_edit_time_in_the_future_is_ignored(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("backup", "one").await;
@@ -359,31 +359,31 @@ async fn an_edit_by_a_clock_that_was_ahead_means_nothing(db: &TestDb) {
     assert_eq!(edited_at().await, None);
 }
 
-async fn what_was_due_before_an_edit_is_told_by_the_schedule_of_that_time(db: &TestDb) {
+async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let ticks = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..seen("backup", digest) };
+    let with_schedule = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..seen("backup", digest) };
     let former = async || {
         let progress = progress_of(&host, Target::fleet()).await.unwrap();
         (progress.caught_up_through, progress.former)
     };
-    let told = |digest: &str, since| Some(FormerSchedule { schedule: format!("ticks {digest}"), since });
+    let former_schedule = |digest: &str, since| Some(FormerSchedule { schedule: format!("ticks {digest}"), since });
     db.freeze_clock(noon()).await;
-    register(&host, &[ticks("one")]).await;
+    register(&host, &[with_schedule("one")]).await;
     assert_eq!(former().await, (noon(), None));
     for (minute, digest, before) in
-        [(1, "two", told("one", None)), (2, "two", told("one", None)), (3, "three", told("two", Some(noon() + TTL)))]
+        [(1, "two", former_schedule("one", None)), (2, "two", former_schedule("one", None)), (3, "three", former_schedule("two", Some(noon() + TTL)))]
     {
         db.freeze_clock(noon() + minute * TTL).await;
-        register(&host, &[ticks(digest)]).await;
+        register(&host, &[with_schedule(digest)]).await;
         assert_eq!(former().await, (noon(), before), "{digest}");
     }
-    // A host of an earlier version says nothing of it, and neither does one that switches the job off.
+    // Neither a host of an earlier version nor a host that disables the job records a schedule.
     db.sql("UPDATE job_progress SET digest = 'four'").await;
     assert_eq!(former().await.1, None);
-    register(&host, &[ticks("four")]).await;
+    register(&host, &[with_schedule("four")]).await;
     assert_eq!(former().await.1, None);
     register(&host, &[seen("backup", "off")]).await;
-    register(&host, &[ticks("on")]).await;
+    register(&host, &[with_schedule("on")]).await;
     assert_eq!(former().await, (noon() + 3 * TTL - 10 * SECOND, None));
 }
 

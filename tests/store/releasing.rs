@@ -1,4 +1,4 @@
-//! Freeing a lock, in every situation that it can meet.
+//! Releasing a lock in each of its states.
 
 use cronlatch::store::Released;
 
@@ -7,13 +7,13 @@ use super::fixtures::*;
 
 on_both_databases!(
     a_held_lock_is_free_once_released,
-    a_released_row_stays_and_has_expired_for_good,
-    a_lock_that_nobody_took_is_not_found,
-    an_expired_lock_is_not_found_and_stays_as_it_is,
-    a_lock_that_another_holds_is_forbidden_and_stays_as_it_is,
+    a_released_row_is_kept_and_permanently_expired,
+    releasing_an_unknown_lock_returns_not_found,
+    releasing_an_expired_lock_returns_not_found_and_changes_nothing,
+    releasing_another_owners_lock_is_forbidden_and_changes_nothing,
     releasing_twice_does_no_harm,
-    a_release_under_the_right_token_frees_that_ownership,
-    a_stale_release_of_the_same_owner_frees_nothing_new,
+    a_release_with_the_current_token_frees_the_lock,
+    a_release_with_a_stale_token_does_not_free_the_new_grant,
 );
 
 async fn a_held_lock_is_free_once_released(db: &TestDb) {
@@ -26,7 +26,7 @@ async fn a_held_lock_is_free_once_released(db: &TestDb) {
     acquire(&store, "report", "b").await;
 }
 
-async fn a_released_row_stays_and_has_expired_for_good(db: &TestDb) {
+async fn a_released_row_is_kept_and_permanently_expired(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     acquire(&store, "report", "a").await;
@@ -35,13 +35,13 @@ async fn a_released_row_stays_and_has_expired_for_good(db: &TestDb) {
     assert_eq!(db.count("distributed_locks", "expires_at = '1970-01-01T00:00:00.000Z'").await, 1);
 }
 
-async fn a_lock_that_nobody_took_is_not_found(db: &TestDb) {
+async fn releasing_an_unknown_lock_returns_not_found(db: &TestDb) {
     let answer = db.store().release(&resource("report"), &owner("a"), None).await.unwrap();
     assert_eq!(answer, Released::NotFound);
     assert_eq!(db.count("distributed_locks", "true").await, 0);
 }
 
-async fn an_expired_lock_is_not_found_and_stays_as_it_is(db: &TestDb) {
+async fn releasing_an_expired_lock_returns_not_found_and_changes_nothing(db: &TestDb) {
     let store = db.store();
     acquire(&store, "report", "a").await;
     db.let_expire("report").await;
@@ -52,7 +52,7 @@ async fn an_expired_lock_is_not_found_and_stays_as_it_is(db: &TestDb) {
     assert_eq!(db.sql("SELECT * FROM distributed_locks").await, before);
 }
 
-async fn a_lock_that_another_holds_is_forbidden_and_stays_as_it_is(db: &TestDb) {
+async fn releasing_another_owners_lock_is_forbidden_and_changes_nothing(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
@@ -74,7 +74,7 @@ async fn releasing_twice_does_no_harm(db: &TestDb) {
     assert!(is_held(&store, "report").await);
 }
 
-async fn a_release_under_the_right_token_frees_that_ownership(db: &TestDb) {
+async fn a_release_with_the_current_token_frees_the_lock(db: &TestDb) {
     let store = db.store();
     let grant = acquire(&store, "report", "a").await;
     let answer = store.release(&resource("report"), &owner("a"), Some(grant.token)).await.unwrap();
@@ -82,7 +82,7 @@ async fn a_release_under_the_right_token_frees_that_ownership(db: &TestDb) {
     assert!(!is_held(&store, "report").await);
 }
 
-async fn a_stale_release_of_the_same_owner_frees_nothing_new(db: &TestDb) {
+async fn a_release_with_a_stale_token_does_not_free_the_new_grant(db: &TestDb) {
     let store = db.store();
     let first = acquire(&store, "report", "a").await;
     db.let_expire("report").await;

@@ -27,10 +27,10 @@ fn short() -> LeaseTiming {
 }
 
 /// Acquires a lock and hands it to the renewer as if it had been granted `age` ago.
-async fn lease(keeper: &LeaseRenewer, store: &SharedStore, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
+async fn lease(renewer: &LeaseRenewer, store: &SharedStore, name: &str, timing: LeaseTiming, age: Duration) -> Lease {
     let grant = store.acquire(&Acquire { ttl: timing.ttl(), ..attempt(name, "a") }).await.unwrap().granted();
     let terms = LeaseTerms { resource: resource(name), owner: owner("a"), timing, on_lost: OnLeaseLost::Kill };
-    keeper.handle().start_renewing(grant.token, grant.valid_until - age, terms).await
+    renewer.handle().start_renewing(grant.token, grant.valid_until - age, terms).await
 }
 
 /// Opens the renewal connection and suspends its server process, so that the next renewal gets no answer.
@@ -51,27 +51,27 @@ async fn assert_renewed_in_time(lease: &Lease) {
 
 async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_exists(db: &TestDb) {
     let store = db.store();
-    let keeper = LeaseRenewer::start(store.clone());
+    let renewer = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
-    let short = lease(&keeper, &store, "short", short(), Duration::ZERO).await;
-    let _long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
+    let short = lease(&renewer, &store, "short", short(), Duration::ZERO).await;
+    let _long = lease(&renewer, &store, "long", long(), long().heartbeat()).await;
     assert_renewed_in_time(&short).await;
 }
 
 async fn a_hanging_renewal_does_not_cost_a_shorter_lease_that_begins_later(db: &TestDb) {
     let store = db.store();
-    let keeper = LeaseRenewer::start(store.clone());
+    let renewer = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
-    let _long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
-    let short = lease(&keeper, &store, "short", short(), Duration::ZERO).await;
+    let _long = lease(&renewer, &store, "long", long(), long().heartbeat()).await;
+    let short = lease(&renewer, &store, "short", short(), Duration::ZERO).await;
     assert_renewed_in_time(&short).await;
 }
 
 async fn a_lease_can_be_stopped_while_its_renewal_hangs(db: &TestDb) {
     let store = db.store();
-    let keeper = LeaseRenewer::start(store.clone());
+    let renewer = LeaseRenewer::start(store.clone());
     let _suspended = suspend_renewal_session(db, &store).await;
-    let long = lease(&keeper, &store, "long", long(), long().heartbeat()).await;
+    let long = lease(&renewer, &store, "long", long(), long().heartbeat()).await;
     // A round trip, during which the renewal is sent.
     assert!(is_held(&store, "long").await);
     assert!(tokio::time::timeout(WITHIN, long.stop()).await.is_ok());

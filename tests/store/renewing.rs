@@ -1,4 +1,4 @@
-//! Renewals: what goes on, what is lost, and that a batch keeps its answers apart.
+//! Lease renewals: which succeed, which are lost, and how the results of a batch match its requests.
 
 use cronlatch::clock::BootInstant;
 use cronlatch::lock::{FencingToken, PublicOwner};
@@ -8,23 +8,23 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_renewal_moves_the_end_alone,
+    a_renewal_changes_the_expiry_but_not_the_token_or_acquisition_time,
     a_renewal_with_a_shorter_ttl_shortens_the_grant,
-    a_renewal_without_a_token_renews_whichever_the_owner_holds,
+    a_renewal_without_a_token_renews_the_owners_current_grant,
     a_batch_keeps_its_order,
-    an_empty_batch_is_answered,
+    an_empty_batch_returns_no_results,
     a_thousand_leases_are_renewed_in_one_call,
-    a_lock_that_is_not_there_is_lost_and_gone,
-    a_released_lock_is_lost_and_gone,
+    renewing_a_deleted_lock_reports_it_gone,
+    renewing_a_released_lock_reports_it_gone,
     an_expired_lock_is_lost_and_never_revived,
-    a_lock_that_another_holds_is_lost_to_it,
-    a_lock_that_was_taken_over_is_lost_though_that_one_expired_too,
+    renewing_another_owners_lock_reports_a_takeover,
+    a_taken_over_lock_is_lost_even_if_the_new_grant_expired,
     a_renewal_under_an_old_token_of_the_same_owner_is_lost,
-    renewing_the_same_resource_for_its_owner_and_for_others_renews_for_the_owner,
+    of_several_renewals_of_one_lock_only_the_holders_succeeds,
     two_batches_in_opposite_order_do_not_deadlock,
 );
 
-async fn a_renewal_moves_the_end_alone(db: &TestDb) {
+async fn a_renewal_changes_the_expiry_but_not_the_token_or_acquisition_time(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
@@ -53,7 +53,7 @@ async fn a_renewal_with_a_shorter_ttl_shortens_the_grant(db: &TestDb) {
     assert_eq!(lock(&store, "report").await.holder.expires_at, noon() + SECOND);
 }
 
-async fn a_renewal_without_a_token_renews_whichever_the_owner_holds(db: &TestDb) {
+async fn a_renewal_without_a_token_renews_the_owners_current_grant(db: &TestDb) {
     let store = db.store();
     acquire(&store, "report", "a").await;
     db.let_expire("report").await;
@@ -65,7 +65,7 @@ async fn a_batch_keeps_its_order(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let mut batch = Vec::new();
-    // Neither by name nor by the order of their making; each is told apart by its TTL.
+    // The order is neither by name nor by creation. Each renewal is identified by its TTL.
     for number in [7, 3, 9, 1, 8, 2, 6, 4, 5] {
         let name = format!("report-{number}");
         if number % 3 != 0 {
@@ -75,25 +75,25 @@ async fn a_batch_keeps_its_order(db: &TestDb) {
     }
     let answers = store.renew(&batch, WITHIN).await.unwrap();
     assert_eq!(answers.len(), batch.len());
-    for (asked, answer) in batch.iter().zip(answers) {
+    for (request, answer) in batch.iter().zip(answers) {
         match answer {
-            Renewed::Renewed { expires_at, .. } => assert_eq!(expires_at, noon() + asked.ttl.get()),
+            Renewed::Renewed { expires_at, .. } => assert_eq!(expires_at, noon() + request.ttl.get()),
             answer => {
                 assert_eq!(answer, Renewed::Lost(Loss::Gone));
-                assert_eq!(asked.ttl.get().as_secs() % 3, 0);
+                assert_eq!(request.ttl.get().as_secs() % 3, 0);
             }
         }
     }
 }
 
-async fn an_empty_batch_is_answered(db: &TestDb) {
+async fn an_empty_batch_returns_no_results(db: &TestDb) {
     assert_eq!(db.store().renew(&[], WITHIN).await.unwrap(), []);
 }
 
 async fn a_thousand_leases_are_renewed_in_one_call(db: &TestDb) {
     let store = db.store();
     let names: Vec<_> = (0..1000).map(|number| format!("report-{number}")).collect();
-    // Made by SQL: the case is about the renewal.
+    // The locks are inserted with SQL because only the renewal is under test.
     let now = db.now().await;
     let (now, end) = (super::database::text(now), super::database::text(now + TTL));
     let rows: Vec<_> = names.iter().map(|name| format!("('{name}', 'a', 1, '{now}', '{now}', '{end}')")).collect();
@@ -107,7 +107,7 @@ async fn a_thousand_leases_are_renewed_in_one_call(db: &TestDb) {
     assert_eq!(answers.iter().filter(|answer| is_renewed(answer)).count(), 1000);
 }
 
-async fn a_lock_that_is_not_there_is_lost_and_gone(db: &TestDb) {
+async fn renewing_a_deleted_lock_reports_it_gone(db: &TestDb) {
     let store = db.store();
     let grant = acquire(&store, "report", "a").await;
     db.sql("DELETE FROM distributed_locks").await;
@@ -117,7 +117,7 @@ async fn a_lock_that_is_not_there_is_lost_and_gone(db: &TestDb) {
     assert_eq!(db.count("distributed_locks", "true").await, 0);
 }
 
-async fn a_released_lock_is_lost_and_gone(db: &TestDb) {
+async fn renewing_a_released_lock_reports_it_gone(db: &TestDb) {
     let store = db.store();
     let grant = acquire(&store, "report", "a").await;
     store.release(&resource("report"), &owner("a"), None).await.unwrap();
@@ -141,7 +141,7 @@ async fn an_expired_lock_is_lost_and_never_revived(db: &TestDb) {
     assert_eq!(db.sql("SELECT * FROM distributed_locks").await, before);
 }
 
-async fn a_lock_that_another_holds_is_lost_to_it(db: &TestDb) {
+async fn renewing_another_owners_lock_reports_a_takeover(db: &TestDb) {
     let store = db.store();
     let mine = acquire(&store, "report", "a").await;
     db.let_expire("report").await;
@@ -154,7 +154,7 @@ async fn a_lock_that_another_holds_is_lost_to_it(db: &TestDb) {
     assert_eq!(db.sql("SELECT * FROM distributed_locks").await, before);
 }
 
-async fn a_lock_that_was_taken_over_is_lost_though_that_one_expired_too(db: &TestDb) {
+async fn a_taken_over_lock_is_lost_even_if_the_new_grant_expired(db: &TestDb) {
     let store = db.store();
     let mine = acquire(&store, "report", "a").await;
     db.let_expire("report").await;
@@ -175,7 +175,7 @@ async fn a_renewal_under_an_old_token_of_the_same_owner_is_lost(db: &TestDb) {
     assert_eq!((row.holder.token, row.holder.expires_at), (new.token, new.expires_at));
 }
 
-async fn renewing_the_same_resource_for_its_owner_and_for_others_renews_for_the_owner(db: &TestDb) {
+async fn of_several_renewals_of_one_lock_only_the_holders_succeeds(db: &TestDb) {
     let store = db.store();
     let grant = acquire(&store, "report", "a").await;
     let batch = [
@@ -193,10 +193,10 @@ async fn two_batches_in_opposite_order_do_not_deadlock(db: &TestDb) {
     for name in &names {
         acquire(&stores[0], name, "a").await;
     }
-    let forth: Vec<_> = names.iter().map(|name| renewal(name, "a", None)).collect();
-    let back: Vec<_> = forth.iter().rev().cloned().collect();
+    let forward: Vec<_> = names.iter().map(|name| renewal(name, "a", None)).collect();
+    let reversed: Vec<_> = forward.iter().rev().cloned().collect();
     let renewers = stores.iter().cloned().enumerate().map(|(number, store)| {
-        let batch = if number % 2 == 0 { forth.clone() } else { back.clone() };
+        let batch = if number % 2 == 0 { forward.clone() } else { reversed.clone() };
         async move {
             let mut answers = Vec::new();
             for _ in 0..20 {

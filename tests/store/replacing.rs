@@ -1,5 +1,5 @@
-//! Jobs whose newest trigger replaces the run that is under way: the run is asked to stop, the trigger
-//! waits for its lock, and what is older is over.
+//! Jobs whose newest trigger replaces the active run: the run is asked to stop, the trigger waits for its lock, and
+//! older waiting triggers are superseded.
 
 use chrono::{DateTime, Utc};
 use cronlatch::store::{BlockedOutcome, CancelCause, Claim, Claimed, OpenCancel, OverdueRun, RunKey, Taken, WhenHeld};
@@ -9,43 +9,43 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_run_of_the_same_job_is_asked_to_stop_and_the_trigger_waits_for_its_lock,
-    a_replaced_runs_lock_goes_to_the_trigger_that_waits,
-    a_foreign_holder_is_not_asked_and_the_trigger_is_skipped,
+    the_active_run_is_asked_to_stop_and_the_trigger_waits_for_its_lock,
+    a_replaced_runs_lock_goes_to_the_waiting_trigger,
+    an_unrelated_holder_is_not_stopped_and_the_trigger_is_skipped,
     a_run_of_the_same_job_under_another_lock_is_replaced_too,
     a_run_for_another_target_is_not_replaced,
-    an_older_trigger_that_waits_is_superseded,
-    an_older_trigger_replaces_neither_a_newer_run_nor_one_that_waits,
-    a_trigger_that_is_granted_supersedes_what_waits,
-    whoever_has_the_lock_by_then_is_asked_to_stop,
-    what_an_older_one_gave_back_in_between_is_superseded,
-    a_foreign_holder_that_came_in_between_ends_the_wait,
+    an_older_waiting_trigger_is_superseded,
+    an_older_trigger_replaces_neither_a_newer_run_nor_a_waiting_one,
+    a_granted_trigger_supersedes_waiting_runs,
+    a_run_that_acquires_the_lock_in_between_is_asked_to_stop,
+    an_older_run_requeued_in_between_is_superseded,
+    an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait,
     a_retry_of_the_run_is_asked_to_stop,
     a_trigger_that_waits_too_long_is_skipped,
-    a_claim_sent_again_answers_the_same,
-    of_ten_triggers_at_once_the_newest_waits,
-    a_replaced_run_that_is_given_back_is_cancelled,
+    a_repeated_claim_returns_the_same_outcome,
+    of_ten_concurrent_triggers_the_newest_waits,
+    a_replaced_run_that_is_requeued_is_cancelled,
 );
 
 pub fn replacing(host: &Host, at: DateTime<Utc>) -> Claim {
     Claim { when_held: WhenHeld::Replace(5 * TTL), ..host.claim("backup", at) }
 }
 
-async fn became(host: &Host, claim: &Claim) -> BlockedOutcome {
+async fn blocked_outcome(host: &Host, claim: &Claim) -> BlockedOutcome {
     let answer = host.store.claim(claim).await.unwrap();
     let Claimed::Held { became, .. } = answer else { panic!("{answer:?}") };
     became
 }
 
-/// Claims, which has to make it wait for a run that it replaces.
+/// Claims a trigger and asserts that it waits for a run that it replaces.
 pub async fn wait_to_replace(host: &Host, at: DateTime<Utc>) -> RunId {
     let claim = replacing(host, at);
-    let became = became(host, &claim).await;
+    let became = blocked_outcome(host, &claim).await;
     assert!(matches!(became, BlockedOutcome::Replacing { .. }), "{became:?}");
     claim.run
 }
 
-async fn seen_by(host: &Host) -> Vec<OpenCancel> {
+async fn open_cancels(host: &Host) -> Vec<OpenCancel> {
     host.store.open_cancels(host.instance).await.unwrap()
 }
 
@@ -62,24 +62,24 @@ pub async fn stop(host: &Host, run: &RunKey) {
     host.store.finish(run, &ending(RunState::Cancelled), &[]).await.unwrap();
 }
 
-async fn a_run_of_the_same_job_is_asked_to_stop_and_the_trigger_waits_for_its_lock(db: &TestDb) {
+async fn the_active_run_is_asked_to_stop_and_the_trigger_waits_for_its_lock(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let first = one.run(&replacing(&one, noon())).await;
     let now = noon() + SECOND;
     db.freeze_clock(now).await;
     let second = replacing(&other, now);
-    assert_eq!(became(&other, &second).await, BlockedOutcome::Replacing { until: now + 5 * TTL });
+    assert_eq!(blocked_outcome(&other, &second).await, BlockedOutcome::Replacing { until: now + 5 * TTL });
     let waiting = row(&one.store, second.run).await;
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("replacing")));
     assert_eq!((waiting.host, waiting.token, waiting.blocked_by), (None, None, Some(first.run)));
-    let seen = seen_by(&one).await;
-    assert_eq!((seen.len(), seen[0].run, &seen[0].asked), (1, first.run, &CancelCause::Replaced { by: second.run }));
-    assert_eq!(seen_by(&other).await, []);
-    assert!(is_held(&one.store, "job:backup").await, "until its host has stopped it");
+    let cancels = open_cancels(&one).await;
+    assert_eq!((cancels.len(), cancels[0].run, &cancels[0].asked), (1, first.run, &CancelCause::Replaced { by: second.run }));
+    assert_eq!(open_cancels(&other).await, []);
+    assert!(is_held(&one.store, "job:backup").await, "the lock is held until the run has stopped");
 }
 
-async fn a_replaced_runs_lock_goes_to_the_trigger_that_waits(db: &TestDb) {
+async fn a_replaced_runs_lock_goes_to_the_waiting_trigger(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let first = one.run(&replacing(&one, now - SECOND)).await;
@@ -89,27 +89,27 @@ async fn a_replaced_runs_lock_goes_to_the_trigger_that_waits(db: &TestDb) {
         let answer = other.store.take(second, &claimant).await.unwrap();
         assert!(matches!(answer, Taken::Held(_)), "{answer:?}");
     }
-    let seen = seen_by(&one).await;
-    assert_eq!(seen.len(), 1, "it is asked once");
-    one.store.answer_request(seen[0].request, one.instance, RequestOutcome::Told).await.unwrap();
+    let cancels = open_cancels(&one).await;
+    assert_eq!(cancels.len(), 1, "only one cancellation is requested");
+    one.store.answer_request(cancels[0].request, one.instance, RequestOutcome::Told).await.unwrap();
     other.store.take(second, &claimant).await.unwrap();
-    assert_eq!(seen_by(&one).await, [], "it was told, and is stopping");
+    assert_eq!(open_cancels(&one).await, [], "an acknowledged cancellation is not requested again");
     stop(&one, &first).await;
     assert!(other.take(second, "job:backup").await.token > first.token);
 }
 
-async fn a_foreign_holder_is_not_asked_and_the_trigger_is_skipped(db: &TestDb) {
+async fn an_unrelated_holder_is_not_stopped_and_the_trigger_is_skipped(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     acquire(&host.store, "job:backup", "by hand").await;
     let held = BlockedOutcome::Skipped(SkipReason::LockHeld);
-    assert_eq!(became(&host, &replacing(&host, now - SECOND)).await, held);
+    assert_eq!(blocked_outcome(&host, &replacing(&host, now - SECOND)).await, held);
     let mut restore = host.claim("restore", now);
     restore.claimant.resource = resource("shared");
     host.run(&restore).await;
     let mut claim = replacing(&host, now);
     claim.claimant.resource = resource("shared");
-    assert_eq!(became(&host, &claim).await, held);
+    assert_eq!(blocked_outcome(&host, &claim).await, held);
     assert_eq!(state_of(&host, claim.run).await, because(RunState::Skipped, "lock_held"));
     assert_eq!(db.count("requests", "1 = 1").await, 0);
 }
@@ -121,7 +121,7 @@ async fn a_run_of_the_same_job_under_another_lock_is_replaced_too(db: &TestDb) {
     before_the_reload.claimant.resource = resource("another");
     let first = host.run(&before_the_reload).await;
     let second = wait_to_replace(&host, now).await;
-    assert_eq!(seen_by(&host).await[0].run, first.run);
+    assert_eq!(open_cancels(&host).await[0].run, first.run);
     stop(&host, &first).await;
     host.take(second, "job:backup").await;
 }
@@ -136,40 +136,40 @@ async fn a_run_for_another_target_is_not_replaced(db: &TestDb) {
     };
     host.run(&on("web-1", now - SECOND)).await;
     let other = on("web-2", now);
-    assert_eq!(became(&host, &other).await, BlockedOutcome::Skipped(SkipReason::LockHeld));
+    assert_eq!(blocked_outcome(&host, &other).await, BlockedOutcome::Skipped(SkipReason::LockHeld));
     assert_eq!(db.count("requests", "1 = 1").await, 0);
 }
 
-async fn an_older_trigger_that_waits_is_superseded(db: &TestDb) {
+async fn an_older_waiting_trigger_is_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.run(&replacing(&host, noon() - 9 * SECOND)).await;
     let older = wait_to_replace(&host, noon() - SECOND).await;
     let newer = wait_to_replace(&host, noon()).await;
-    let over = row(&host.store, older).await;
-    assert_eq!((over.state, over.reason.as_deref()), (RunState::Skipped, Some("superseded")));
-    assert_eq!((over.blocked_by, over.finished_at), (Some(newer), Some(noon())));
-    assert_eq!(over.host, None, "no host has said so");
+    let closed = row(&host.store, older).await;
+    assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Skipped, Some("superseded")));
+    assert_eq!((closed.blocked_by, closed.finished_at), (Some(newer), Some(noon())));
+    assert_eq!(closed.host, None, "no host is recorded for a superseded run");
     assert_eq!(state_of(&host, newer).await, because(RunState::Waiting, "replacing"));
     assert_eq!(host.store.take(older, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
-    assert_eq!(seen_by(&host).await.len(), 1);
+    assert_eq!(open_cancels(&host).await.len(), 1);
 }
 
-async fn an_older_trigger_replaces_neither_a_newer_run_nor_one_that_waits(db: &TestDb) {
+async fn an_older_trigger_replaces_neither_a_newer_run_nor_a_waiting_one(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let superseded = BlockedOutcome::Skipped(SkipReason::Superseded);
     let run = host.run(&replacing(&host, now - 5 * SECOND)).await;
-    assert_eq!(became(&host, &replacing(&host, now - 6 * SECOND)).await, superseded);
-    assert_eq!(seen_by(&host).await, []);
-    let waits = wait_to_replace(&host, now - SECOND).await;
-    assert_eq!(became(&host, &replacing(&host, now - 2 * SECOND)).await, superseded);
-    assert_eq!(state_of(&host, waits).await, because(RunState::Waiting, "replacing"));
+    assert_eq!(blocked_outcome(&host, &replacing(&host, now - 6 * SECOND)).await, superseded);
+    assert_eq!(open_cancels(&host).await, []);
+    let waiting_run = wait_to_replace(&host, now - SECOND).await;
+    assert_eq!(blocked_outcome(&host, &replacing(&host, now - 2 * SECOND)).await, superseded);
+    assert_eq!(state_of(&host, waiting_run).await, because(RunState::Waiting, "replacing"));
     stop(&host, &run).await;
-    host.take(waits, "job:backup").await;
+    host.take(waiting_run, "job:backup").await;
 }
 
-async fn a_trigger_that_is_granted_supersedes_what_waits(db: &TestDb) {
+async fn a_granted_trigger_supersedes_waiting_runs(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&replacing(&host, now - 9 * SECOND)).await;
@@ -178,64 +178,64 @@ async fn a_trigger_that_is_granted_supersedes_what_waits(db: &TestDb) {
     let newest = host.run(&replacing(&host, now - 3 * SECOND)).await;
     assert_eq!(state_of(&host, older).await, because(RunState::Skipped, "superseded"));
     stop(&host, &newest).await;
-    // The same of one that was given back, and of one that waits to replace and is taken.
-    let given_back = host.run(&replacing(&host, now - 2 * SECOND)).await;
-    host.store.give_back(&given_back, "draining").await.unwrap();
+    // A requeued run is superseded too, by a trigger that waits to replace a run and is then taken.
+    let requeued = host.run(&replacing(&host, now - 2 * SECOND)).await;
+    host.store.give_back(&requeued, "draining").await.unwrap();
     let run = host.run(&Claim { kind: TriggerKind::Manual, ..manual(&host, now - SECOND) }).await;
-    let waits = wait_to_replace(&host, now).await;
-    assert_eq!(state_of(&host, given_back.run).await, because(RunState::Skipped, "superseded"));
+    let waiting_run = wait_to_replace(&host, now).await;
+    assert_eq!(state_of(&host, requeued.run).await, because(RunState::Skipped, "superseded"));
     stop(&host, &run).await;
-    host.take(waits, "job:backup").await;
+    host.take(waiting_run, "job:backup").await;
 }
 
-/// Somebody's request.
+/// A claim of a manual trigger.
 pub fn manual(host: &Host, at: DateTime<Utc>) -> Claim {
     let mut claim = Claim { kind: TriggerKind::Manual, ..host.claim("backup", at) };
     claim.trigger.origin = Origin::from_column("a request");
     claim
 }
 
-async fn whoever_has_the_lock_by_then_is_asked_to_stop(db: &TestDb) {
+async fn a_run_that_acquires_the_lock_in_between_is_asked_to_stop(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let first = one.run(&replacing(&one, now - 9 * SECOND)).await;
-    let waits = wait_to_replace(&one, now).await;
+    let waiting_run = wait_to_replace(&one, now).await;
     stop(&one, &first).await;
-    // An older one on its way gets the lock in between.
+    // A delayed claim of an older trigger gets the lock in between.
     let second = other.run(&replacing(&other, now - SECOND)).await;
-    let answer = one.store.take(waits, &one.claimant("job:backup")).await.unwrap();
+    let answer = one.store.take(waiting_run, &one.claimant("job:backup")).await.unwrap();
     assert!(matches!(answer, Taken::Held(_)), "{answer:?}");
-    assert_eq!(seen_by(&other).await[0].run, second.run);
+    assert_eq!(open_cancels(&other).await[0].run, second.run);
 }
 
-async fn what_an_older_one_gave_back_in_between_is_superseded(db: &TestDb) {
+async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let first = host.run(&replacing(&host, now - 9 * SECOND)).await;
-    let waits = wait_to_replace(&host, now).await;
+    let waiting_run = wait_to_replace(&host, now).await;
     stop(&host, &first).await;
     let second = host.run(&replacing(&host, now - SECOND)).await;
     assert!(host.store.give_back(&second, "draining").await.unwrap());
     assert_eq!(row(&host.store, second.run).await.state, RunState::Waiting);
-    host.take(waits, "job:backup").await;
+    host.take(waiting_run, "job:backup").await;
     assert_eq!(state_of(&host, second.run).await, because(RunState::Skipped, "superseded"));
 }
 
-async fn a_foreign_holder_that_came_in_between_ends_the_wait(db: &TestDb) {
+async fn an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let first = host.run(&replacing(&host, now - SECOND)).await;
-    let waits = wait_to_replace(&host, now).await;
+    let waiting_run = wait_to_replace(&host, now).await;
     stop(&host, &first).await;
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let claimant = host.claimant("job:backup");
-    let answer = host.store.take(waits, &claimant).await.unwrap();
+    let answer = host.store.take(waiting_run, &claimant).await.unwrap();
     let Taken::Skipped(SkipReason::LockHeld, holder) = answer else { panic!("{answer:?}") };
     assert_eq!(holder.token, grant.token);
-    assert_eq!(state_of(&host, waits).await, because(RunState::Skipped, "lock_held"));
-    let over = row(&host.store, waits).await;
-    assert!(over.finished_at.is_some() && over.host.as_deref() == Some("web-1"), "{over:?}");
-    assert_eq!(host.store.take(waits, &claimant).await.unwrap(), Taken::Gone);
+    assert_eq!(state_of(&host, waiting_run).await, because(RunState::Skipped, "lock_held"));
+    let closed = row(&host.store, waiting_run).await;
+    assert!(closed.finished_at.is_some() && closed.host.as_deref() == Some("web-1"), "{closed:?}");
+    assert_eq!(host.store.take(waiting_run, &claimant).await.unwrap(), Taken::Gone);
 }
 
 async fn a_retry_of_the_run_is_asked_to_stop(db: &TestDb) {
@@ -244,17 +244,17 @@ async fn a_retry_of_the_run_is_asked_to_stop(db: &TestDb) {
     let first = host.run(&replacing(&host, now - SECOND)).await;
     let second = next_attempt(&first);
     host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap();
-    let waits = wait_to_replace(&host, now).await;
-    assert_eq!(seen_by(&host).await[0].run, second.run);
+    let waiting_run = wait_to_replace(&host, now).await;
+    assert_eq!(open_cancels(&host).await[0].run, second.run);
     stop(&host, &second).await;
-    host.take(waits, "job:backup").await;
+    host.take(waiting_run, "job:backup").await;
 }
 
 async fn a_trigger_that_waits_too_long_is_skipped(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let first = host.run(&replacing(&host, noon() - SECOND)).await;
-    let waits = wait_to_replace(&host, noon()).await;
+    let waiting_run = wait_to_replace(&host, noon()).await;
     db.sql(format!(
         "UPDATE distributed_locks SET expires_at = '2032-01-01T00:00:00.000Z' WHERE token = {}",
         first.token
@@ -264,21 +264,21 @@ async fn a_trigger_that_waits_too_long_is_skipped(db: &TestDb) {
     let overdue = host.store.recover(None).await.unwrap().overdue;
     let expected = |overdue: &OverdueRun| (overdue.run, overdue.state, overdue.reason.clone());
     let reason = SkipReason::WaitTimedOut.to_string();
-    assert_eq!(overdue.iter().map(expected).collect::<Vec<_>>(), [(waits, RunState::Skipped, reason)]);
+    assert_eq!(overdue.iter().map(expected).collect::<Vec<_>>(), [(waiting_run, RunState::Skipped, reason)]);
 }
 
-async fn a_claim_sent_again_answers_the_same(db: &TestDb) {
+async fn a_repeated_claim_returns_the_same_outcome(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     host.run(&replacing(&host, now - 9 * SECOND)).await;
     let older = replacing(&host, now - SECOND);
-    let first = became(&host, &older).await;
-    assert_eq!(became(&host, &older).await, first);
+    let first = blocked_outcome(&host, &older).await;
+    assert_eq!(blocked_outcome(&host, &older).await, first);
     wait_to_replace(&host, now).await;
-    assert_eq!(became(&host, &older).await, BlockedOutcome::Skipped(SkipReason::Superseded), "it is over since");
+    assert_eq!(blocked_outcome(&host, &older).await, BlockedOutcome::Skipped(SkipReason::Superseded), "the run has since been superseded");
 }
 
-async fn of_ten_triggers_at_once_the_newest_waits(db: &TestDb) {
+async fn of_ten_concurrent_triggers_the_newest_waits(db: &TestDb) {
     let hosts: Vec<_> = warm_stores(db, 10).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     let at = db.now().await - 30 * SECOND;
     hosts[0].run(&replacing(&hosts[0], at)).await;
@@ -293,12 +293,12 @@ async fn of_ten_triggers_at_once_the_newest_waits(db: &TestDb) {
     assert_eq!(db.count("requests", "1 = 1").await, 1);
 }
 
-async fn a_replaced_run_that_is_given_back_is_cancelled(db: &TestDb) {
+async fn a_replaced_run_that_is_requeued_is_cancelled(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&replacing(&host, now - SECOND)).await;
-    let waits = wait_to_replace(&host, now).await;
+    let waiting_run = wait_to_replace(&host, now).await;
     assert!(host.store.give_back(&run, "draining").await.unwrap());
     assert_eq!(state_of(&host, run.run).await, because(RunState::Cancelled, "replaced"));
-    host.take(waits, "job:backup").await;
+    host.take(waiting_run, "job:backup").await;
 }

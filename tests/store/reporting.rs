@@ -1,4 +1,4 @@
-//! What the reports ask of the tables: who had which lock, whom that held off, and what became of one trigger.
+//! The queries behind the reports: who held each lock, which triggers it blocked, and the outcome of a trigger.
 
 use chrono::TimeDelta;
 use cronlatch::lock::Resource;
@@ -11,17 +11,17 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    who_held_a_trigger_off_is_kept_with_what_was_left_and_without_the_secret,
-    a_trigger_that_waited_keeps_who_held_it_off_when_it_has_run,
-    a_holder_that_is_no_run_is_told_by_its_owner,
-    a_lock_that_was_taken_over_says_from_whom,
-    uses_of_locks_are_those_since_an_instant_and_what_is_open,
-    all_attempts_at_a_trigger_are_told_in_their_order,
-    a_range_that_a_pause_took_keeps_who_paused_the_job,
-    an_outage_is_recorded_once_and_found_by_any_instant_in_it,
-    what_waits_for_its_start_has_the_time_of_an_outage_again,
-    pages_of_a_job_a_state_and_a_time_follow_one_another,
-    ranges_of_a_page_come_after_those_of_the_page_before,
+    a_blocked_trigger_records_the_holder_and_remaining_time_but_no_secret,
+    a_trigger_that_waited_keeps_its_blocker_after_it_has_run,
+    a_holder_without_a_run_is_identified_by_its_owner,
+    a_takeover_records_the_previous_token,
+    lock_uses_include_runs_in_the_window_and_open_runs,
+    the_attempts_of_a_trigger_are_listed_in_order,
+    a_paused_range_records_who_paused_the_job,
+    an_outage_is_recorded_once_and_found_by_any_time_within_it,
+    an_outage_extends_the_start_deadline_of_waiting_runs,
+    filtered_history_pages_have_no_gaps_or_duplicates,
+    missed_ranges_are_paginated_with_the_runs,
 );
 
 async fn at_noon(db: &TestDb) -> Host {
@@ -48,7 +48,7 @@ async fn attempts(host: &Host, name: &str) -> Vec<Attempt> {
     host.store.attempts(&job(name), &(noon()..noon() + TimeDelta::milliseconds(1))).await.unwrap()
 }
 
-async fn who_held_a_trigger_off_is_kept_with_what_was_left_and_without_the_secret(db: &TestDb) {
+async fn a_blocked_trigger_records_the_holder_and_remaining_time_but_no_secret(db: &TestDb) {
     let host = at_noon(db).await;
     let holder = host.run(&shared(&host, "backup")).await;
     db.freeze_clock(noon() + 10 * SECOND).await;
@@ -60,13 +60,13 @@ async fn who_held_a_trigger_off_is_kept_with_what_was_left_and_without_the_secre
         (Some(holder.run), Some("backup"), Some("web-1"))
     );
     assert_eq!((held.resource.as_deref(), held.since, held.left), (Some("shared"), Some(noon()), Some(50 * SECOND)));
-    let told = db.sql(format!("SELECT held_by FROM runs WHERE id = '{}'", claim.run)).await.remove(0);
-    assert_eq!(told, holder.owner.public().as_str());
+    let reported = db.sql(format!("SELECT held_by FROM runs WHERE id = '{}'", claim.run)).await.remove(0);
+    assert_eq!(reported, holder.owner.public().as_str());
     assert_eq!(attempts(&host, "report").await[0].held, Some(held));
     assert_eq!(use_of(&host, holder.run).await.held, None);
 }
 
-async fn a_trigger_that_waited_keeps_who_held_it_off_when_it_has_run(db: &TestDb) {
+async fn a_trigger_that_waited_keeps_its_blocker_after_it_has_run(db: &TestDb) {
     let host = at_noon(db).await;
     let holder = host.run(&shared(&host, "backup")).await;
     let claim = Claim { when_held: WhenHeld::Wait(TTL), ..shared(&host, "report") };
@@ -80,7 +80,7 @@ async fn a_trigger_that_waited_keeps_who_held_it_off_when_it_has_run(db: &TestDb
     assert_eq!((row.created_at, row.claimed_at, row.token), (noon(), Some(noon() + 5 * SECOND), Some(key.token)));
 }
 
-async fn a_holder_that_is_no_run_is_told_by_its_owner(db: &TestDb) {
+async fn a_holder_without_a_run_is_identified_by_its_owner(db: &TestDb) {
     let host = at_noon(db).await;
     acquire(&host.store, "shared", "deploy/42").await;
     let claim = shared(&host, "report");
@@ -89,7 +89,7 @@ async fn a_holder_that_is_no_run_is_told_by_its_owner(db: &TestDb) {
     assert_eq!((held.run, held.host.as_deref(), held.left), (None, Some("deploy/42"), Some(TTL)));
 }
 
-async fn a_lock_that_was_taken_over_says_from_whom(db: &TestDb) {
+async fn a_takeover_records_the_previous_token(db: &TestDb) {
     let host = at_noon(db).await;
     let lost = host.run(&shared(&host, "backup")).await;
     db.freeze_clock(noon() + TTL + SECOND).await;
@@ -102,16 +102,16 @@ async fn a_lock_that_was_taken_over_says_from_whom(db: &TestDb) {
     assert_eq!(use_of(&host, claim.run).await.taken_from, None);
 }
 
-async fn uses_of_locks_are_those_since_an_instant_and_what_is_open(db: &TestDb) {
+async fn lock_uses_include_runs_in_the_window_and_open_runs(db: &TestDb) {
     db.freeze_clock(noon() - TimeDelta::days(9)).await;
     let host = Host::new(db, "web-1");
     let claim = |name: &str, days: i64| host.claim(name, noon() - TimeDelta::days(days));
     let (open, old, long) = (claim("open", 9), claim("old", 9), claim("long", 0));
     host.run(&open).await;
-    let over = host.run(&old).await;
+    let finished = host.run(&old).await;
     let ended = |at| cronlatch::store::RunResult { finished_at: at, ..success() };
-    host.store.finish(&over, &ended(noon() - TimeDelta::days(9)), &[]).await.unwrap();
-    // Made before the window, and ended in it.
+    host.store.finish(&finished, &ended(noon() - TimeDelta::days(9)), &[]).await.unwrap();
+    // Created before the window and finished inside it.
     db.freeze_clock(noon() - TimeDelta::hours(20)).await;
     let long =
         Claim { trigger: cronlatch::trigger::Trigger::scheduled(job("long"), noon() - TimeDelta::days(1)), ..long };
@@ -130,38 +130,38 @@ async fn uses_of_locks_are_those_since_an_instant_and_what_is_open(db: &TestDb) 
     assert_eq!(of("job:other").await, []);
 }
 
-async fn all_attempts_at_a_trigger_are_told_in_their_order(db: &TestDb) {
+async fn the_attempts_of_a_trigger_are_listed_in_order(db: &TestDb) {
     let host = at_noon(db).await;
     let first = host.run(&host.claim("backup", noon())).await;
     let next = next_attempt(&first);
     host.store.retry(&first, &failure(), next.run, PAUSE).await.unwrap();
     host.store.finish(&next, &success(), &[]).await.unwrap();
-    let told: Vec<_> = attempts(&host, "backup").await;
-    let told: Vec<_> = told.iter().map(|attempt| (attempt.row.attempt, attempt.row.state, attempt.instance)).collect();
+    let reported: Vec<_> = attempts(&host, "backup").await;
+    let reported: Vec<_> = reported.iter().map(|attempt| (attempt.row.attempt, attempt.row.state, attempt.instance)).collect();
     let instance = Some(host.instance);
-    assert_eq!(told, [(1, RunState::Failed, instance), (2, RunState::Succeeded, instance)]);
+    assert_eq!(reported, [(1, RunState::Failed, instance), (2, RunState::Succeeded, instance)]);
     assert_eq!(attempts(&host, "other").await, []);
 }
 
-/// Accounts for an hour before noon by one range.
+/// A plan that accounts for the hour before noon with one range.
 fn range(kind: RangeKind, reason: MissedReason) -> CatchUpPlan {
     let (from, to) = (noon() - TimeDelta::hours(1), noon());
     let range = TriggerRange { kind, from, to, count: 60, reason };
     CatchUpPlan { ranges: vec![range], ..accounted("2001-01-01T00:00:00Z".parse().unwrap(), noon()) }
 }
 
-async fn a_range_that_a_pause_took_keeps_who_paused_the_job(db: &TestDb) {
+async fn a_paused_range_records_who_paused_the_job(db: &TestDb) {
     let host = at_noon(db).await;
     register_long_ago(db, &host, "backup", "digest").await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
     host.store.resume(&job("backup")).await.unwrap();
     assert!(host.store.catch_up(&range(RangeKind::Paused, MissedReason::Paused)).await.unwrap());
-    // The next pause is somebody else's.
+    // A different user makes the next pause.
     let other = cronlatch::store::PauseRequest { by: "bert".to_owned(), ..pausing() };
     host.store.pause(&job("backup"), &other).await.unwrap();
     let found = host.store.ranges_at(&job("backup"), noon() - TimeDelta::minutes(30)).await.unwrap();
-    let told: Vec<_> = found.iter().map(|at| (at.paused_by.as_deref(), at.paused_reason.as_deref())).collect();
-    assert_eq!(told, [(Some("anna"), Some("a test"))]);
+    let reported: Vec<_> = found.iter().map(|at| (at.paused_by.as_deref(), at.paused_reason.as_deref())).collect();
+    assert_eq!(reported, [(Some("anna"), Some("a test"))]);
     assert_eq!(found[0].range.count, 60);
     let beyond = host.store.ranges_at(&job("backup"), noon() + TimeDelta::minutes(1)).await.unwrap();
     assert_eq!(beyond, []);
@@ -172,7 +172,7 @@ async fn a_range_that_a_pause_took_keeps_who_paused_the_job(db: &TestDb) {
     assert_eq!(host.store.job_standing(&job("other")).await.unwrap(), None);
 }
 
-async fn an_outage_is_recorded_once_and_found_by_any_instant_in_it(db: &TestDb) {
+async fn an_outage_is_recorded_once_and_found_by_any_time_within_it(db: &TestDb) {
     let host = at_noon(db).await;
     let outage = |host: &Host, to| Outage { host: host.name.clone(), instance: host.instance, from: noon(), to };
     let recorded = outage(&host, noon() + TTL);
@@ -187,27 +187,27 @@ async fn an_outage_is_recorded_once_and_found_by_any_instant_in_it(db: &TestDb) 
     assert_eq!(db.count("outages", "1 = 1").await, 1);
 }
 
-async fn what_waits_for_its_start_has_the_time_of_an_outage_again(db: &TestDb) {
+async fn an_outage_extends_the_start_deadline_of_waiting_runs(db: &TestDb) {
     let host = at_noon(db).await;
     let held = host.run(&host.claim("held", noon() - SECOND)).await;
-    let for_its_lock = Claim { when_held: WhenHeld::Wait(90 * SECOND), ..host.claim("held", noon()) };
-    host.store.claim(&for_its_lock).await.unwrap();
+    let awaiting_lock = Claim { when_held: WhenHeld::Wait(90 * SECOND), ..host.claim("held", noon()) };
+    host.store.claim(&awaiting_lock).await.unwrap();
     let claim = Claim { start_deadline: 90 * SECOND, ..host.claim("backup", noon()) };
-    let for_its_start = host.run(&claim).await;
-    host.store.give_back(&for_its_start, "drain").await.unwrap();
-    // By two hosts that found it out one after the other, the second one twice.
+    let awaiting_start = host.run(&claim).await;
+    host.store.give_back(&awaiting_start, "drain").await.unwrap();
+    // Two hosts record the outage a second apart, the second one twice.
     for (name, from, to) in [("web-1", 30, 600), ("web-2", 31, 601), ("web-2", 31, 601)] {
         let (from, to) = (noon() + from * SECOND, noon() + to * SECOND);
         let outage = Outage { host: Host::new(db, name).name, instance: host.instance, from, to };
         host.store.note_outage(&outage).await.unwrap();
     }
     let waits_until = async |run| row(&host.store, run).await.wait_until;
-    assert_eq!(waits_until(for_its_start.run).await, Some(noon() + (90 + 570) * SECOND));
-    assert_eq!(waits_until(for_its_lock.run).await, Some(noon() + 90 * SECOND));
+    assert_eq!(waits_until(awaiting_start.run).await, Some(noon() + (90 + 570) * SECOND));
+    assert_eq!(waits_until(awaiting_lock.run).await, Some(noon() + 90 * SECOND));
     assert_eq!(row(&host.store, held.run).await.state, RunState::Claimed);
 }
 
-/// Twelve runs of two jobs, a minute apart; every third is skipped. Oldest first.
+/// Twelve runs of two jobs, a minute apart and oldest first. Every third is cancelled.
 async fn twelve_runs(db: &TestDb, host: &Host) -> Vec<RunRow> {
     for number in 0..12 {
         let at = noon() + TimeDelta::minutes(number);
@@ -221,7 +221,7 @@ async fn twelve_runs(db: &TestDb, host: &Host) -> Vec<RunRow> {
     rows
 }
 
-async fn pages_of_a_job_a_state_and_a_time_follow_one_another(db: &TestDb) {
+async fn filtered_history_pages_have_no_gaps_or_duplicates(db: &TestDb) {
     let host = at_noon(db).await;
     let rows = twelve_runs(db, &host).await;
     let since = Some(noon() + TimeDelta::minutes(3));
@@ -255,7 +255,7 @@ async fn pages_of_a_job_a_state_and_a_time_follow_one_another(db: &TestDb) {
     }
 }
 
-async fn ranges_of_a_page_come_after_those_of_the_page_before(db: &TestDb) {
+async fn missed_ranges_are_paginated_with_the_runs(db: &TestDb) {
     let host = at_noon(db).await;
     let run = host.run(&host.claim("backup", noon())).await.run;
     for hours in [-1, 1] {

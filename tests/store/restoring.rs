@@ -1,4 +1,4 @@
-//! Tables that came from a backup: what is known of the tokens, and how the tables are put right.
+//! A database restored from a backup: detecting it from the fencing tokens, and repairing it.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,22 +16,22 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    where_the_tokens_stand_and_what_daemons_tell_of_them_is_known,
-    tokens_go_on_far_above_all_that_anybody_has_seen,
-    what_was_open_is_lost_and_what_is_renewed_goes_on,
-    what_was_lost_so_is_not_run_again_and_its_end_is_still_recorded,
-    every_job_is_accounted_for_and_what_nobody_knows_of_is_a_range,
-    nothing_is_granted_until_every_lock_from_before_is_over,
-    a_lock_that_lives_for_longer_holds_everything_back_for_longer,
-    whoever_says_how_long_nothing_is_granted_has_the_last_word,
-    what_was_asked_for_is_taken_back_unless_it_is_yet_to_come,
-    daemons_that_are_not_alive_are_forgotten,
-    tables_that_were_noticed_to_be_older_grant_nothing_until_they_are_put_right,
-    what_was_noticed_before_the_tables_were_put_right_holds_nothing_back_after_it,
-    a_dry_run_says_the_same_and_writes_nothing,
+    the_counter_reports_the_last_token_and_the_highest_seen_by_daemons,
+    tokens_resume_far_above_the_highest_seen,
+    open_runs_are_lost_unless_their_lock_is_live,
+    a_run_lost_by_a_restore_is_not_rerun_but_can_still_finish,
+    the_restore_gap_is_recorded_as_a_missed_range,
+    nothing_is_granted_until_all_earlier_locks_have_expired,
+    a_longer_lived_lock_extends_the_hold,
+    an_exact_hold_overrides_earlier_holds,
+    manual_requests_are_cancelled_unless_they_are_in_the_future,
+    dead_daemons_are_deleted,
+    a_database_detected_as_behind_grants_nothing_until_it_is_repaired,
+    a_detection_from_before_the_repair_does_not_block_grants,
+    a_dry_run_returns_the_same_result_and_writes_nothing,
 );
 
-/// As the command does it, but for the judge: nothing is unknown.
+/// A restore as the command makes it, except that the judge reports no missed triggers.
 pub fn restore() -> Restore<'static> {
     Restore {
         by: "anna@db-1".to_owned(),
@@ -43,7 +43,7 @@ pub fn restore() -> Restore<'static> {
     }
 }
 
-/// A host at noon, with a job that is known since long ago.
+/// A host at noon, with a job that was registered long ago.
 async fn at_noon(db: &TestDb) -> Host {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
@@ -51,11 +51,11 @@ async fn at_noon(db: &TestDb) -> Host {
     host
 }
 
-async fn put_right(host: &Host) -> Restored {
+async fn repair(host: &Host) -> Restored {
     host.store.restore(&restore()).await.unwrap()
 }
 
-async fn where_the_tokens_stand_and_what_daemons_tell_of_them_is_known(db: &TestDb) {
+async fn the_counter_reports_the_last_token_and_the_highest_seen_by_daemons(db: &TestDb) {
     let host = at_noon(db).await;
     let before = host.store.counter().await.unwrap();
     assert_eq!((before.last.get(), before.told, before.restored_at, before.held_until), (0, None, None, None));
@@ -63,20 +63,20 @@ async fn where_the_tokens_stand_and_what_daemons_tell_of_them_is_known(db: &Test
     let counter = host.store.counter().await.unwrap();
     assert_eq!((counter.last, &counter.identity), (key.token, &before.identity));
     assert_eq!(counter.behind(key.token), None);
-    let told = FencingToken::new(key.token.get() + 7);
+    let reported = FencingToken::new(key.token.get() + 7);
     let other = Host::new(db, "web-2");
-    other.store.beat(&HostHeartbeat { highest_token: told, ..beat(&other) }).await.unwrap();
-    let heard = host.store.beat(&HostHeartbeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
-    assert_eq!((heard.last, heard.told, heard.behind(key.token)), (key.token, Some(told), Some(told)));
+    other.store.beat(&HostHeartbeat { highest_token: reported, ..beat(&other) }).await.unwrap();
+    let after_heartbeat = host.store.beat(&HostHeartbeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
+    assert_eq!((after_heartbeat.last, after_heartbeat.told, after_heartbeat.behind(key.token)), (key.token, Some(reported), Some(reported)));
 }
 
-async fn tokens_go_on_far_above_all_that_anybody_has_seen(db: &TestDb) {
+async fn tokens_resume_far_above_the_highest_seen(db: &TestDb) {
     let host = at_noon(db).await;
     let drawn = host.run(&host.claim("backup", noon())).await.token.get();
-    let told = drawn + 100;
-    host.store.beat(&HostHeartbeat { highest_token: FencingToken::new(told), ..beat(&host) }).await.unwrap();
-    let first = put_right(&host).await.tokens;
-    assert_eq!((first.0, first.1 - told), (drawn, 1 << 32));
+    let reported = drawn + 100;
+    host.store.beat(&HostHeartbeat { highest_token: FencingToken::new(reported), ..beat(&host) }).await.unwrap();
+    let first = repair(&host).await.tokens;
+    assert_eq!((first.0, first.1 - reported), (drawn, 1 << 32));
     assert_eq!(host.run(&host.claim("restore", noon())).await.token.get(), first.1 + 1);
     let above = FencingToken::new(first.1 + 1_000);
     let second = host.store.restore(&Restore { above: Some(above), ..restore() }).await.unwrap().tokens;
@@ -84,7 +84,7 @@ async fn tokens_go_on_far_above_all_that_anybody_has_seen(db: &TestDb) {
     assert_eq!(host.store.counter().await.unwrap().behind(above), None);
 }
 
-async fn what_was_open_is_lost_and_what_is_renewed_goes_on(db: &TestDb) {
+async fn open_runs_are_lost_unless_their_lock_is_live(db: &TestDb) {
     let host = at_noon(db).await;
     let old = host.claim("old", noon());
     host.run(&old).await;
@@ -100,7 +100,7 @@ async fn what_was_open_is_lost_and_what_is_renewed_goes_on(db: &TestDb) {
     };
     host.store.renew(&[renewal], WITHIN).await.unwrap();
     db.freeze_clock(noon() + TTL).await;
-    let restored = put_right(&host).await;
+    let restored = repair(&host).await;
     let mut lost: Vec<_> = restored.lost.iter().map(|(run, job, at)| (*run, job.as_str(), *at)).collect();
     lost.sort_by_key(|(_, job, _)| *job);
     assert_eq!(lost, [(old.run, "old", noon()), (waits.run, "report", noon() + SECOND)]);
@@ -113,19 +113,19 @@ async fn what_was_open_is_lost_and_what_is_renewed_goes_on(db: &TestDb) {
     assert_eq!(db.count("distributed_locks", "released_at IS NULL").await, 1);
 }
 
-async fn what_was_lost_so_is_not_run_again_and_its_end_is_still_recorded(db: &TestDb) {
+async fn a_run_lost_by_a_restore_is_not_rerun_but_can_still_finish(db: &TestDb) {
     let host = at_noon(db).await;
     let claim = Claim { reruns_left: 2, ..host.claim("backup", noon()) };
     let key = host.run(&claim).await;
     db.freeze_clock(noon() + TTL).await;
-    put_right(&host).await;
+    repair(&host).await;
     assert_eq!(host.store.recover(None).await.unwrap().lost, []);
     assert_eq!(db.count("runs", "true").await, 1);
     host.store.finish(&key, &success(), &[]).await.unwrap();
     assert_eq!(row(&host.store, key.run).await.state, RunState::Succeeded);
 }
 
-async fn every_job_is_accounted_for_and_what_nobody_knows_of_is_a_range(db: &TestDb) {
+async fn the_restore_gap_is_recorded_as_a_missed_range(db: &TestDb) {
     let host = at_noon(db).await;
     let key = host.run(&host.claim("backup", noon())).await;
     host.store.finish(&key, &success(), &[]).await.unwrap();
@@ -138,25 +138,25 @@ async fn every_job_is_accounted_for_and_what_nobody_knows_of_is_a_range(db: &Tes
         count: 60,
         reason: MissedReason::Restored,
     };
-    let asked = Arc::new(Mutex::new(Vec::<RestoreGap>::new()));
+    let gaps = Arc::new(Mutex::new(Vec::<RestoreGap>::new()));
     let judge = |unknown: &RestoreGap| {
-        asked.lock().unwrap().push(unknown.clone());
+        gaps.lock().unwrap().push(unknown.clone());
         Some(range)
     };
     let restored = host.store.restore(&Restore { judge: &judge, ..restore() }).await.unwrap();
     assert_eq!((restored.at, restored.newest_run), (now, Some(noon())));
     assert_eq!(restored.unknown, [("backup".to_owned(), Target::fleet(), range)]);
-    let asked = asked.lock().unwrap().remove(0);
-    assert_eq!((asked.job.as_str(), asked.through, asked.with_row), ("backup", now, vec![noon()]));
-    assert!(asked.after < DateTime::UNIX_EPOCH + Duration::from_secs(1_000_000_000), "{}", asked.after);
-    let told = host.store.ranges_at(&job("backup"), noon() + TTL * 2).await.unwrap();
-    assert_eq!((told.len(), told[0].range.count, told[0].range.reason.as_str()), (1, 60, "restored"));
+    let gap = gaps.lock().unwrap().remove(0);
+    assert_eq!((gap.job.as_str(), gap.through, gap.with_row), ("backup", now, vec![noon()]));
+    assert!(gap.after < DateTime::UNIX_EPOCH + Duration::from_secs(1_000_000_000), "{}", gap.after);
+    let ranges = host.store.ranges_at(&job("backup"), noon() + TTL * 2).await.unwrap();
+    assert_eq!((ranges.len(), ranges[0].range.count, ranges[0].range.reason.as_str()), (1, 60, "restored"));
     assert_eq!(host.store.claim(&host.claim("backup", now)).await.unwrap(), Claimed::Settled);
     db.freeze_clock(now + SECOND).await;
     host.run(&host.claim("backup", now + SECOND)).await;
 }
 
-async fn nothing_is_granted_until_every_lock_from_before_is_over(db: &TestDb) {
+async fn nothing_is_granted_until_all_earlier_locks_have_expired(db: &TestDb) {
     let host = at_noon(db).await;
     let waits = host.claim("report", noon());
     host.store.give_back(&host.run(&waits).await, "drain").await.unwrap();
@@ -177,7 +177,7 @@ async fn nothing_is_granted_until_every_lock_from_before_is_over(db: &TestDb) {
     acquire(&host.store, "tool", "anna").await;
 }
 
-async fn a_lock_that_lives_for_longer_holds_everything_back_for_longer(db: &TestDb) {
+async fn a_longer_lived_lock_extends_the_hold(db: &TestDb) {
     let host = at_noon(db).await;
     acquire(&host.store, "tool", "anna").await;
     let hold = |hold, hold_is_exact| Restore { hold, hold_is_exact, dry_run: true, ..restore() };
@@ -187,39 +187,39 @@ async fn a_lock_that_lives_for_longer_holds_everything_back_for_longer(db: &Test
     assert_eq!(until(hold(SECOND, true)).await, noon() + SECOND);
 }
 
-async fn whoever_says_how_long_nothing_is_granted_has_the_last_word(db: &TestDb) {
+async fn an_exact_hold_overrides_earlier_holds(db: &TestDb) {
     let host = at_noon(db).await;
     host.store.restore(&Restore { hold: TTL * 1_000, hold_is_exact: false, ..restore() }).await.unwrap();
     assert!(!host.store.acquire(&attempt("tool", "anna")).await.unwrap().is_granted());
     host.store.restore(&Restore { hold: TTL, hold_is_exact: false, ..restore() }).await.unwrap();
-    assert_eq!(host.store.counter().await.unwrap().held_until, Some(noon() + TTL * 1_000), "nobody said how long");
-    put_right(&host).await;
+    assert_eq!(host.store.counter().await.unwrap().held_until, Some(noon() + TTL * 1_000), "only an exact hold shortens an earlier one");
+    repair(&host).await;
     assert_eq!(host.store.counter().await.unwrap().held_until, None);
     acquire(&host.store, "tool", "anna").await;
 }
 
-async fn what_was_asked_for_is_taken_back_unless_it_is_yet_to_come(db: &TestDb) {
+async fn manual_requests_are_cancelled_unless_they_are_in_the_future(db: &TestDb) {
     let host = at_noon(db).await;
     ask(&host, &wish("backup")).await;
     let later = ask(&host, &ManualRequest { at: Some(noon() + TTL), ..wish("backup") }).await;
-    assert_eq!(put_right(&host).await.starts, 1);
-    let left: Vec<_> = open(&host).await.into_iter().map(|open| open.request).collect();
-    assert_eq!(left, [later.request]);
+    assert_eq!(repair(&host).await.starts, 1);
+    let remaining: Vec<_> = open(&host).await.into_iter().map(|open| open.request).collect();
+    assert_eq!(remaining, [later.request]);
     assert_eq!(db.count("requests", "outcome = 'restored'").await, 1);
 }
 
-async fn daemons_that_are_not_alive_are_forgotten(db: &TestDb) {
+async fn dead_daemons_are_deleted(db: &TestDb) {
     let (host, gone) = (at_noon(db).await, Host::new(db, "web-2"));
     gone.beat().await;
     db.freeze_clock(noon() + TTL).await;
     host.beat().await;
-    assert_eq!(put_right(&host).await.hosts, 1);
+    assert_eq!(repair(&host).await.hosts, 1);
     assert_eq!(db.count("hosts", "name = 'web-1'").await, 1);
     assert_eq!(db.count("hosts", "true").await, 1);
     assert_eq!(host.store.job_names().await.unwrap(), [job("backup")]);
 }
 
-async fn tables_that_were_noticed_to_be_older_grant_nothing_until_they_are_put_right(db: &TestDb) {
+async fn a_database_detected_as_behind_grants_nothing_until_it_is_repaired(db: &TestDb) {
     let host = at_noon(db).await;
     let seen = FencingToken::new(100);
     host.store.note_behind(seen, None).await.unwrap();
@@ -229,7 +229,7 @@ async fn tables_that_were_noticed_to_be_older_grant_nothing_until_they_are_put_r
     let claim = host.claim("backup", noon());
     assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Restored);
     assert!(!host.store.acquire(&attempt("tool", "anna")).await.unwrap().is_granted());
-    let restored = put_right(&host).await;
+    let restored = repair(&host).await;
     assert!(restored.tokens.1 > seen.get() + (1 << 31), "{restored:?}");
     assert_eq!(host.store.counter().await.unwrap().behind(seen), None);
     assert_eq!(db.count("restores", "seen_token = 100 AND made_by = 'anna@db-1'").await, 1);
@@ -237,31 +237,31 @@ async fn tables_that_were_noticed_to_be_older_grant_nothing_until_they_are_put_r
     acquire(&host.store, "tool", "anna").await;
 }
 
-/// A daemon has looked, somebody puts the tables right, and the daemon says what it has seen.
-async fn what_was_noticed_before_the_tables_were_put_right_holds_nothing_back_after_it(db: &TestDb) {
+/// A daemon reads the counter, an operator repairs the database, and only then does the daemon report what it read.
+async fn a_detection_from_before_the_repair_does_not_block_grants(db: &TestDb) {
     let host = at_noon(db).await;
     for round in 1..=2 {
         let seen = FencingToken::new(i64::MAX / 2);
-        let looked = host.store.counter().await.unwrap();
-        assert_eq!(looked.behind(seen), Some(seen));
+        let observed = host.store.counter().await.unwrap();
+        assert_eq!(observed.behind(seen), Some(seen));
         db.freeze_clock(noon() + round * SECOND).await;
-        put_right(&host).await;
-        host.store.note_behind(seen, looked.restored_at).await.unwrap();
+        repair(&host).await;
+        host.store.note_behind(seen, observed.restored_at).await.unwrap();
         assert_eq!(host.store.counter().await.unwrap().noticed, None);
         acquire(&host.store, "tool", "anna").await;
     }
 }
 
-async fn a_dry_run_says_the_same_and_writes_nothing(db: &TestDb) {
+async fn a_dry_run_returns_the_same_result_and_writes_nothing(db: &TestDb) {
     let host = at_noon(db).await;
     host.run(&host.claim("backup", noon())).await;
     ask(&host, &wish("backup")).await;
     db.freeze_clock(noon() + TTL).await;
     let before = host.store.counter().await.unwrap();
-    let would = host.store.restore(&Restore { dry_run: true, hold: TTL, ..restore() }).await.unwrap();
+    let predicted = host.store.restore(&Restore { dry_run: true, hold: TTL, ..restore() }).await.unwrap();
     assert_eq!(host.store.counter().await.unwrap(), before);
     assert_eq!(db.count("runs", "state = 'claimed'").await, 1);
     assert_eq!((db.count("restores", "true").await, open(&host).await.len()), (0, 1));
-    assert_eq!(host.store.restore(&Restore { hold: TTL, ..restore() }).await.unwrap(), would);
+    assert_eq!(host.store.restore(&Restore { hold: TTL, ..restore() }).await.unwrap(), predicted);
     assert_eq!(db.count("restores", "made_by = 'anna@db-1'").await, 1);
 }

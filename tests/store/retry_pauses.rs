@@ -1,4 +1,4 @@
-//! The pause before a retry: who takes what was given back or lost in it keeps the rest.
+//! The delay before a retry: a run that is requeued or lost during it keeps the remaining delay.
 
 use cronlatch::store::{Claim, Recorded, Recovered, RunKey, Taken};
 use cronlatch::trigger::{RunState, TriggerKind};
@@ -7,20 +7,20 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_retry_given_back_in_its_pause_waits_for_the_rest_of_it_and_for_its_start_deadline,
-    a_retry_lost_in_its_pause_is_run_again_after_the_rest_of_it,
-    a_retry_that_had_started_is_run_again_at_once,
+    a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline,
+    a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay,
+    a_retry_lost_after_starting_is_rerun_immediately,
 );
 
-/// A run of noon that may be run again twice, under way.
+/// Starts a run that is scheduled at noon and has two reruns left.
 async fn running(host: &Host, name: &str) -> RunKey {
     let run = host.run(&Claim { reruns_left: 2, ..host.claim(name, noon()) }).await;
     assert!(host.store.start(&run, noon()).await.unwrap());
     run
 }
 
-/// The pause may be longer than the time that the job has for its start.
-async fn a_retry_given_back_in_its_pause_waits_for_the_rest_of_it_and_for_its_start_deadline(db: &TestDb) {
+/// The delay may be longer than the job's start deadline.
+async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let mut retries = Vec::new();
@@ -53,7 +53,7 @@ async fn a_retry_given_back_in_its_pause_waits_for_the_rest_of_it_and_for_its_st
     assert!(other.store.start(&taken, noon()).await.unwrap());
 }
 
-async fn a_retry_lost_in_its_pause_is_run_again_after_the_rest_of_it(db: &TestDb) {
+async fn a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let mut reruns = Vec::new();
@@ -78,7 +78,7 @@ async fn a_retry_lost_in_its_pause_is_run_again_after_the_rest_of_it(db: &TestDb
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
     db.freeze_clock(noon() + 40 * SECOND).await;
     assert_eq!(host.store.waiting(&host.name).await.unwrap().len(), 2);
-    // Taken, lost before its start and run again, it has no pause left.
+    // If the rerun is taken and lost again before it starts, the next rerun has no delay left.
     host.take(reruns[0].run, "job:crashed").await;
     db.let_expire("job:crashed").await;
     let rerun = host.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
@@ -86,8 +86,8 @@ async fn a_retry_lost_in_its_pause_is_run_again_after_the_rest_of_it(db: &TestDb
     assert_eq!((rerun.not_before, rerun.wait_until), (None, Some(noon() + 40 * SECOND + TTL)));
 }
 
-/// Whatever the database's clock shows by then: its pause was over.
-async fn a_retry_that_had_started_is_run_again_at_once(db: &TestDb) {
+/// The start proves that the delay was over, whatever the database's clock shows.
+async fn a_retry_lost_after_starting_is_rerun_immediately(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let first = running(&host, "backup").await;

@@ -1,5 +1,4 @@
-//! Attempts of one trigger under one lease: the failed one is recorded and the next is claimed at once,
-//! and the lock knows nothing of it.
+//! Retries under one lease: one call records the failed attempt and claims the next, without changing the lock.
 
 use std::time::Duration;
 
@@ -11,26 +10,26 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_failure_is_recorded_and_the_next_attempt_is_claimed_under_the_same_lease,
+    a_retry_records_the_failure_and_claims_an_attempt_under_the_same_lease,
     a_retry_leaves_the_lock_alone,
     the_next_attempt_starts_ends_and_frees_the_lock,
-    the_same_retry_sent_again_answers_the_same_and_makes_no_other,
-    of_the_same_retry_sent_twice_at_once_one_makes_the_attempt,
+    a_repeated_retry_is_idempotent,
+    concurrent_identical_retries_create_one_attempt,
     a_retry_under_another_token_owner_or_lock_writes_nothing,
     a_retry_under_the_live_lock_of_another_grant_writes_nothing,
-    a_run_that_is_over_or_lost_is_not_tried_again,
-    a_retry_whose_lock_has_just_run_out_writes_nothing,
-    a_lost_retry_is_run_again_as_the_attempt_after_it,
-    a_retry_after_a_rerun_is_the_attempt_after_that,
-    a_retry_may_be_given_back_and_taken_elsewhere,
-    a_success_of_any_attempt_is_followed_once,
-    only_the_first_attempt_is_claimed_looked_for_and_caught_up,
+    a_finished_or_lost_run_is_not_retried,
+    a_retry_whose_lock_has_just_expired_writes_nothing,
+    a_lost_retry_is_rerun_as_the_next_attempt,
+    a_retry_after_a_rerun_gets_the_next_attempt_number,
+    a_retry_can_be_requeued_and_taken_by_another_host,
+    a_success_of_any_attempt_queues_downstream_jobs_once,
+    claims_and_catch_up_consider_only_the_first_attempt,
     a_failed_retry_is_the_jobs_last_run,
 );
 
-const AGAIN: Retried = Retried::Claimed { attempt: 2 };
+const SECOND_ATTEMPT: Retried = Retried::Claimed { attempt: 2 };
 
-/// A run that may be run again twice, under way.
+/// Starts a run that has two reruns left.
 async fn running(host: &Host, db: &TestDb, name: &str) -> RunKey {
     let now = db.now().await;
     let run = host.run(&Claim { reruns_left: 2, ..host.claim(name, now) }).await;
@@ -38,7 +37,7 @@ async fn running(host: &Host, db: &TestDb, name: &str) -> RunKey {
     run
 }
 
-/// The next attempt after a failure, without a pause, which has to be claimed.
+/// Records a failure and asserts that the next attempt is claimed. There is no retry delay.
 async fn try_again(host: &Host, key: &RunKey) -> RunKey {
     let next = next_attempt(key);
     let answer = host.store.retry(key, &failure(), next.run, Duration::ZERO).await.unwrap();
@@ -52,14 +51,14 @@ async fn attempts(host: &Host) -> Vec<(u32, RunState, TriggerKind)> {
     rows.iter().map(|row| (row.attempt, row.state, row.kind)).collect()
 }
 
-async fn a_failure_is_recorded_and_the_next_attempt_is_claimed_under_the_same_lease(db: &TestDb) {
+async fn a_retry_records_the_failure_and_claims_an_attempt_under_the_same_lease(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let first = running(&host, db, "backup").await;
     let now = noon() + 9 * SECOND;
     db.freeze_clock(now).await;
     let next = next_attempt(&first);
-    assert_eq!(host.store.retry(&first, &failure(), next.run, PAUSE).await.unwrap(), AGAIN);
+    assert_eq!(host.store.retry(&first, &failure(), next.run, PAUSE).await.unwrap(), SECOND_ATTEMPT);
     let failed = row(&host.store, first.run).await;
     assert_eq!(
         (failed.state, failed.exit_code, failed.finished_at),
@@ -95,7 +94,7 @@ async fn the_next_attempt_starts_ends_and_frees_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let first = running(&host, db, "backup").await;
     let second = try_again(&host, &first).await;
-    // The attempt before is over: nothing more is written of it.
+    // The previous attempt has finished and can no longer be changed.
     assert!(!host.store.start(&first, noon()).await.unwrap());
     assert!(host.store.start(&second, noon()).await.unwrap());
     assert_eq!(row(&host.store, second.run).await.state, RunState::Running);
@@ -111,24 +110,24 @@ async fn the_next_attempt_starts_ends_and_frees_the_lock(db: &TestDb) {
     assert_eq!(host.store.recover(None).await.unwrap().lost, []);
 }
 
-async fn the_same_retry_sent_again_answers_the_same_and_makes_no_other(db: &TestDb) {
+async fn a_repeated_retry_is_idempotent(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let first = running(&host, db, "backup").await;
     let second = try_again(&host, &first).await;
     for _ in 0..2 {
-        assert_eq!(host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap(), AGAIN);
+        assert_eq!(host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap(), SECOND_ATTEMPT);
     }
-    // Of a failure that is recorded there is no other retry.
+    // A recorded failure cannot get a second retry.
     assert_eq!(host.store.retry(&first, &failure(), RunId::generate(), PAUSE).await.unwrap(), Retried::Gone);
     assert_eq!(db.count("runs", "1 = 1").await, 2);
-    // Even when its lease is over: whoever renews it learns that by itself.
+    // The result is the same after the lease has expired. The renewer detects the expiry separately.
     db.let_expire("job:backup").await;
-    assert_eq!(host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap(), AGAIN);
+    assert_eq!(host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap(), SECOND_ATTEMPT);
     host.store.finish(&second, &success(), &[]).await.unwrap();
     assert_eq!(host.store.retry(&first, &failure(), second.run, PAUSE).await.unwrap(), Retried::Gone);
 }
 
-async fn of_the_same_retry_sent_twice_at_once_one_makes_the_attempt(db: &TestDb) {
+async fn concurrent_identical_retries_create_one_attempt(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let stores = warm_stores(db, 4).await;
     for round in 0..5 {
@@ -138,7 +137,7 @@ async fn of_the_same_retry_sent_twice_at_once_one_makes_the_attempt(db: &TestDb)
             let first = first.clone();
             async move { store.retry(&first, &failure(), next, PAUSE).await.unwrap() }
         });
-        assert_eq!(at_once(tries).await, [AGAIN; 4]);
+        assert_eq!(at_once(tries).await, [SECOND_ATTEMPT; 4]);
         assert_eq!(db.count("runs", &format!("job = 'backup-{round}'")).await, 2);
     }
 }
@@ -162,7 +161,7 @@ async fn a_retry_under_another_token_owner_or_lock_writes_nothing(db: &TestDb) {
     assert_eq!(attempts(&host).await, [(1, RunState::Running, TriggerKind::Schedule)]);
 }
 
-/// The lock is live in both cases, and held by whom the key says: but it is not this run's.
+/// In both cases the lock is live and matches the key, but it was not granted to this run.
 async fn a_retry_under_the_live_lock_of_another_grant_writes_nothing(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let first = running(&host, db, "backup").await;
@@ -180,7 +179,7 @@ async fn a_retry_under_the_live_lock_of_another_grant_writes_nothing(db: &TestDb
     assert_eq!(row(&host.store, first.run).await.state, RunState::Running);
 }
 
-async fn a_run_that_is_over_or_lost_is_not_tried_again(db: &TestDb) {
+async fn a_finished_or_lost_run_is_not_retried(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let first = running(&host, db, "backup").await;
     db.let_expire("job:backup").await;
@@ -193,7 +192,7 @@ async fn a_run_that_is_over_or_lost_is_not_tried_again(db: &TestDb) {
     assert_eq!(attempts(&host).await, expected);
 }
 
-async fn a_retry_whose_lock_has_just_run_out_writes_nothing(db: &TestDb) {
+async fn a_retry_whose_lock_has_just_expired_writes_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let early = running(&host, db, "early").await;
@@ -203,11 +202,11 @@ async fn a_retry_whose_lock_has_just_run_out_writes_nothing(db: &TestDb) {
     db.freeze_clock(noon() + TTL).await;
     assert_eq!(host.store.retry(&late, &failure(), RunId::generate(), PAUSE).await.unwrap(), Retried::Gone);
     assert_eq!(row(&host.store, late.run).await.state, RunState::Running);
-    // Its end is its host's to record all the same.
+    // The host can still record the run's result.
     assert_eq!(host.store.finish(&late, &failure(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn a_lost_retry_is_run_again_as_the_attempt_after_it(db: &TestDb) {
+async fn a_lost_retry_is_rerun_as_the_next_attempt(db: &TestDb) {
     let (dead, alive) = (Host::new(db, "dead"), Host::new(db, "alive"));
     let first = running(&dead, db, "backup").await;
     let second = try_again(&dead, &first).await;
@@ -216,12 +215,12 @@ async fn a_lost_retry_is_run_again_as_the_attempt_after_it(db: &TestDb) {
     assert_eq!((lost.len(), lost[0].run, lost[0].attempt), (1, second.run, 2));
     let waiting = alive.store.waiting(&alive.name).await.unwrap();
     assert_eq!((waiting[0].run, waiting[0].attempt), (lost[0].rerun.unwrap(), 3));
-    assert_eq!((waiting[0].kind, waiting[0].retries), (TriggerKind::Rerun, 1), "it goes on counting");
+    assert_eq!((waiting[0].kind, waiting[0].retries), (TriggerKind::Rerun, 1), "the retry count carries over");
     let third = alive.take(waiting[0].run, "job:backup").await;
     assert!(third.token > second.token);
     let fourth = try_again(&alive, &third).await;
     db.let_expire("job:backup").await;
-    // It had two reruns, and one is left.
+    // One of the two reruns is left.
     let fifth = alive.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
     assert_eq!(row(&alive.store, fourth.run).await.attempt, 4);
     alive.take(fifth, "job:backup").await;
@@ -229,7 +228,7 @@ async fn a_lost_retry_is_run_again_as_the_attempt_after_it(db: &TestDb) {
     assert_eq!(alive.store.recover(None).await.unwrap().lost[0].rerun, None);
 }
 
-async fn a_retry_after_a_rerun_is_the_attempt_after_that(db: &TestDb) {
+async fn a_retry_after_a_rerun_gets_the_next_attempt_number(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let first = running(&host, db, "backup").await;
     assert_eq!(host.store.finish(&first, &ending(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
@@ -248,7 +247,7 @@ async fn a_retry_after_a_rerun_is_the_attempt_after_that(db: &TestDb) {
     assert_eq!(attempts(&host).await, expected);
 }
 
-async fn a_retry_may_be_given_back_and_taken_elsewhere(db: &TestDb) {
+async fn a_retry_can_be_requeued_and_taken_by_another_host(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let first = running(&one, db, "backup").await;
     let second = try_again(&one, &first).await;
@@ -262,24 +261,24 @@ async fn a_retry_may_be_given_back_and_taken_elsewhere(db: &TestDb) {
     try_again(&other, &taken).await;
 }
 
-async fn a_success_of_any_attempt_is_followed_once(db: &TestDb) {
+async fn a_success_of_any_attempt_queues_downstream_jobs_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let load = follower("load", &["extract"]);
     let first = running(&host, db, "extract").await;
     let second = try_again(&host, &first).await;
-    assert_eq!(host.store.waiting(&host.name).await.unwrap(), [], "a failure that is tried again is not followed");
+    assert_eq!(host.store.waiting(&host.name).await.unwrap(), [], "a retried failure queues no downstream job");
     let ended = host.store.finish(&second, &success(), std::slice::from_ref(&load)).await.unwrap();
     assert_eq!(ended.followed, [(load.job.clone(), load.run)]);
-    // What follows may be tried again in its turn, and is not made to wait once more.
-    let following = host.take(load.run, "job:load").await;
-    let again = try_again(&host, &following).await;
+    // The downstream run can be retried too, and is not queued a second time.
+    let downstream = host.take(load.run, "job:load").await;
+    let again = try_again(&host, &downstream).await;
     let same = host.store.finish(&second, &success(), &[follower("load", &["extract"])]).await.unwrap();
     assert_eq!(same.followed, [(load.job, load.run)]);
     host.store.finish(&again, &success(), &[]).await.unwrap();
     assert_eq!(db.count("runs", "job = 'load'").await, 2);
 }
 
-async fn only_the_first_attempt_is_claimed_looked_for_and_caught_up(db: &TestDb) {
+async fn claims_and_catch_up_consider_only_the_first_attempt(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     register_long_ago(db, &host, "backup", "digest").await;
@@ -291,9 +290,9 @@ async fn only_the_first_attempt_is_claimed_looked_for_and_caught_up(db: &TestDb)
     let Claimed::AlreadyClaimed { run, state, .. } = answer else { panic!("{answer:?}") };
     assert_eq!((run, state), (first.run, RunState::Failed));
     host.store.finish(&second, &success(), &[]).await.unwrap();
-    // One row, whatever the attempts: the plan that was made from it holds.
-    let asked = [cronlatch::store::ProgressQuery { job: job("backup"), target: claim.trigger.target.clone() }];
-    let progress = host.store.progress(&asked).await.unwrap().remove(0);
+    // The attempts count as one row, so a plan based on that count is accepted.
+    let queries = [cronlatch::store::ProgressQuery { job: job("backup"), target: claim.trigger.target.clone() }];
+    let progress = host.store.progress(&queries).await.unwrap().remove(0);
     assert_eq!(progress.with_row, [noon()]);
     let plan = cronlatch::store::CatchUpPlan { rows_seen: 1, ..accounted(progress.caught_up_through, noon()) };
     assert!(host.store.catch_up(&plan).await.unwrap());

@@ -1,4 +1,4 @@
-//! Runs that catch-up makes wait: not before their time, and oldest first.
+//! Late runs queued by catch-up: they start oldest first, and not before their time.
 
 use std::time::Duration;
 
@@ -10,21 +10,21 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    late_runs_wait_with_their_own_times,
-    a_run_is_not_listed_nor_taken_before_its_time,
+    each_late_run_has_its_own_start_window,
+    a_run_is_neither_listed_nor_taken_before_its_time,
     late_runs_are_taken_oldest_first,
-    an_older_late_run_whose_time_has_not_come_holds_the_younger_off,
-    an_older_late_run_that_is_overdue_holds_nobody_off,
-    late_runs_of_other_jobs_and_targets_hold_nobody_off,
-    a_run_that_is_not_late_holds_no_late_one_off,
-    a_late_run_given_back_is_first_again,
-    of_ten_takers_of_three_late_runs_one_has_the_oldest,
-    a_run_for_one_host_is_listed_there_alone,
-    late_runs_keep_their_distance_from_the_start_of_the_one_before,
-    a_late_run_that_starts_on_time_moves_nothing,
-    a_late_run_taken_twice_moves_those_after_it_by_the_time_between,
-    a_late_run_moves_no_run_but_those_of_its_plan,
-    a_run_that_is_not_late_moves_no_late_one,
+    an_older_late_run_that_is_not_yet_due_blocks_newer_ones,
+    an_overdue_late_run_does_not_block_newer_ones,
+    late_runs_of_other_jobs_and_targets_do_not_block,
+    a_manual_run_does_not_block_a_late_run,
+    a_requeued_late_run_is_first_again,
+    ten_hosts_racing_for_three_late_runs_take_only_the_oldest,
+    a_run_for_one_host_is_listed_only_there,
+    late_runs_keep_their_spacing_from_the_previous_start,
+    a_late_run_taken_on_time_shifts_no_other_run,
+    a_late_run_taken_twice_shifts_later_runs_by_the_time_between,
+    a_late_run_shifts_only_the_runs_of_its_plan,
+    a_regular_run_does_not_shift_late_runs,
 );
 
 fn minute(number: i64) -> DateTime<Utc> {
@@ -43,7 +43,7 @@ fn late(number: i64, not_before: Option<Duration>) -> LateRun {
     }
 }
 
-/// A host on which these are to run late, as of an hour past noon; and that instant.
+/// Queues the late runs an hour after noon. Returns the host and that time.
 async fn with_late_runs(db: &TestDb, late: Vec<LateRun>) -> (Host, DateTime<Utc>) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
@@ -66,7 +66,7 @@ async fn try_to_take(host: &Host, run: RunId) -> Taken {
     host.store.take(run, &host.claimant("job:backup")).await.unwrap()
 }
 
-async fn late_runs_wait_with_their_own_times(db: &TestDb) {
+async fn each_late_run_has_its_own_start_window(db: &TestDb) {
     let runs = vec![late(1, None), LateRun { waits: 9 * TTL, reruns_left: 0, ..late(2, Some(90 * SECOND)) }];
     let (first, second) = (runs[0].run, runs[1].run);
     let (host, now) = with_late_runs(db, runs).await;
@@ -75,20 +75,20 @@ async fn late_runs_wait_with_their_own_times(db: &TestDb) {
         assert_eq!((row.state, row.kind, row.attempt), (RunState::Waiting, TriggerKind::CatchUp, 1));
         assert_eq!((row.scheduled_at, row.reason.as_deref()), (minute(number), Some("catch_up")));
     }
-    // Both counted from now.
+    // Both times count from now.
     assert_eq!((rows[0].not_before, rows[0].wait_until), (None, Some(now + 4 * TTL)));
     assert_eq!((rows[1].not_before, rows[1].wait_until), (Some(now + 90 * SECOND), Some(now + 9 * TTL)));
     for (number, reruns, until) in [(1, 1, now + 4 * TTL), (2, 0, now + 9 * TTL)] {
-        let found = format!(
+        let condition = format!(
             "scheduled_at = '{}' AND reruns_left = {reruns} AND start_deadline_ms = 60000 AND start_by = '{}'",
             text(minute(number)),
             text(until)
         );
-        assert_eq!(db.count("runs", &found).await, 1, "{found}");
+        assert_eq!(db.count("runs", &condition).await, 1, "{condition}");
     }
 }
 
-async fn a_run_is_not_listed_nor_taken_before_its_time(db: &TestDb) {
+async fn a_run_is_neither_listed_nor_taken_before_its_time(db: &TestDb) {
     let runs = vec![late(1, Some(TTL))];
     let run = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;
@@ -105,25 +105,25 @@ async fn late_runs_are_taken_oldest_first(db: &TestDb) {
     let runs = vec![late(1, None), late(2, None), late(3, None)];
     let ids: Vec<_> = runs.iter().map(|late| late.run).collect();
     let (host, _) = with_late_runs(db, runs).await;
-    for place in 0..3 {
-        assert_eq!(listed(&host).await, ids[place..=place]);
-        for younger in &ids[place + 1..] {
+    for index in 0..3 {
+        assert_eq!(listed(&host).await, ids[index..=index]);
+        for younger in &ids[index + 1..] {
             assert_eq!(try_to_take(&host, *younger).await, Taken::NotNow);
         }
-        let run = host.take(ids[place], "job:backup").await;
-        if let Some(next) = ids.get(place + 1) {
-            // It waits for the lock now, as every run does.
+        let run = host.take(ids[index], "job:backup").await;
+        if let Some(next) = ids.get(index + 1) {
+            // The next run now waits for the lock like any other run.
             assert!(matches!(try_to_take(&host, *next).await, Taken::Held(_)));
         }
         host.store.finish(&run, &ending(RunState::Failed), &[]).await.unwrap();
     }
 }
 
-async fn an_older_late_run_whose_time_has_not_come_holds_the_younger_off(db: &TestDb) {
+async fn an_older_late_run_that_is_not_yet_due_blocks_newer_ones(db: &TestDb) {
     let older = vec![late(1, Some(TTL))];
     let first = older[0].run;
     let (host, now) = with_late_runs(db, older).await;
-    // Another outage, right after.
+    // A second outage follows immediately.
     let younger = late(61, None);
     let second = younger.run;
     db.freeze_clock(minute(60)).await;
@@ -137,7 +137,7 @@ async fn an_older_late_run_whose_time_has_not_come_holds_the_younger_off(db: &Te
     host.take(second, "job:backup").await;
 }
 
-async fn an_older_late_run_that_is_overdue_holds_nobody_off(db: &TestDb) {
+async fn an_overdue_late_run_does_not_block_newer_ones(db: &TestDb) {
     let runs = vec![LateRun { waits: TTL, ..late(1, None) }, late(2, None)];
     let (first, second) = (runs[0].run, runs[1].run);
     let (host, now) = with_late_runs(db, runs).await;
@@ -145,13 +145,13 @@ async fn an_older_late_run_that_is_overdue_holds_nobody_off(db: &TestDb) {
     assert_eq!(listed(&host).await, [first]);
     assert_eq!(try_to_take(&host, second).await, Taken::NotNow);
     db.freeze_clock(now + TTL).await;
-    // Which is listed until somebody says that it is over.
+    // The overdue run stays listed until recovery closes it.
     assert_eq!(listed(&host).await, [first, second]);
     assert_eq!(try_to_take(&host, first).await, Taken::Gone);
     host.take(second, "job:backup").await;
 }
 
-async fn late_runs_of_other_jobs_and_targets_hold_nobody_off(db: &TestDb) {
+async fn late_runs_of_other_jobs_and_targets_do_not_block(db: &TestDb) {
     let runs = vec![late(2, None)];
     let run = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;
@@ -171,11 +171,11 @@ async fn late_runs_of_other_jobs_and_targets_hold_nobody_off(db: &TestDb) {
     host.take(run, "job:backup").await;
 }
 
-async fn a_run_that_is_not_late_holds_no_late_one_off(db: &TestDb) {
+async fn a_manual_run_does_not_block_a_late_run(db: &TestDb) {
     let runs = vec![late(50, None)];
     let run = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;
-    let by_hand = Claim {
+    let manual = Claim {
         trigger: cronlatch::trigger::Trigger {
             origin: cronlatch::trigger::Origin::from_column("request-1"),
             ..host.claim("backup", now - TTL * 30).trigger
@@ -183,15 +183,15 @@ async fn a_run_that_is_not_late_holds_no_late_one_off(db: &TestDb) {
         kind: TriggerKind::Manual,
         ..host.claim("backup", now)
     };
-    host.store.give_back(&host.run(&by_hand).await, "drain").await.unwrap();
-    assert_eq!(listed(&host).await, [run, by_hand.run]);
+    host.store.give_back(&host.run(&manual).await, "drain").await.unwrap();
+    assert_eq!(listed(&host).await, [run, manual.run]);
     let late = host.take(run, "job:backup").await;
     host.store.finish(&late, &success(), &[]).await.unwrap();
-    // Nor the other way round.
-    host.take(by_hand.run, "job:backup").await;
+    // Late runs do not block the manual run either.
+    host.take(manual.run, "job:backup").await;
 }
 
-async fn a_late_run_given_back_is_first_again(db: &TestDb) {
+async fn a_requeued_late_run_is_first_again(db: &TestDb) {
     let runs = vec![late(1, Some(SECOND)), late(2, None)];
     let (first, second) = (runs[0].run, runs[1].run);
     let (host, now) = with_late_runs(db, runs).await;
@@ -204,7 +204,7 @@ async fn a_late_run_given_back_is_first_again(db: &TestDb) {
     host.take(first, "job:backup").await;
 }
 
-async fn of_ten_takers_of_three_late_runs_one_has_the_oldest(db: &TestDb) {
+async fn ten_hosts_racing_for_three_late_runs_take_only_the_oldest(db: &TestDb) {
     let runs: Vec<_> = [1, 2, 3].map(|number| late(number, None)).into();
     let ids: Vec<_> = runs.iter().map(|late| late.run).collect();
     with_late_runs(db, runs).await;
@@ -218,7 +218,7 @@ async fn of_ten_takers_of_three_late_runs_one_has_the_oldest(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn a_run_for_one_host_is_listed_there_alone(db: &TestDb) {
+async fn a_run_for_one_host_is_listed_only_there(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let for_all = one.claim("backup", now);
@@ -230,7 +230,7 @@ async fn a_run_for_one_host_is_listed_there_alone(db: &TestDb) {
     assert_eq!(listed(&other).await, [for_all.run]);
 }
 
-/// When a run may be taken, and until when it waits.
+/// The earliest start time and the wait deadline of a run.
 async fn times(host: &Host, run: RunId) -> (Option<DateTime<Utc>>, Option<DateTime<Utc>>) {
     let row = row(&host.store, run).await;
     (row.not_before, row.wait_until)
@@ -242,13 +242,13 @@ fn spaced() -> Vec<LateRun> {
     vec![late(1, None), late(2, Some(TTL)), late(3, Some(2 * TTL))]
 }
 
-fn names(runs: &[LateRun]) -> [RunId; 3] {
+fn run_ids(runs: &[LateRun]) -> [RunId; 3] {
     [runs[0].run, runs[1].run, runs[2].run]
 }
 
-async fn late_runs_keep_their_distance_from_the_start_of_the_one_before(db: &TestDb) {
+async fn late_runs_keep_their_spacing_from_the_previous_start(db: &TestDb) {
     let runs = spaced();
-    let [first, second, third] = names(&runs);
+    let [first, second, third] = run_ids(&runs);
     let (host, now) = with_late_runs(db, runs).await;
     let late = now + 90 * SECOND + 7 * MILLISECOND;
     db.freeze_clock(late).await;
@@ -257,16 +257,16 @@ async fn late_runs_keep_their_distance_from_the_start_of_the_one_before(db: &Tes
     assert_eq!(times(&host, second).await, (Some(late + TTL), Some(late + 6 * TTL)));
     assert_eq!(times(&host, third).await, (Some(late + 2 * TTL), Some(late + 7 * TTL)));
     assert_eq!(db.count("runs", "wait_until = start_by").await, 2);
-    // And again from the second.
+    // Taking the second run shifts the third again.
     let later = late + 4 * TTL;
     db.freeze_clock(later).await;
     host.take(second, "job:backup").await;
     assert_eq!(times(&host, third).await, (Some(later + TTL), Some(later + 6 * TTL)));
 }
 
-async fn a_late_run_that_starts_on_time_moves_nothing(db: &TestDb) {
+async fn a_late_run_taken_on_time_shifts_no_other_run(db: &TestDb) {
     let runs = spaced();
-    let [first, second, third] = names(&runs);
+    let [first, second, third] = run_ids(&runs);
     let (host, now) = with_late_runs(db, runs).await;
     let run = host.take(first, "job:backup").await;
     host.store.finish(&run, &success(), &[]).await.unwrap();
@@ -275,22 +275,22 @@ async fn a_late_run_that_starts_on_time_moves_nothing(db: &TestDb) {
     assert_eq!(times(&host, third).await, (Some(now + 2 * TTL), Some(now + 7 * TTL)));
 }
 
-async fn a_late_run_taken_twice_moves_those_after_it_by_the_time_between(db: &TestDb) {
+async fn a_late_run_taken_twice_shifts_later_runs_by_the_time_between(db: &TestDb) {
     let runs = spaced();
-    let [first, second, third] = names(&runs);
+    let [first, second, third] = run_ids(&runs);
     let (host, now) = with_late_runs(db, runs).await;
     for late in [10 * SECOND, 30 * SECOND] {
         db.freeze_clock(now + late).await;
         let run = host.take(first, "job:backup").await;
         assert_eq!(times(&host, second).await, (Some(now + late + TTL), Some(now + late + 6 * TTL)));
         assert_eq!(times(&host, third).await, (Some(now + late + 2 * TTL), Some(now + late + 7 * TTL)));
-        // It has no more time for that itself.
+        // The run's own deadline does not move.
         assert!(host.store.give_back(&run, "drain").await.unwrap());
         assert_eq!(times(&host, first).await.1, Some(now + 5 * TTL));
     }
 }
 
-async fn a_late_run_moves_no_run_but_those_of_its_plan(db: &TestDb) {
+async fn a_late_run_shifts_only_the_runs_of_its_plan(db: &TestDb) {
     let runs = vec![late(1, None)];
     let first = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;
@@ -299,24 +299,24 @@ async fn a_late_run_moves_no_run_but_those_of_its_plan(db: &TestDb) {
         ("restore", "", "catch_up", minute(2), now, TTL),
         ("backup", "web-1", "catch_up", minute(2), now, TTL),
         ("backup", "", "rerun", minute(2), now, TTL),
-        // Another plan keeps its own distances.
+        // A run of another plan, which has its own spacing.
         ("backup", "", "catch_up", minute(3), now - SECOND, TTL),
-        // An older one.
+        // An older run.
         ("backup", "", "catch_up", minute(-1), now, TTL),
     ];
-    for (name, target, trigger, at, made, not_before) in others {
+    for (name, target, trigger, at, created_at, not_before) in others {
         db.sql(format!(
             "INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, \
              wait_until, resource, start_deadline_ms, start_by) VALUES ('{}', '{name}', '{}', '{target}', '{trigger}', \
              'waiting', 'catch_up', '{}', '{}', '{until}', 'r', 0, '{until}')",
             RunId::generate(),
             text(at),
-            text(made),
+            text(created_at),
             text(now + not_before)
         ))
         .await;
     }
-    // The older one is out of the way, but for its row.
+    // Make the older run overdue, so that it keeps its row but does not block.
     db.sql(format!("UPDATE runs SET wait_until = '{}' WHERE scheduled_at = '{}'", text(now), text(minute(-1)))).await;
     let before =
         db.sql("SELECT not_before, wait_until, start_by FROM runs WHERE not_before IS NOT NULL ORDER BY id").await;
@@ -327,7 +327,7 @@ async fn a_late_run_moves_no_run_but_those_of_its_plan(db: &TestDb) {
     assert_eq!((after, before.len()), (before, 5));
 }
 
-async fn a_run_that_is_not_late_moves_no_late_one(db: &TestDb) {
+async fn a_regular_run_does_not_shift_late_runs(db: &TestDb) {
     let runs = vec![late(50, Some(TTL))];
     let run = runs[0].run;
     let (host, now) = with_late_runs(db, runs).await;

@@ -1,4 +1,5 @@
-//! The tables themselves: made once, whoever comes first, and refused when they are not ours.
+//! The schema: it is created once, by whichever host is first, and refused if it is incompatible or belongs to another
+//! cluster.
 
 use std::collections::BTreeSet;
 
@@ -9,19 +10,19 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_database_without_tables_is_missing_them,
-    the_first_migration_makes_the_tables,
+    an_empty_database_reports_a_missing_schema,
+    the_first_migration_creates_the_tables,
     migrating_again_changes_nothing,
-    two_hosts_that_migrate_at_once_do_it_once,
-    eight_hosts_that_migrate_at_once_do_it_once,
-    a_newer_schema_that_this_binary_may_read_is_accepted,
-    a_newer_schema_that_this_binary_may_not_read_is_refused_by_both_numbers,
+    two_concurrent_hosts_migrate_once,
+    eight_concurrent_hosts_migrate_once,
+    a_compatible_newer_schema_is_accepted,
+    an_incompatible_newer_schema_is_refused_with_both_versions,
     an_older_schema_is_refused_until_it_is_migrated,
-    a_refused_schema_is_not_written_to_by_a_migration,
-    tables_without_a_name_are_anybodys_and_get_one_once,
-    of_two_clusters_that_name_the_tables_at_once_one_has_them,
-    the_tables_of_another_cluster_are_neither_used_nor_migrated,
-    a_cluster_that_has_its_name_needs_no_right_to_write_it,
+    a_migration_does_not_write_to_a_refused_schema,
+    an_unnamed_database_accepts_any_cluster_and_is_named_once,
+    only_one_of_several_concurrent_clusters_names_the_database,
+    another_clusters_database_is_neither_used_nor_migrated,
+    confirming_the_cluster_name_needs_no_write_privilege,
 );
 
 async fn schema_error(db: &TestDb) -> SchemaError {
@@ -35,13 +36,13 @@ async fn set_versions(db: &TestDb, version: i64, min_reader: i64) {
     db.sql(format!("UPDATE cronlatch_schema SET version = {version}, min_reader = {min_reader}")).await;
 }
 
-async fn a_database_without_tables_is_missing_them(db: &TestDb) {
+async fn an_empty_database_reports_a_missing_schema(db: &TestDb) {
     let empty = db.unmigrated().await;
     assert_eq!(schema_error(&empty).await, SchemaError::Missing);
     empty.remove().await;
 }
 
-async fn the_first_migration_makes_the_tables(db: &TestDb) {
+async fn the_first_migration_creates_the_tables(db: &TestDb) {
     let empty = db.unmigrated().await;
     let store = empty.store();
     assert_eq!(store.migrate().await.unwrap(), Migrated { from: 0, to: SCHEMA_VERSION });
@@ -61,11 +62,11 @@ async fn migrating_again_changes_nothing(db: &TestDb) {
     store.check_schema().await.unwrap();
 }
 
-async fn two_hosts_that_migrate_at_once_do_it_once(db: &TestDb) {
+async fn two_concurrent_hosts_migrate_once(db: &TestDb) {
     migrate_at_once(db, 2, 6).await;
 }
 
-async fn eight_hosts_that_migrate_at_once_do_it_once(db: &TestDb) {
+async fn eight_concurrent_hosts_migrate_once(db: &TestDb) {
     migrate_at_once(db, 8, 3).await;
 }
 
@@ -89,7 +90,7 @@ async fn migrate_at_once(db: &TestDb, hosts: usize, rounds: usize) {
     }
 }
 
-async fn a_newer_schema_that_this_binary_may_read_is_accepted(db: &TestDb) {
+async fn a_compatible_newer_schema_is_accepted(db: &TestDb) {
     let store = db.store();
     set_versions(db, SCHEMA_VERSION + 8, SCHEMA_VERSION).await;
     store.check_schema().await.unwrap();
@@ -98,7 +99,7 @@ async fn a_newer_schema_that_this_binary_may_read_is_accepted(db: &TestDb) {
     assert_eq!(db.count("cronlatch_schema", &format!("version = {newer}")).await, 1);
 }
 
-async fn a_newer_schema_that_this_binary_may_not_read_is_refused_by_both_numbers(db: &TestDb) {
+async fn an_incompatible_newer_schema_is_refused_with_both_versions(db: &TestDb) {
     let (found, min_reader) = (SCHEMA_VERSION + 41, SCHEMA_VERSION + 28);
     set_versions(db, found, min_reader).await;
     let error = schema_error(db).await;
@@ -118,7 +119,7 @@ async fn an_older_schema_is_refused_until_it_is_migrated(db: &TestDb) {
     assert!(error.to_string().contains("cronlatch migrate"), "{error}");
 }
 
-async fn a_refused_schema_is_not_written_to_by_a_migration(db: &TestDb) {
+async fn a_migration_does_not_write_to_a_refused_schema(db: &TestDb) {
     let newer = SCHEMA_VERSION + 8;
     set_versions(db, newer, newer).await;
     let error = db.store().migrate().await;
@@ -126,34 +127,34 @@ async fn a_refused_schema_is_not_written_to_by_a_migration(db: &TestDb) {
     assert_eq!(db.count("cronlatch_schema", &format!("version = {newer} AND min_reader = {newer}")).await, 1);
 }
 
-/// A store of a host whose file names this cluster.
-fn of_cluster(db: &TestDb, name: &str) -> SharedStore {
+/// A store configured with the given cluster name.
+fn store_for_cluster(db: &TestDb, name: &str) -> SharedStore {
     db.store_with(|options| {
         options.location = db.owners_location();
         options.cluster = Some(ClusterName::new(name).unwrap());
     })
 }
 
-fn other_cluster<T: std::fmt::Debug>(answer: Result<T, StoreError>) -> (String, String) {
+fn cluster_mismatch<T: std::fmt::Debug>(answer: Result<T, StoreError>) -> (String, String) {
     match answer {
         Err(StoreError::Schema(SchemaError::OtherCluster { found, wanted })) => (found, wanted.to_string()),
         other => panic!("{other:?}"),
     }
 }
 
-async fn tables_without_a_name_are_anybodys_and_get_one_once(db: &TestDb) {
-    let (staging, production) = (of_cluster(db, "staging"), of_cluster(db, "production"));
+async fn an_unnamed_database_accepts_any_cluster_and_is_named_once(db: &TestDb) {
+    let (staging, production) = (store_for_cluster(db, "staging"), store_for_cluster(db, "production"));
     for store in [&staging, &production] {
         store.check_schema().await.unwrap();
         store.migrate().await.unwrap();
     }
-    // A host whose file says nothing names nothing.
+    // A host without a configured cluster name does not name the database.
     db.store().name_cluster().await.unwrap();
     assert_eq!(staging.cluster().await.unwrap(), None);
     production.name_cluster().await.unwrap();
     production.name_cluster().await.unwrap();
     let refusal = ("production".to_owned(), "staging".to_owned());
-    assert_eq!(other_cluster(staging.name_cluster().await), refusal);
+    assert_eq!(cluster_mismatch(staging.name_cluster().await), refusal);
     assert_eq!(staging.cluster().await.unwrap().as_deref(), Some("production"));
     for store in [production, db.store()] {
         store.check_schema().await.unwrap();
@@ -161,28 +162,28 @@ async fn tables_without_a_name_are_anybodys_and_get_one_once(db: &TestDb) {
     }
 }
 
-async fn of_two_clusters_that_name_the_tables_at_once_one_has_them(db: &TestDb) {
+async fn only_one_of_several_concurrent_clusters_names_the_database(db: &TestDb) {
     for _ in 0..5 {
         db.sql("UPDATE cronlatch_schema SET cluster = NULL").await;
-        let names = ["a", "b", "c", "d"].map(|name| of_cluster(db, name));
-        // Each has its connection.
-        for store in &names {
+        let stores = ["a", "b", "c", "d"].map(|name| store_for_cluster(db, name));
+        // Open each store's connection before the race.
+        for store in &stores {
             store.check_schema().await.unwrap();
         }
-        let answers = at_once(names.map(|store| async move { store.name_cluster().await.is_ok() })).await;
+        let answers = at_once(stores.map(|store| async move { store.name_cluster().await.is_ok() })).await;
         assert_eq!(answers.iter().filter(|is_named| **is_named).count(), 1, "{answers:?}");
     }
 }
 
-async fn the_tables_of_another_cluster_are_neither_used_nor_migrated(db: &TestDb) {
-    of_cluster(db, "production").name_cluster().await.unwrap();
-    let staging = of_cluster(db, "staging");
+async fn another_clusters_database_is_neither_used_nor_migrated(db: &TestDb) {
+    store_for_cluster(db, "production").name_cluster().await.unwrap();
+    let staging = store_for_cluster(db, "staging");
     let refusal = ("production".to_owned(), "staging".to_owned());
-    // An old version comes second: nobody is told to migrate what is not his.
+    // The cluster is checked before the version, so that no operator is told to migrate another cluster's database.
     for version in [SCHEMA_VERSION, 1] {
         set_versions(db, version, 1).await;
-        assert_eq!(other_cluster(staging.check_schema().await), refusal);
-        assert_eq!(other_cluster(staging.migrate().await), refusal);
+        assert_eq!(cluster_mismatch(staging.check_schema().await), refusal);
+        assert_eq!(cluster_mismatch(staging.migrate().await), refusal);
         assert_eq!(db.count("cronlatch_schema", &format!("version = {version} AND cluster = 'production'")).await, 1);
     }
     let error = staging.check_schema().await.unwrap_err();
@@ -192,9 +193,9 @@ async fn the_tables_of_another_cluster_are_neither_used_nor_migrated(db: &TestDb
     }
 }
 
-/// The schema's row belongs to whoever migrates. SQLite has no rights: its row refuses to be written instead.
-async fn a_cluster_that_has_its_name_needs_no_right_to_write_it(db: &TestDb) {
-    let production = of_cluster(db, "production");
+/// Only the migrating role may write the schema row. SQLite has no privileges, so a trigger rejects the write instead.
+async fn confirming_the_cluster_name_needs_no_write_privilege(db: &TestDb) {
+    let production = store_for_cluster(db, "production");
     production.name_cluster().await.unwrap();
     let forbid = match db {
         TestDb::Postgres(_) => {
@@ -205,11 +206,11 @@ async fn a_cluster_that_has_its_name_needs_no_right_to_write_it(db: &TestDb) {
     };
     db.sql(forbid).await;
     production.name_cluster().await.unwrap();
-    assert_eq!(other_cluster(of_cluster(db, "staging").name_cluster().await).0, "production");
+    assert_eq!(cluster_mismatch(store_for_cluster(db, "staging").name_cluster().await).0, "production");
 }
 
-/// One set of names, so that a person, a report or another program reads either database. What daemons have read is a table in
-/// one, and in the other a view of two.
+/// The same names let people, reports and other programs read either database. `job_definitions` is a table in SQLite
+/// and a view over two tables in PostgreSQL.
 #[tokio::test]
 async fn both_databases_have_the_same_tables_and_columns() {
     let (postgres, sqlite) = (TestDb::postgres().await, TestDb::sqlite().await);

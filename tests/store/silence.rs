@@ -1,4 +1,4 @@
-//! Jobs that have not succeeded for too long, and who tells it.
+//! Silence alerts for jobs that have not succeeded for too long, and which host sends them.
 
 use std::time::Duration;
 
@@ -14,17 +14,17 @@ use super::telling::{tell, telling};
 
 on_both_databases!(
     a_job_that_never_ran_is_silent_since_it_was_first_seen,
-    a_success_ends_a_silence_and_nothing_else_does,
-    a_success_by_a_host_of_the_version_before_counts_too,
-    the_time_of_a_pause_does_not_count,
-    a_silence_is_told_once_and_its_end_once,
-    of_many_that_would_tell_one_may,
-    whoever_could_not_tell_leaves_it_to_the_next_one,
-    a_recovery_that_was_told_says_that_the_silence_is_over,
-    a_job_is_forgotten_with_the_last_host_that_has_it,
-    a_job_that_is_watched_no_more_begins_anew,
-    each_host_of_a_job_for_all_is_silent_by_itself,
-    a_clock_that_was_ahead_makes_no_success_and_no_end,
+    only_a_success_ends_a_silence,
+    a_success_recorded_by_the_previous_version_counts,
+    paused_time_does_not_count,
+    a_silence_and_its_end_are_each_notified_once,
+    only_one_concurrent_host_gets_the_alert_lease,
+    an_expired_alert_lease_passes_to_the_next_host,
+    a_recovery_notification_covers_the_end_of_the_silence,
+    a_job_is_forgotten_when_the_last_host_removes_it,
+    watching_a_job_again_restarts_its_silence,
+    a_per_host_job_has_a_separate_silence_on_each_host,
+    a_success_in_the_future_does_not_end_a_silence,
 );
 
 /// How long the backup may be silent.
@@ -50,14 +50,14 @@ async fn silence(host: &Host) -> Silence {
     found.remove(0)
 }
 
-/// How many seconds it has been silent at a minute.
-async fn quiet_at(db: &TestDb, host: &Host, at: i64) -> u64 {
+/// How many seconds the job has been silent at minute `at`.
+async fn silent_seconds_at(db: &TestDb, host: &Host, at: i64) -> u64 {
     db.freeze_clock(minute(at)).await;
     silence(host).await.quiet.as_secs()
 }
 
-/// Runs the backup at a minute.
-async fn ends(db: &TestDb, host: &Host, at: i64, state: RunState) {
+/// Runs the backup at minute `at` and finishes it in `state`.
+async fn run_backup(db: &TestDb, host: &Host, at: i64, state: RunState) {
     db.freeze_clock(minute(at)).await;
     let run = host.run(&host.claim("backup", minute(at))).await;
     let ending = cronlatch::store::RunResult { finished_at: minute(at) + SECOND, ..ending(state) };
@@ -65,18 +65,18 @@ async fn ends(db: &TestDb, host: &Host, at: i64, state: RunState) {
     host.store.finish(&run, &ending, &[]).await.unwrap();
 }
 
-async fn starts(host: &Host, telling: &NotificationLease, seen: &Silence) -> bool {
-    host.store.start_alert(telling, seen, TTL).await.unwrap()
+async fn start_alert(host: &Host, lease: &NotificationLease, seen: &Silence) -> bool {
+    host.store.start_alert(lease, seen, TTL).await.unwrap()
 }
 
-/// Tells what there is to tell, as a host does.
-async fn tell_of(host: &Host) -> Option<SilenceAlert> {
+/// Records the notification that is due, if any, as a daemon does.
+async fn notify_if_due(host: &Host) -> Option<SilenceAlert> {
     let seen = silence(host).await;
     let due = seen.due()?;
-    let telling = telling();
-    assert!(starts(host, &telling, &seen).await);
-    let told_for = (due == SilenceAlert::Alert).then_some(seen.since);
-    assert!(host.store.stop_alert(&telling, told_for).await.unwrap());
+    let lease = telling();
+    assert!(start_alert(host, &lease, &seen).await);
+    let notified_for = (due == SilenceAlert::Alert).then_some(seen.since);
+    assert!(host.store.stop_alert(&lease, notified_for).await.unwrap());
     Some(due)
 }
 
@@ -86,38 +86,38 @@ async fn a_job_that_never_ran_is_silent_since_it_was_first_seen(db: &TestDb) {
     let seen = silence(&host).await;
     assert_eq!((seen.since, seen.last_success, seen.alert_after), (minute(0), None, ALLOWED));
     assert!(!seen.is_overdue() && seen.due().is_none(), "{seen:?}");
-    // What another host, or a restart, registers begins nothing anew.
+    // Registration by another host, or after a restart, does not reset the silence.
     let other = Host::new(db, "web-2");
     other.register("backup", "digest").await;
     other.store.watch(&[watched(Target::fleet())]).await.unwrap();
     db.freeze_clock(minute(10)).await;
     let seen = silence(&host).await;
     assert!(seen.is_overdue() && seen.due() == Some(SilenceAlert::Alert), "{seen:?}");
-    // A longer time is heeded at once.
+    // A longer threshold takes effect immediately.
     let longer = WatchedJob { alert_after: Some(ALLOWED * 2), ..watched(Target::fleet()) };
     host.store.watch(&[longer]).await.unwrap();
     assert!(!silence(&host).await.is_overdue());
 }
 
-async fn a_success_ends_a_silence_and_nothing_else_does(db: &TestDb) {
+async fn only_a_success_ends_a_silence(db: &TestDb) {
     let host = host(db).await;
-    ends(db, &host, 3, RunState::Failed).await;
-    ends(db, &host, 4, RunState::Cancelled).await;
-    assert_eq!(quiet_at(db, &host, 6).await, 6 * 60);
-    ends(db, &host, 6, RunState::Succeeded).await;
+    run_backup(db, &host, 3, RunState::Failed).await;
+    run_backup(db, &host, 4, RunState::Cancelled).await;
+    assert_eq!(silent_seconds_at(db, &host, 6).await, 6 * 60);
+    run_backup(db, &host, 6, RunState::Succeeded).await;
     let seen = silence(&host).await;
     assert_eq!((seen.since, seen.last_success), (minute(6) + SECOND, Some(minute(6) + SECOND)));
-    ends(db, &host, 8, RunState::Failed).await;
-    assert_eq!(quiet_at(db, &host, 9).await, 3 * 60 - 1);
+    run_backup(db, &host, 8, RunState::Failed).await;
+    assert_eq!(silent_seconds_at(db, &host, 9).await, 3 * 60 - 1);
 }
 
-async fn a_success_by_a_host_of_the_version_before_counts_too(db: &TestDb) {
+async fn a_success_recorded_by_the_previous_version_counts(db: &TestDb) {
     let host = host(db).await;
     db.sql(format!("UPDATE jobs SET last_success_at = '{}'", text(minute(5)))).await;
-    assert_eq!(quiet_at(db, &host, 9).await, 4 * 60);
+    assert_eq!(silent_seconds_at(db, &host, 9).await, 4 * 60);
 }
 
-async fn the_time_of_a_pause_does_not_count(db: &TestDb) {
+async fn paused_time_does_not_count(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(4)).await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
@@ -125,102 +125,102 @@ async fn the_time_of_a_pause_does_not_count(db: &TestDb) {
     let seen = silence(&host).await;
     assert!(seen.is_paused && seen.quiet.as_secs() == 4 * 60 && seen.due().is_none(), "{seen:?}");
     assert!(matches!(host.store.resume(&job("backup")).await.unwrap(), Resumed::Resumed { .. }));
-    assert_eq!(quiet_at(db, &host, 35).await, 9 * 60);
-    // One pause more: that of every night.
+    assert_eq!(silent_seconds_at(db, &host, 35).await, 9 * 60);
+    // A second pause with an end time, such as a nightly one.
     host.store
         .pause(&job("backup"), &cronlatch::store::PauseRequest { until: Some(minute(40)), ..pausing() })
         .await
         .unwrap();
-    assert_eq!(quiet_at(db, &host, 41).await, 10 * 60);
+    assert_eq!(silent_seconds_at(db, &host, 41).await, 10 * 60);
     assert!(silence(&host).await.is_overdue());
-    // One that is too long already is expected by nobody while it is paused.
+    // A job that was already overdue is not overdue while it is paused.
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
     assert!(!silence(&host).await.is_overdue());
 }
 
-async fn a_silence_is_told_once_and_its_end_once(db: &TestDb) {
+async fn a_silence_and_its_end_are_each_notified_once(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
     db.freeze_clock(minute(60)).await;
-    assert_eq!(tell_of(&host).await, None, "however long it lasts");
-    ends(db, &host, 61, RunState::Succeeded).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::End));
-    assert_eq!(tell_of(&host).await, None);
+    assert_eq!(notify_if_due(&host).await, None, "a continuing silence is not notified again");
+    run_backup(db, &host, 61, RunState::Succeeded).await;
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::End));
+    assert_eq!(notify_if_due(&host).await, None);
     db.freeze_clock(minute(72)).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert), "another silence");
-    // A success after which it is too long again: first the end of the one, then the other.
-    ends(db, &host, 73, RunState::Succeeded).await;
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert), "another silence");
+    // After a success and another long silence, the end of the first silence is notified before the new alert.
+    run_backup(db, &host, 73, RunState::Succeeded).await;
     db.freeze_clock(minute(90)).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::End));
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::End));
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
 }
 
-async fn of_many_that_would_tell_one_may(db: &TestDb) {
+async fn only_one_concurrent_host_gets_the_alert_lease(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
     let seen = silence(&host).await;
-    let ask = |store: cronlatch::store::SharedStore| {
+    let acquire_lease = |store: cronlatch::store::SharedStore| {
         let seen = seen.clone();
         async move { store.start_alert(&telling(), &seen, TTL).await.unwrap() }
     };
-    let answers = at_once(warm_stores(db, 4).await.into_iter().map(ask)).await;
-    assert_eq!(answers.into_iter().filter(|may| *may).count(), 1);
+    let answers = at_once(warm_stores(db, 4).await.into_iter().map(acquire_lease)).await;
+    assert_eq!(answers.into_iter().filter(|granted| *granted).count(), 1);
     assert!(silence(&host).await.is_being_told);
 }
 
-async fn whoever_could_not_tell_leaves_it_to_the_next_one(db: &TestDb) {
+async fn an_expired_alert_lease_passes_to_the_next_host(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
     let (failed, seen) = (telling(), silence(&host).await);
     for _ in 0..2 {
-        assert!(starts(&host, &failed, &seen).await);
+        assert!(start_alert(&host, &failed, &seen).await);
     }
     db.freeze_clock(minute(11) + TTL - MILLISECOND).await;
-    assert!(!starts(&host, &telling(), &seen).await && silence(&host).await.is_being_told);
+    assert!(!start_alert(&host, &telling(), &seen).await && silence(&host).await.is_being_told);
     db.freeze_clock(minute(11) + TTL).await;
     assert!(!silence(&host).await.is_being_told);
     let next = telling();
-    assert!(starts(&host, &next, &seen).await);
-    // It was not dead after all, and notes nothing over the other's head.
+    assert!(start_alert(&host, &next, &seen).await);
+    // The first holder is still alive, but cannot record anything after losing the lease.
     assert!(!host.store.stop_alert(&failed, Some(seen.since)).await.unwrap());
     assert!(host.store.stop_alert(&next, Some(seen.since)).await.unwrap());
-    assert!(!starts(&host, &telling(), &seen).await, "it was told since that look");
-    // A right that a clock which was wrong has left counts for nothing.
+    assert!(!start_alert(&host, &telling(), &seen).await, "the alert was sent after `seen` was read");
+    // A lease that was written while the clock was ahead is ignored.
     let seen = silence(&host).await;
     let far = text(minute(500));
     db.sql(format!("UPDATE silences SET teller = '{}', telling_until = '{far}'", Uuid::now_v7())).await;
-    assert!(!silence(&host).await.is_being_told && starts(&host, &telling(), &seen).await);
+    assert!(!silence(&host).await.is_being_told && start_alert(&host, &telling(), &seen).await);
 }
 
-async fn a_recovery_that_was_told_says_that_the_silence_is_over(db: &TestDb) {
+async fn a_recovery_notification_covers_the_end_of_the_silence(db: &TestDb) {
     let host = host(db).await;
-    ends(db, &host, 1, RunState::Failed).await;
+    run_backup(db, &host, 1, RunState::Failed).await;
     tell(&host, minute(1) + SECOND, true).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
-    ends(db, &host, 12, RunState::Succeeded).await;
-    assert!(!silence(&host).await.recovery_was_told, "not yet");
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
+    run_backup(db, &host, 12, RunState::Succeeded).await;
+    assert!(!silence(&host).await.recovery_was_told, "the recovery has not been notified yet");
     tell(&host, minute(12) + SECOND, false).await;
     assert!(silence(&host).await.recovery_was_told);
-    ends(db, &host, 13, RunState::Succeeded).await;
-    assert!(!silence(&host).await.recovery_was_told, "that was the one before");
+    run_backup(db, &host, 13, RunState::Succeeded).await;
+    assert!(!silence(&host).await.recovery_was_told, "the notification was for the previous success");
 }
 
-async fn a_job_is_forgotten_with_the_last_host_that_has_it(db: &TestDb) {
+async fn a_job_is_forgotten_when_the_last_host_removes_it(db: &TestDb) {
     let (host, other) = (host(db).await, Host::new(db, "web-2"));
     other.register("backup", "digest").await;
     other.beat().await;
     host.store.register(host.instance, &[], Duration::ZERO).await.unwrap();
-    assert_eq!(quiet_at(db, &other, 5).await, 5 * 60);
+    assert_eq!(silent_seconds_at(db, &other, 5).await, 5 * 60);
     other.store.register(other.instance, &[], Duration::ZERO).await.unwrap();
     assert!(other.store.silences().await.unwrap().is_empty());
     host.register("backup", "digest").await;
     host.store.watch(&[watched(Target::fleet())]).await.unwrap();
-    assert_eq!(silence(&host).await.since, minute(5), "it is new");
+    assert_eq!(silence(&host).await.since, minute(5), "the job counts as new");
 }
 
-async fn a_job_that_is_watched_no_more_begins_anew(db: &TestDb) {
+async fn watching_a_job_again_restarts_its_silence(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(5)).await;
     host.store.watch(&[WatchedJob { alert_after: None, ..watched(Target::fleet()) }]).await.unwrap();
@@ -229,7 +229,7 @@ async fn a_job_that_is_watched_no_more_begins_anew(db: &TestDb) {
     assert_eq!(silence(&host).await.since, minute(5));
 }
 
-async fn each_host_of_a_job_for_all_is_silent_by_itself(db: &TestDb) {
+async fn a_per_host_job_has_a_separate_silence_on_each_host(db: &TestDb) {
     db.freeze_clock(minute(0)).await;
     let hosts = [Host::new(db, "web-1"), Host::new(db, "web-2")];
     for host in &hosts {
@@ -247,7 +247,7 @@ async fn each_host_of_a_job_for_all_is_silent_by_itself(db: &TestDb) {
     let found = hosts[0].store.silences().await.unwrap();
     let quiet: Vec<_> = found.iter().map(|seen| (seen.target.as_str(), seen.quiet.as_secs())).collect();
     assert_eq!(quiet, [("web-1", 0), ("web-2", 5 * 60)]);
-    // A host that is gone for good is expected to do nothing.
+    // A host that was removed is not expected to run the job.
     db.sql("DELETE FROM hosts WHERE name = 'web-2'").await;
     assert_eq!(hosts[0].store.silences().await.unwrap().len(), 1);
 }
@@ -256,15 +256,15 @@ fn success_at(at: DateTime<Utc>) -> cronlatch::store::RunResult {
     cronlatch::store::RunResult { finished_at: at, ..success() }
 }
 
-async fn a_clock_that_was_ahead_makes_no_success_and_no_end(db: &TestDb) {
+async fn a_success_in_the_future_does_not_end_a_silence(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
-    assert_eq!(tell_of(&host).await, Some(SilenceAlert::Alert));
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
     let ahead = text(minute(500));
     db.sql(format!("UPDATE silences SET succeeded_at = '{ahead}'; UPDATE jobs SET last_success_at = '{ahead}'")).await;
     let seen = silence(&host).await;
     assert!(seen.is_overdue() && seen.last_success.is_none() && seen.due().is_none(), "{seen:?}");
-    // Nor does one that is set back.
+    // A clock that is set back does not end the silence either.
     db.freeze_clock(minute(0) - SECOND).await;
     assert_eq!(silence(&host).await.due(), None);
 }

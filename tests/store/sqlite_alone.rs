@@ -1,4 +1,4 @@
-//! What SQLite alone can do to a host: instants as text, and one writer for the whole file.
+//! Behaviour specific to SQLite: timestamps stored as text, and a single writer for the whole file.
 
 use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Lines, Read, Write};
@@ -14,25 +14,25 @@ use super::fixtures::*;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_sqlite!(
-    an_instant_in_any_other_shape_is_refused_by_every_table,
-    a_file_that_another_process_holds_shortly_is_waited_for,
-    a_file_that_another_process_holds_long_is_answered_within_the_calls_time,
+    every_table_rejects_timestamps_in_other_formats,
+    calls_wait_for_a_file_that_another_process_locks_briefly,
+    calls_time_out_on_a_file_that_another_process_keeps_locked,
     a_read_does_not_wait_for_a_writer,
-    a_heartbeat_does_not_wait_for_the_other_calls_of_its_host,
-    a_process_that_is_about_to_stand_still_writes_nothing_and_keeps_nobody_from_writing,
+    a_renewal_does_not_wait_for_the_other_calls_of_its_host,
+    a_quiesced_store_writes_nothing_and_blocks_no_other_writer,
     the_file_is_in_write_ahead_mode,
-    a_file_that_is_made_is_its_users_alone_and_one_that_is_there_keeps_its_mode,
-    the_write_ahead_log_gives_back_what_one_large_transaction_took,
+    a_new_file_is_private_and_an_existing_file_keeps_its_mode,
+    the_write_ahead_log_shrinks_after_a_large_transaction,
 );
 
-/// Says to this test binary that it is the other process, and which file it holds.
+/// The environment variable that gives the subprocess the file to lock.
 const HOLD: &str = "CRONLATCH_TEST_HOLD";
 
-/// Another process that has the file for itself.
+/// A subprocess that holds an exclusive lock on the file.
 struct OtherProcess {
     child: Child,
-    /// Read to its end: closed before, the other process would fail in its last words.
-    said: Lines<BufReader<ChildStdout>>,
+    /// Must be read to the end. If it were closed earlier, the subprocess would fail to write its final output.
+    stdout: Lines<BufReader<ChildStdout>>,
 }
 
 impl OtherProcess {
@@ -44,14 +44,14 @@ impl OtherProcess {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut said = BufReader::new(child.stdout.take().unwrap()).lines();
-        assert!(said.any(|line| line.unwrap().contains("held")), "the other process ended early");
-        Self { child, said }
+        let mut stdout = BufReader::new(child.stdout.take().unwrap()).lines();
+        assert!(stdout.any(|line| line.unwrap().contains("held")), "the other process ended early");
+        Self { child, stdout }
     }
 
-    fn let_go(mut self) {
+    fn release(mut self) {
         drop(self.child.stdin.take());
-        assert!(self.said.all(|line| line.is_ok()));
+        assert!(self.stdout.all(|line| line.is_ok()));
         assert!(self.child.wait().unwrap().success());
     }
 }
@@ -66,7 +66,7 @@ async fn holds_a_file_for_another_process() {
     blocker.end().await;
 }
 
-async fn an_instant_in_any_other_shape_is_refused_by_every_table(db: &TestDb) {
+async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = text(db.now().await);
     host.register("backup", "digest").await;
@@ -83,7 +83,7 @@ async fn an_instant_in_any_other_shape_is_refused_by_every_table(db: &TestDb) {
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"
     ))
     .await;
-    let instants = db
+    let timestamp_columns = db
         .sql(
             "SELECT t.name, c.name FROM sqlite_schema t JOIN pragma_table_info(t.name) c WHERE t.type = 'table' \
              AND t.name <> 'cronlatch_schema' AND (c.name LIKE '%\\_at' ESCAPE '\\' OR c.name LIKE '%\\_until' ESCAPE '\\' \
@@ -91,8 +91,8 @@ async fn an_instant_in_any_other_shape_is_refused_by_every_table(db: &TestDb) {
              OR c.name IN ('not_before', 'held_since', 'watched_since', 'told_for'))",
         )
         .await;
-    assert!(instants.len() > 30, "{instants:?}");
-    let shapes = [
+    assert!(timestamp_columns.len() > 30, "{timestamp_columns:?}");
+    let formats = [
         "2031-05-01 12:00:00.000Z",
         "2031-05-01T12:00:00Z",
         "2031-05-01T12:00:00.000",
@@ -104,21 +104,21 @@ async fn an_instant_in_any_other_shape_is_refused_by_every_table(db: &TestDb) {
         "now",
         "",
     ];
-    for instant in &instants {
-        let (table, column) = instant.split_once('|').unwrap();
+    for qualified_column in &timestamp_columns {
+        let (table, column) = qualified_column.split_once('|').unwrap();
         assert!(db.count(table, "1 = 1").await > 0, "{table} has no row to try it on");
-        for shape in shapes {
-            let refused = db.try_sql(format!("UPDATE {table} SET {column} = '{shape}'")).await;
-            assert!(refused.is_err(), "{table}.{column} takes {shape:?}");
+        for value in formats {
+            let refused = db.try_sql(format!("UPDATE {table} SET {column} = '{value}'")).await;
+            assert!(refused.is_err(), "{table}.{column} takes {value:?}");
         }
         for number in ["1935403200", "1935403200.5"] {
-            assert!(db.try_sql(format!("UPDATE {table} SET {column} = {number}")).await.is_err(), "{instant} {number}");
+            assert!(db.try_sql(format!("UPDATE {table} SET {column} = {number}")).await.is_err(), "{qualified_column} {number}");
         }
         db.sql(format!("UPDATE {table} SET {column} = '2031-05-01T12:00:00.000Z'")).await;
     }
 }
 
-async fn a_file_that_another_process_holds_shortly_is_waited_for(db: &TestDb) {
+async fn calls_wait_for_a_file_that_another_process_locks_briefly(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     acquire(&host.store, "report", "a").await;
@@ -131,15 +131,15 @@ async fn a_file_that_another_process_holds_shortly_is_waited_for(db: &TestDb) {
         three.store.renew(&[renewal("report", "a", None)], WITHIN).await.map(|answers| answers.len() == 1)
     });
     let began = Instant::now();
-    eventually_async("they have waited", PATIENCE, async || began.elapsed() > Duration::from_millis(300)).await;
-    assert!(calls.try_join_next().is_none(), "nobody writes while the file is held");
-    other.let_go();
+    eventually_async("the calls have waited", PATIENCE, async || began.elapsed() > Duration::from_millis(300)).await;
+    assert!(calls.try_join_next().is_none(), "no write completes while the file is locked");
+    other.release();
     for answer in calls.join_all().await {
         assert!(answer.unwrap());
     }
 }
 
-async fn a_file_that_another_process_holds_long_is_answered_within_the_calls_time(db: &TestDb) {
+async fn calls_time_out_on_a_file_that_another_process_keeps_locked(db: &TestDb) {
     let timeout = 2 * SECOND;
     let host = Host::with_store(
         db.store_with(|options| {
@@ -161,15 +161,15 @@ async fn a_file_that_another_process_holds_long_is_answered_within_the_calls_tim
             3 => host.store.finish(&run, &success(), &[]).await.map(drop),
             _ => host.store.release(&run.resource, &run.owner, None).await.map(drop),
         };
-        let error = answer.expect_err("the file is held");
+        let error = answer.expect_err("the file is locked");
         assert!(matches!(error, StoreError::Busy { .. } | StoreError::TimedOut { .. }), "call {call}: {error:?}");
         assert!(error.is_transient());
         assert!(began.elapsed() < 5 * timeout, "call {call}: {:?}", began.elapsed());
     }
-    assert!(is_held(&host.store, "job:backup").await, "reading goes on");
-    other.let_go();
+    assert!(is_held(&host.store, "job:backup").await, "reads still work");
+    other.release();
     assert_eq!((db.sql("SELECT * FROM runs").await, db.sql("SELECT * FROM distributed_locks").await), before);
-    // What was not answered in time was not done behind our back, and the store serves again.
+    // The calls that timed out were not executed later, and the store works again.
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
     assert_eq!(db.count("distributed_locks", "resource = 'other'").await, 0);
 }
@@ -189,8 +189,8 @@ async fn a_read_does_not_wait_for_a_writer(db: &TestDb) {
     host.store.finish(&run, &success(), &[]).await.unwrap();
 }
 
-/// All of a host's other connections are taken by calls that wait; the renewal has its own.
-async fn a_heartbeat_does_not_wait_for_the_other_calls_of_its_host(db: &TestDb) {
+/// Waiting calls occupy all of the host's other connections, but renewals have their own.
+async fn a_renewal_does_not_wait_for_the_other_calls_of_its_host(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     acquire(&host.store, "report", "a").await;
@@ -207,11 +207,11 @@ async fn a_heartbeat_does_not_wait_for_the_other_calls_of_its_host(db: &TestDb) 
     assert!(claims.join_all().await.iter().all(MayBeGranted::is_granted));
 }
 
-async fn a_process_that_is_about_to_stand_still_writes_nothing_and_keeps_nobody_from_writing(db: &TestDb) {
+async fn a_quiesced_store_writes_nothing_and_blocks_no_other_writer(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     acquire(&one.store, "report", "a").await;
-    let quiet = one.store.between_writes().await;
+    let quiesced = one.store.between_writes().await;
     let mut calls = tokio::task::JoinSet::new();
     let writer = one.clone();
     calls
@@ -223,9 +223,9 @@ async fn a_process_that_is_about_to_stand_still_writes_nothing_and_keeps_nobody_
     for job in ["one", "two", "three"] {
         other.run(&other.claim(job, now)).await;
     }
-    assert!(calls.try_join_next().is_none(), "it writes nothing");
+    assert!(calls.try_join_next().is_none(), "the quiesced store writes nothing");
     assert_eq!(db.count("runs", "job = 'backup'").await, 0);
-    drop(quiet);
+    drop(quiesced);
     assert_eq!(calls.join_all().await.into_iter().map(Result::unwrap).collect::<Vec<_>>(), [true, true]);
 }
 
@@ -234,7 +234,7 @@ async fn the_file_is_in_write_ahead_mode(db: &TestDb) {
     assert_eq!(db.sql("PRAGMA journal_mode").await, ["wal"]);
 }
 
-async fn a_file_that_is_made_is_its_users_alone_and_one_that_is_there_keeps_its_mode(db: &TestDb) {
+async fn a_new_file_is_private_and_an_existing_file_keeps_its_mode(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let modes = |db: &TestDb| {
         let file = db.as_sqlite().path().to_str().unwrap().to_owned();
@@ -243,16 +243,16 @@ async fn a_file_that_is_made_is_its_users_alone_and_one_that_is_there_keeps_its_
     acquire(&host.store, "report", "a").await;
     assert_eq!(modes(db), [0o600; 3], "{:?}", modes(db));
 
-    let there = db.unmigrated().await;
-    fs::write(there.as_sqlite().path(), "").unwrap();
-    fs::set_permissions(there.as_sqlite().path(), Permissions::from_mode(0o640)).unwrap();
-    let host = there.store();
+    let existing = db.unmigrated().await;
+    fs::write(existing.as_sqlite().path(), "").unwrap();
+    fs::set_permissions(existing.as_sqlite().path(), Permissions::from_mode(0o640)).unwrap();
+    let host = existing.store();
     host.migrate().await.unwrap();
     acquire(&host, "report", "a").await;
-    assert_eq!(modes(&there), [0o640; 3], "{:?}", modes(&there));
+    assert_eq!(modes(&existing), [0o640; 3], "{:?}", modes(&existing));
 }
 
-async fn the_write_ahead_log_gives_back_what_one_large_transaction_took(db: &TestDb) {
+async fn the_write_ahead_log_shrinks_after_a_large_transaction(db: &TestDb) {
     let log = db.as_sqlite().path().with_extension("db-wal");
     let size = || fs::metadata(&log).unwrap().len();
     let store = db.store();

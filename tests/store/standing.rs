@@ -1,4 +1,4 @@
-//! How a job stands when something of it has ended, as those look at it who tell somebody of failures in a row.
+//! The outcome of a trigger and the job's consecutive failures, as notifications read them.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{CatchUpPlan, OutcomeSubject, RangeKind, RunKey, RunResult, TriggerOutcome, TriggerRange};
@@ -10,15 +10,15 @@ use super::fixtures::*;
 
 on_both_databases!(
     failures_are_counted_back_to_the_last_success_of_the_same_job_and_target,
-    ends_count_in_the_order_in_which_they_ended_whatever_their_instants,
-    a_success_counts_the_failures_since_the_success_before_what_was_told,
-    what_ended_neither_well_nor_badly_is_no_outcome,
-    an_attempt_that_is_to_be_tried_again_is_no_outcome,
-    an_attempt_that_was_stopped_leaves_the_one_before_it_in_force,
-    a_rerun_that_a_pause_closed_leaves_the_loss_in_force,
+    outcomes_are_ordered_by_finish_time_not_scheduled_time,
+    a_success_counts_earlier_failures_until_the_recovery_is_notified,
+    a_run_that_neither_succeeded_nor_failed_has_no_outcome,
+    an_attempt_with_a_pending_rerun_has_no_outcome,
+    a_cancelled_retry_leaves_the_previous_attempt_as_the_outcome,
+    a_rerun_closed_by_a_pause_leaves_the_loss_as_the_outcome,
     a_late_success_is_the_outcome_of_its_trigger,
-    missed_triggers_without_rows_count_where_something_went_wrong,
-    the_look_back_is_bounded_however_long_the_history_is,
+    missed_ranges_count_as_failures_depending_on_their_reason,
+    the_failure_count_reads_a_bounded_part_of_the_history,
 );
 
 async fn host(db: &TestDb) -> Host {
@@ -30,7 +30,7 @@ fn ending_at(state: RunState, at: DateTime<Utc>) -> RunResult {
     RunResult { finished_at: at, ..ending(state) }
 }
 
-/// A run of the backup of one minute that ended so in another.
+/// Runs the backup scheduled at minute `at`, and finishes it in `state` at minute `ended`.
 async fn ended_later(host: &Host, at: i64, state: RunState, ended: i64) -> RunId {
     let run = host.run(&host.claim("backup", minute(at))).await;
     host.store.finish(&run, &ending_at(state, minute(ended)), &[]).await.unwrap();
@@ -45,18 +45,18 @@ fn trigger(at: i64) -> Trigger {
     Trigger::scheduled(job("backup"), minute(at))
 }
 
-async fn standing_of(host: &Host, trigger: Trigger) -> Option<TriggerOutcome> {
+async fn outcome_of(host: &Host, trigger: Trigger) -> Option<TriggerOutcome> {
     host.store.standing(&OutcomeSubject::Trigger(trigger)).await.unwrap()
 }
 
-async fn standing(host: &Host, at: i64) -> TriggerOutcome {
-    standing_of(host, trigger(at)).await.unwrap_or_else(|| panic!("{at} is no outcome"))
+async fn outcome_at(host: &Host, at: i64) -> TriggerOutcome {
+    outcome_of(host, trigger(at)).await.unwrap_or_else(|| panic!("the trigger of minute {at} has no outcome"))
 }
 
 /// How many failures there were, and when the success before them ended.
 async fn streak(host: &Host, at: i64) -> (u64, Option<DateTime<Utc>>) {
-    let standing = standing(host, at).await;
-    (standing.failures, standing.last_success)
+    let outcome = outcome_at(host, at).await;
+    (outcome.failures, outcome.last_success)
 }
 
 async fn failures_are_counted_back_to_the_last_success_of_the_same_job_and_target(db: &TestDb) {
@@ -75,17 +75,17 @@ async fn failures_are_counted_back_to_the_last_success_of_the_same_job_and_targe
     assert_eq!(streak(&host, 1).await, (1, None));
     assert_eq!(streak(&host, 3).await, (1, Some(minute(2))));
     assert_eq!(streak(&host, 5).await, (3, Some(minute(2))));
-    let of_host = standing_of(&host, elsewhere.trigger).await.unwrap();
+    let of_host = outcome_of(&host, elsewhere.trigger).await.unwrap();
     assert_eq!((of_host.failures, of_host.last_success, of_host.state), (1, None, Failed));
     assert_eq!(of_host.run, Some(row(&host.store, key.run).await));
 }
 
-async fn ends_count_in_the_order_in_which_they_ended_whatever_their_instants(db: &TestDb) {
+async fn outcomes_are_ordered_by_finish_time_not_scheduled_time(db: &TestDb) {
     use RunState::{Failed, Lost, Succeeded};
     let host = host(db).await;
-    // A run of the first minute is found lost after the one of the second was over.
-    for (at, state, over) in [(0, Succeeded, 10), (2, Failed, 12), (1, Lost, 13), (3, Failed, 14), (4, Succeeded, 15)] {
-        ended_later(&host, at, state, over).await;
+    // The run of minute 1 is marked lost after the run of minute 2 has finished.
+    for (at, state, finished) in [(0, Succeeded, 10), (2, Failed, 12), (1, Lost, 13), (3, Failed, 14), (4, Succeeded, 15)] {
+        ended_later(&host, at, state, finished).await;
     }
     assert_eq!(streak(&host, 2).await, (1, Some(minute(10))));
     assert_eq!(streak(&host, 1).await, (2, Some(minute(10))));
@@ -96,7 +96,7 @@ async fn ends_count_in_the_order_in_which_they_ended_whatever_their_instants(db:
     assert_eq!(streak(&host, 7).await, (1, Some(minute(17))));
 }
 
-async fn a_success_counts_the_failures_since_the_success_before_what_was_told(db: &TestDb) {
+async fn a_success_counts_earlier_failures_until_the_recovery_is_notified(db: &TestDb) {
     use RunState::{Failed, Succeeded};
     let host = host(db).await;
     for (at, state) in [(1, Failed), (2, Succeeded)] {
@@ -106,106 +106,106 @@ async fn a_success_counts_the_failures_since_the_success_before_what_was_told(db
         ended(&host, at, Failed).await;
     }
     ended(&host, 33, Succeeded).await;
-    assert_eq!(standing(&host, 33).await.failures, 0, "nothing was told, so nobody counts");
+    assert_eq!(outcome_at(&host, 33).await.failures, 0, "failures are not counted if none was notified");
     super::telling::tell(&host, minute(5), true).await;
-    assert_eq!(standing(&host, 33).await.failures, 30);
-    // Its recovery could not be told.
+    assert_eq!(outcome_at(&host, 33).await.failures, 30);
+    // The recovery notification for minute 33 was not sent.
     ended(&host, 34, Succeeded).await;
-    assert_eq!(standing(&host, 34).await.failures, 30);
+    assert_eq!(outcome_at(&host, 34).await.failures, 30);
     super::telling::tell(&host, minute(34), false).await;
-    assert_eq!(standing(&host, 34).await.failures, 0);
+    assert_eq!(outcome_at(&host, 34).await.failures, 0);
 }
 
-async fn what_ended_neither_well_nor_badly_is_no_outcome(db: &TestDb) {
+async fn a_run_that_neither_succeeded_nor_failed_has_no_outcome(db: &TestDb) {
     let host = host(db).await;
     let mut outcomes = Vec::new();
     for state in RunState::ALL.iter().filter(|state| state.is_final()) {
         let at = 1 + i64::from(*state as u8);
         ended(&host, at, *state).await;
-        outcomes.extend(standing_of(&host, trigger(at)).await.map(|standing| standing.state));
+        outcomes.extend(outcome_of(&host, trigger(at)).await.map(|outcome| outcome.state));
     }
     outcomes.sort_by_key(|state| *state as u8);
-    // The one that was missed has no reason that says that anything went wrong.
+    // The missed run has no reason that indicates a failure.
     assert_eq!(outcomes, [RunState::Succeeded, RunState::Failed, RunState::Lost]);
     let missed = trigger(1 + i64::from(RunState::Missed as u8));
     for (reason, counts) in [("paused", false), ("start_deadline", true)] {
         db.sql(format!("UPDATE runs SET reason = '{reason}' WHERE state = 'missed'")).await;
-        assert_eq!(standing_of(&host, missed.clone()).await.is_some(), counts, "{reason}");
+        assert_eq!(outcome_of(&host, missed.clone()).await.is_some(), counts, "{reason}");
     }
     let running = host.run(&host.claim("backup", minute(20))).await;
     host.store.start(&running, minute(20)).await.unwrap();
-    assert_eq!(standing_of(&host, trigger(20)).await, None);
-    assert_eq!(standing_of(&host, trigger(21)).await, None);
+    assert_eq!(outcome_of(&host, trigger(20)).await, None);
+    assert_eq!(outcome_of(&host, trigger(21)).await, None);
 }
 
-/// A run that was lost, and the one that waits to be run again in its place.
+/// Returns a lost run and its waiting rerun.
 async fn lost_with_rerun(host: &Host, at: i64) -> (RunKey, RunId) {
     let mut claim = host.claim("backup", minute(at));
     claim.reruns_left = 1;
     let first = host.run(&claim).await;
     host.store.finish(&first, &ending_at(RunState::Lost, minute(at)), &[]).await.unwrap();
-    let again = host.store.waiting(&host.name).await.unwrap();
-    assert_eq!((again.len(), again[0].kind), (1, TriggerKind::Rerun));
-    (first, again[0].run)
+    let rerun = host.store.waiting(&host.name).await.unwrap();
+    assert_eq!((rerun.len(), rerun[0].kind), (1, TriggerKind::Rerun));
+    (first, rerun[0].run)
 }
 
-async fn an_attempt_that_is_to_be_tried_again_is_no_outcome(db: &TestDb) {
+async fn an_attempt_with_a_pending_rerun_has_no_outcome(db: &TestDb) {
     let host = host(db).await;
-    let (_, again) = lost_with_rerun(&host, 1).await;
-    assert_eq!(standing_of(&host, trigger(1)).await, None);
+    let (_, rerun) = lost_with_rerun(&host, 1).await;
+    assert_eq!(outcome_of(&host, trigger(1)).await, None);
     ended(&host, 2, RunState::Failed).await;
-    assert_eq!(streak(&host, 2).await, (1, None), "nor does it count");
-    let second = host.take(again, "job:backup").await;
-    assert_eq!(standing_of(&host, trigger(1)).await, None);
+    assert_eq!(streak(&host, 2).await, (1, None), "the lost attempt is not counted");
+    let second = host.take(rerun, "job:backup").await;
+    assert_eq!(outcome_of(&host, trigger(1)).await, None);
     host.store.finish(&second, &success(), &[]).await.unwrap();
-    assert_eq!(standing(&host, 1).await.state, RunState::Succeeded);
+    assert_eq!(outcome_at(&host, 1).await.state, RunState::Succeeded);
 }
 
-async fn an_attempt_that_was_stopped_leaves_the_one_before_it_in_force(db: &TestDb) {
+async fn a_cancelled_retry_leaves_the_previous_attempt_as_the_outcome(db: &TestDb) {
     let host = host(db).await;
     let first = host.run(&host.claim("backup", minute(1))).await;
     let second = next_attempt(&first);
     host.store.retry(&first, &ending_at(RunState::Failed, minute(1)), second.run, PAUSE).await.unwrap();
-    assert_eq!(standing_of(&host, trigger(1)).await, None);
+    assert_eq!(outcome_of(&host, trigger(1)).await, None);
     host.store.finish(&second, &ending_at(RunState::Cancelled, minute(2)), &[]).await.unwrap();
-    let stands = standing(&host, 1).await;
-    assert_eq!((stands.state, stands.ended_at, stands.failures), (RunState::Failed, minute(1), 1));
-    assert_eq!(stands.run.map(|run| run.run), Some(first.run));
+    let outcome = outcome_at(&host, 1).await;
+    assert_eq!((outcome.state, outcome.ended_at, outcome.failures), (RunState::Failed, minute(1), 1));
+    assert_eq!(outcome.run.map(|run| run.run), Some(first.run));
     ended(&host, 3, RunState::Failed).await;
     assert_eq!(streak(&host, 3).await, (2, None));
 }
 
-async fn a_rerun_that_a_pause_closed_leaves_the_loss_in_force(db: &TestDb) {
+async fn a_rerun_closed_by_a_pause_leaves_the_loss_as_the_outcome(db: &TestDb) {
     let host = host(db).await;
-    let (first, again) = lost_with_rerun(&host, 1).await;
+    let (first, rerun) = lost_with_rerun(&host, 1).await;
     ended(&host, 2, RunState::Failed).await;
     assert_eq!(streak(&host, 2).await, (1, None));
     host.register("backup", "digest").await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
-    let closed = row(&host.store, again).await;
+    let closed = row(&host.store, rerun).await;
     assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));
-    assert_eq!(standing(&host, 1).await.run.map(|run| run.run), Some(first.run));
+    assert_eq!(outcome_at(&host, 1).await.run.map(|run| run.run), Some(first.run));
     assert_eq!(streak(&host, 2).await, (2, None));
     db.sql(format!(
-        "UPDATE runs SET reason = 'start_deadline', finished_at = '{}' WHERE id = '{again}'",
+        "UPDATE runs SET reason = 'start_deadline', finished_at = '{}' WHERE id = '{rerun}'",
         text(minute(9))
     ))
     .await;
-    let stands = standing(&host, 1).await;
-    assert_eq!((stands.state, stands.ended_at, stands.failures), (RunState::Missed, minute(9), 2));
+    let outcome = outcome_at(&host, 1).await;
+    assert_eq!((outcome.state, outcome.ended_at, outcome.failures), (RunState::Missed, minute(9), 2));
 }
 
 async fn a_late_success_is_the_outcome_of_its_trigger(db: &TestDb) {
     let host = host(db).await;
     let (first, _) = lost_with_rerun(&host, 1).await;
-    // What waits to be run again in its place is cancelled.
+    // The late success cancels the waiting rerun.
     host.store.finish(&first, &success(), &[]).await.unwrap();
     assert_eq!(host.store.waiting(&host.name).await.unwrap().len(), 0);
-    let stands = standing(&host, 1).await;
-    assert_eq!((stands.state, stands.run.map(|run| run.run)), (RunState::Succeeded, Some(first.run)));
+    let outcome = outcome_at(&host, 1).await;
+    assert_eq!((outcome.state, outcome.run.map(|run| run.run)), (RunState::Succeeded, Some(first.run)));
 }
 
-async fn missed_triggers_without_rows_count_where_something_went_wrong(db: &TestDb) {
+async fn missed_ranges_count_as_failures_depending_on_their_reason(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     host.register("backup", "digest").await;
@@ -225,9 +225,9 @@ async fn missed_triggers_without_rows_count_where_something_went_wrong(db: &Test
         let (job, target) = (job("backup"), Target::fleet());
         host.store.standing(&OutcomeSubject::Range { job, target, from: minute(from), to: minute(to) }).await.unwrap()
     };
-    let stands = of_range(2, 4).await.unwrap();
-    assert_eq!((stands.state, stands.failures, stands.last_success), (RunState::Missed, 3, Some(minute(1))));
-    assert_eq!((stands.ended_at, stands.run), (minute(60), None), "it ended when it was found");
+    let outcome = of_range(2, 4).await.unwrap();
+    assert_eq!((outcome.state, outcome.failures, outcome.last_success), (RunState::Missed, 3, Some(minute(1))));
+    assert_eq!((outcome.ended_at, outcome.run), (minute(60), None), "a range ends when it is recorded");
     assert_eq!(of_range(5, 5).await, None);
     assert_eq!(of_range(6, 6).await, None);
     assert_eq!(of_range(7, 7).await.unwrap().failures, 4);
@@ -235,8 +235,8 @@ async fn missed_triggers_without_rows_count_where_something_went_wrong(db: &Test
     assert_eq!(streak(&host, 11).await, (5, Some(minute(1))));
 }
 
-/// Ten thousand triggers that were held off, after one that failed.
-async fn the_look_back_is_bounded_however_long_the_history_is(db: &TestDb) {
+/// About ten thousand skipped triggers follow one failure.
+async fn the_failure_count_reads_a_bounded_part_of_the_history(db: &TestDb) {
     let host = host(db).await;
     let failed = ended(&host, 0, RunState::Failed).await;
     let skipped = ended(&host, 1, RunState::Skipped).await;

@@ -11,7 +11,7 @@ on_both_databases!(
     a_claimed_run_is_running_once_started,
     starting_again_does_no_harm,
     a_run_under_another_token_or_owner_is_not_started,
-    a_run_that_is_over_or_given_back_is_not_started,
+    a_finished_or_requeued_run_is_not_started,
 );
 
 async fn a_claimed_run_is_running_once_started(db: &TestDb) {
@@ -46,14 +46,14 @@ async fn a_run_under_another_token_or_owner_is_not_started(db: &TestDb) {
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
 }
 
-async fn a_run_that_is_over_or_given_back_is_not_started(db: &TestDb) {
+async fn a_finished_or_requeued_run_is_not_started(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
-    let over = host.run(&host.claim("backup", now)).await;
-    host.store.finish(&over, &success(), &[]).await.unwrap();
-    let given_back = host.run(&host.claim("restore", now)).await;
-    host.store.give_back(&given_back, "drain").await.unwrap();
-    for (run, state) in [(over, RunState::Succeeded), (given_back, RunState::Waiting)] {
+    let finished = host.run(&host.claim("backup", now)).await;
+    host.store.finish(&finished, &success(), &[]).await.unwrap();
+    let requeued = host.run(&host.claim("restore", now)).await;
+    host.store.give_back(&requeued, "drain").await.unwrap();
+    for (run, state) in [(finished, RunState::Succeeded), (requeued, RunState::Waiting)] {
         assert!(!host.store.start(&run, now).await.unwrap());
         assert_eq!(row(&host.store, run.run).await.state, state);
     }

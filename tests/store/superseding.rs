@@ -1,4 +1,4 @@
-//! What is over because a newer trigger of its job replaces what came before, and what is not.
+//! Which waiting runs a newer, replacing trigger of the same job supersedes.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use super::fixtures::*;
 use super::replacing::{because, manual, replacing, state_of, stop, wait_to_replace};
 
 on_both_databases!(
-    late_runs_and_followers_are_not_superseded,
-    further_attempts_at_older_triggers_are_superseded,
-    further_attempts_at_what_somebody_asked_for_or_at_a_newer_trigger_are_not_superseded,
+    late_downstream_and_manual_runs_are_not_superseded,
+    retries_and_reruns_of_older_triggers_are_superseded,
+    retries_and_reruns_of_manual_or_newer_triggers_are_not_superseded,
 );
 
-async fn late_runs_and_followers_are_not_superseded(db: &TestDb) {
+async fn late_downstream_and_manual_runs_are_not_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let mut waiting = Vec::new();
@@ -33,8 +33,8 @@ async fn late_runs_and_followers_are_not_superseded(db: &TestDb) {
     }
 }
 
-/// A retry that was given back and a rerun wait, of runs that these claims make.
-async fn further_attempts(host: &Host, db: &TestDb, claims: [Claim; 2]) -> [RunId; 2] {
+/// Leaves a requeued retry of the first claim and a rerun of the second waiting, and returns their IDs.
+async fn queue_retry_and_rerun(host: &Host, db: &TestDb, claims: [Claim; 2]) -> [RunId; 2] {
     let [first, second] = claims;
     let failed = host.run(&first).await;
     let retry = next_attempt(&failed);
@@ -46,12 +46,12 @@ async fn further_attempts(host: &Host, db: &TestDb, claims: [Claim; 2]) -> [RunI
     [retry.run, rerun]
 }
 
-async fn further_attempts_at_older_triggers_are_superseded(db: &TestDb) {
+async fn retries_and_reruns_of_older_triggers_are_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
-    // By one that is granted, and by one that waits for a run that it replaces.
+    // Superseded first by a trigger that is granted, then by one that waits to replace a run.
     let older = [9, 8].map(|ago| host.claim("backup", now - ago * SECOND));
-    let waiting = further_attempts(&host, db, older).await;
+    let waiting = queue_retry_and_rerun(&host, db, older).await;
     let run = host.run(&replacing(&host, now - 5 * SECOND)).await;
     for attempt in waiting {
         assert_eq!(state_of(&host, attempt).await, because(RunState::Skipped, "superseded"));
@@ -59,7 +59,7 @@ async fn further_attempts_at_older_triggers_are_superseded(db: &TestDb) {
     }
     stop(&host, &run).await;
     let older = [4, 3].map(|ago| host.claim("backup", now - ago * SECOND));
-    let waiting = further_attempts(&host, db, older).await;
+    let waiting = queue_retry_and_rerun(&host, db, older).await;
     host.run(&manual(&host, now - SECOND)).await;
     wait_to_replace(&host, now).await;
     for attempt in waiting {
@@ -67,13 +67,13 @@ async fn further_attempts_at_older_triggers_are_superseded(db: &TestDb) {
     }
 }
 
-async fn further_attempts_at_what_somebody_asked_for_or_at_a_newer_trigger_are_not_superseded(db: &TestDb) {
+async fn retries_and_reruns_of_manual_or_newer_triggers_are_not_superseded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
-    let asked_for = [9, 8].map(|ago| manual(&host, now - ago * SECOND));
+    let requested = [9, 8].map(|ago| manual(&host, now - ago * SECOND));
     let newer = [2, 1].map(|ago| host.claim("backup", now - ago * SECOND));
-    let mut waiting = further_attempts(&host, db, asked_for).await.to_vec();
-    waiting.extend(further_attempts(&host, db, newer).await);
+    let mut waiting = queue_retry_and_rerun(&host, db, requested).await.to_vec();
+    waiting.extend(queue_retry_and_rerun(&host, db, newer).await);
     let run = host.run(&replacing(&host, now - 5 * SECOND)).await;
     stop(&host, &run).await;
     for attempt in waiting {

@@ -1,4 +1,4 @@
-//! Taking a run that waits.
+//! Taking a waiting run.
 
 use std::time::Duration;
 
@@ -12,20 +12,20 @@ use super::fixtures::*;
 
 on_both_databases!(
     a_waiting_run_whose_lock_is_free_is_granted,
-    a_run_that_waits_is_told_of_by_the_one_look_until_it_is_taken,
-    a_waiting_run_whose_lock_is_held_goes_on_waiting,
-    a_waiting_run_whose_job_runs_under_another_lock_goes_on_waiting,
-    a_run_that_does_not_wait_is_gone,
+    the_poll_reports_a_waiting_run_until_it_is_taken,
+    a_waiting_run_whose_lock_is_held_keeps_waiting,
+    a_waiting_run_whose_job_runs_under_another_lock_keeps_waiting,
+    taking_a_run_that_is_not_waiting_returns_gone,
     a_waiting_run_is_gone_at_the_end_of_its_wait,
     a_waiting_run_of_a_paused_job_is_not_taken_now,
-    a_waiting_run_is_not_taken_over_a_dead_lock_while_the_clock_is_off,
-    of_10_takers_one_is_granted,
-    the_same_taker_again_is_granted_again_under_the_same_token,
-    tries_of_one_taker_that_meet_are_granted_alike,
-    a_taken_run_has_the_lock_that_its_taker_names,
+    an_expired_lock_is_not_taken_over_after_a_clock_step,
+    one_of_ten_concurrent_takes_is_granted,
+    a_repeated_take_is_granted_with_the_same_token,
+    concurrent_takes_by_one_claimant_get_the_same_token,
+    a_taken_run_uses_the_claimants_lock,
 );
 
-/// A run that waits for a lock that another one had and has no more.
+/// Creates a run that waits for a lock, and then frees the lock.
 async fn waiting_run(host: &Host, db: &TestDb) -> RunId {
     let now = db.now().await;
     let first = host.run(&host.claim("backup", now - SECOND)).await;
@@ -56,7 +56,7 @@ async fn a_waiting_run_whose_lock_is_free_is_granted(db: &TestDb) {
     assert_eq!(other.store.finish(&key, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn a_run_that_waits_is_told_of_by_the_one_look_until_it_is_taken(db: &TestDb) {
+async fn the_poll_reports_a_waiting_run_until_it_is_taken(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let runs_wait = async || host.store.asked_for(host.instance, false).await.unwrap().runs_wait;
     assert!(!runs_wait().await);
@@ -66,7 +66,7 @@ async fn a_run_that_waits_is_told_of_by_the_one_look_until_it_is_taken(db: &Test
     assert!(!runs_wait().await);
 }
 
-async fn a_waiting_run_whose_lock_is_held_goes_on_waiting(db: &TestDb) {
+async fn a_waiting_run_whose_lock_is_held_keeps_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let grant = acquire(&host.store, "job:backup", "by hand").await;
@@ -79,7 +79,7 @@ async fn a_waiting_run_whose_lock_is_held_goes_on_waiting(db: &TestDb) {
     host.take(run, "job:backup").await;
 }
 
-async fn a_waiting_run_whose_job_runs_under_another_lock_goes_on_waiting(db: &TestDb) {
+async fn a_waiting_run_whose_job_runs_under_another_lock_keeps_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let live = host.run(&host.claim("backup", db.now().await - 5 * SECOND)).await;
@@ -89,13 +89,13 @@ async fn a_waiting_run_whose_job_runs_under_another_lock_goes_on_waiting(db: &Te
     assert!(!is_held(&host.store, "storage").await);
 }
 
-async fn a_run_that_does_not_wait_is_gone(db: &TestDb) {
+async fn taking_a_run_that_is_not_waiting_returns_gone(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let live = one.run(&one.claim("live", now)).await;
-    let over = one.run(&one.claim("over", now)).await;
-    one.store.finish(&over, &success(), &[]).await.unwrap();
-    for (run, name) in [(live.run, "job:live"), (over.run, "job:over"), (RunId::generate(), "job:none")] {
+    let ended = one.run(&one.claim("over", now)).await;
+    one.store.finish(&ended, &success(), &[]).await.unwrap();
+    for (run, name) in [(live.run, "job:live"), (ended.run, "job:over"), (RunId::generate(), "job:none")] {
         assert_eq!(other.store.take(run, &other.claimant(name)).await.unwrap(), Taken::Gone, "{name}");
     }
     assert_eq!(lock(&one.store, "job:live").await.holder.run, Some(live.run));
@@ -120,12 +120,12 @@ async fn a_waiting_run_of_a_paused_job_is_not_taken_now(db: &TestDb) {
     db.sql("UPDATE jobs SET paused = true").await;
     assert_eq!(host.store.take(run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert!(!is_held(&host.store, "job:backup").await);
-    let over = text(db.now().await - TimeDelta::seconds(1));
-    db.sql(format!("UPDATE jobs SET paused_until = '{over}'")).await;
+    let ended = text(db.now().await - TimeDelta::seconds(1));
+    db.sql(format!("UPDATE jobs SET paused_until = '{ended}'")).await;
     host.take(run, "job:backup").await;
 }
 
-async fn a_waiting_run_is_not_taken_over_a_dead_lock_while_the_clock_is_off(db: &TestDb) {
+async fn an_expired_lock_is_not_taken_over_after_a_clock_step(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let dead = acquire(&host.store, "job:backup", "by hand").await;
@@ -139,7 +139,7 @@ async fn a_waiting_run_is_not_taken_over_a_dead_lock_while_the_clock_is_off(db: 
     assert_eq!(grant.taken_from.map(|from| from.token), Some(dead.token));
 }
 
-async fn of_10_takers_one_is_granted(db: &TestDb) {
+async fn one_of_ten_concurrent_takes_is_granted(db: &TestDb) {
     let hosts: Vec<_> = warm_stores(db, 10).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     for round in 0..5 {
         let name = format!("backup-{round}");
@@ -159,19 +159,19 @@ async fn of_10_takers_one_is_granted(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn the_same_taker_again_is_granted_again_under_the_same_token(db: &TestDb) {
+async fn a_repeated_take_is_granted_with_the_same_token(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let claimant = host.claimant("job:backup");
     let first = host.store.take(run, &claimant).await.unwrap().granted();
     let again = host.store.take(run, &claimant).await.unwrap().granted();
     assert_eq!((again.token, again.acquired_at, again.expires_at), (first.token, first.acquired_at, first.expires_at));
-    // Another run's owner of the same host is not the same taker.
+    // A different owner on the same host is a different claimant.
     assert_eq!(host.store.take(run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
 }
 
-/// A try whose answer is late is still under way when the next one comes.
-async fn tries_of_one_taker_that_meet_are_granted_alike(db: &TestDb) {
+/// A slow attempt may still be in progress when the next one arrives.
+async fn concurrent_takes_by_one_claimant_get_the_same_token(db: &TestDb) {
     let stores = warm_stores(db, 5).await;
     let host = Host::with_store(stores[0].clone(), "web-1");
     for round in 0..5 {
@@ -188,7 +188,7 @@ async fn tries_of_one_taker_that_meet_are_granted_alike(db: &TestDb) {
     }
 }
 
-async fn a_taken_run_has_the_lock_that_its_taker_names(db: &TestDb) {
+async fn a_taken_run_uses_the_claimants_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
     let key = host.take(run, "storage").await;

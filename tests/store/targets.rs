@@ -1,4 +1,4 @@
-//! Jobs that run on every host: each has its own triggers, and accounts for them by itself.
+//! Jobs that run on every host: each host has its own triggers and its own watermark.
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ use super::fixtures::*;
 on_both_databases!(
     each_target_has_its_own_watermark_and_rows,
     a_plan_for_one_target_leaves_the_others_alone,
-    of_ten_hosts_with_one_plan_for_one_target_one_carries_it_out,
-    targets_that_are_caught_up_at_once_are_all_caught_up,
+    one_of_ten_concurrent_plans_for_a_target_is_applied,
+    concurrent_plans_for_different_targets_are_all_applied,
 );
 
 fn web(number: u32) -> Target {
     Target::from_column(format!("web-{number}"))
 }
 
-/// A host that registered the job for itself at noon, as one of many that all run it.
+/// A host that registered the job at noon with itself as the target.
 async fn registered_for_itself(db: &TestDb, number: u32) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, web(number).as_str());
@@ -32,7 +32,7 @@ async fn registered_for_itself(db: &TestDb, number: u32) -> Host {
     host
 }
 
-/// A claim of a host to its own trigger.
+/// A host's claim of its own trigger.
 fn own_claim(host: &Host, at: DateTime<Utc>) -> Claim {
     let mut claim = host.claim("backup", at);
     claim.trigger.target = Target::from_column(host.name.as_str());
@@ -50,9 +50,9 @@ async fn each_target_has_its_own_watermark_and_rows(db: &TestDb) {
     }
     db.sql(format!("UPDATE job_progress SET caught_up_through = '{}' WHERE target = 'web-2'", text(minute(2)))).await;
     claimed_and_finished(&one, &one.claim("backup", minute(5))).await;
-    let asked = [web(2), Target::fleet(), web(1), web(3)];
-    let asked = asked.map(|target| ProgressQuery { job: job("backup"), target });
-    let found = one.store.progress(&asked).await.unwrap();
+    let queries = [web(2), Target::fleet(), web(1), web(3)];
+    let queries = queries.map(|target| ProgressQuery { job: job("backup"), target });
+    let found = one.store.progress(&queries).await.unwrap();
     let progress = |target, caught_up_through, with_row: &[i64]| JobProgress {
         job: job("backup"),
         target,
@@ -72,7 +72,7 @@ async fn a_plan_for_one_target_leaves_the_others_alone(db: &TestDb) {
     let one = registered_for_itself(db, 1).await;
     let two = registered_for_itself(db, 2).await;
     db.freeze_clock(minute(4)).await;
-    // Another target's rows are none of the plan's business.
+    // Another target's rows do not affect the plan.
     claimed_and_finished(&two, &own_claim(&two, minute(2))).await;
     let plan = CatchUpPlan { target: web(1), ..plan(noon()) };
     assert!(one.store.catch_up(&plan).await.unwrap());
@@ -89,20 +89,20 @@ async fn a_plan_for_one_target_leaves_the_others_alone(db: &TestDb) {
     assert!(!one.store.catch_up(&unknown).await.unwrap());
 }
 
-async fn of_ten_hosts_with_one_plan_for_one_target_one_carries_it_out(db: &TestDb) {
+async fn one_of_ten_concurrent_plans_for_a_target_is_applied(db: &TestDb) {
     let host = registered_for_itself(db, 1).await;
     registered_for_itself(db, 2).await;
     let plans = warm_stores(db, 10).await.into_iter().map(|store| {
         let plan = CatchUpPlan { target: web(1), ..plan(noon()) };
         async move { store.catch_up(&plan).await.unwrap() }
     });
-    let carried_out = at_once(plans).await;
-    assert_eq!(carried_out.iter().filter(|done| **done).count(), 1);
+    let applied = at_once(plans).await;
+    assert_eq!(applied.iter().filter(|done| **done).count(), 1);
     assert_eq!((db.count("trigger_ranges", "1 = 1").await, db.count("runs", "1 = 1").await), (1, 1));
     assert_eq!(progress_for(&host, web(2)).await.caught_up_through, noon());
 }
 
-async fn targets_that_are_caught_up_at_once_are_all_caught_up(db: &TestDb) {
+async fn concurrent_plans_for_different_targets_are_all_applied(db: &TestDb) {
     for number in 0..5 {
         registered_for_itself(db, number).await;
     }

@@ -1,4 +1,4 @@
-//! Who may tell of a job, and what is noted of it.
+//! Notification leases: which host may send a job's notifications, and the state that it records.
 
 use chrono::{DateTime, Utc};
 use cronlatch::store::{NotificationLease, NotifiedState, OutcomeSubject, Retention, TriggerOutcome};
@@ -10,46 +10,46 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    one_tells_at_a_time_of_a_job_and_target,
-    of_many_that_ask_at_once_one_may_tell,
-    what_was_told_is_seen_by_all_and_what_could_not_be_told_is_not,
-    whoever_looked_before_something_was_told_looks_again,
-    the_right_of_one_who_died_lapses,
-    asking_twice_and_noting_twice_does_no_harm,
-    what_a_clock_that_was_wrong_left_behind_counts_for_nothing,
-    what_was_told_is_forgotten_with_the_job_of_a_host,
+    each_job_and_target_has_one_notification_lease,
+    only_one_concurrent_host_gets_the_notification_lease,
+    only_sent_notifications_are_recorded_and_all_hosts_see_them,
+    a_lease_request_based_on_stale_state_is_refused,
+    a_dead_holders_notification_lease_expires,
+    acquiring_or_releasing_the_lease_twice_does_no_harm,
+    state_written_while_the_clock_was_ahead_is_ignored,
+    per_host_notification_state_is_pruned_when_the_host_lacks_the_job,
 );
 
 pub fn telling() -> NotificationLease {
     NotificationLease { job: job("backup"), target: Target::fleet(), teller: Uuid::now_v7() }
 }
 
-fn told(through: DateTime<Utc>, recovery_due: bool) -> NotifiedState {
+fn notified(through: DateTime<Utc>, recovery_due: bool) -> NotifiedState {
     NotifiedState { through: Some(through), recovery_due }
 }
 
-/// As the failed run of the first minute has it.
-async fn standing(host: &Host) -> TriggerOutcome {
+/// The outcome of the failed run of minute 1.
+async fn outcome(host: &Host) -> TriggerOutcome {
     let trigger = Trigger::scheduled(job("backup"), minute(1));
     host.store.standing(&OutcomeSubject::Trigger(trigger)).await.unwrap().unwrap()
 }
 
-async fn told_so_far(host: &Host) -> NotifiedState {
-    standing(host).await.told
+async fn notified_state(host: &Host) -> NotifiedState {
+    outcome(host).await.told
 }
 
-async fn is_being_told(host: &Host) -> bool {
-    standing(host).await.is_being_told
+async fn is_leased(host: &Host) -> bool {
+    outcome(host).await.is_being_told
 }
 
-/// Tells, after what was told so far.
+/// Takes the lease with the current state and records a notification.
 pub async fn tell(host: &Host, through: DateTime<Utc>, recovery_due: bool) {
-    let telling = telling();
-    assert!(host.store.start_telling(&telling, told_so_far(host).await, TTL).await.unwrap());
-    assert!(host.store.stop_telling(&telling, Some(told(through, recovery_due))).await.unwrap());
+    let lease = telling();
+    assert!(host.store.start_telling(&lease, notified_state(host).await, TTL).await.unwrap());
+    assert!(host.store.stop_telling(&lease, Some(notified(through, recovery_due))).await.unwrap());
 }
 
-/// A host on which the backup of the first minute failed; it is an hour later.
+/// A host on which the backup of minute 1 failed. The clock is at minute 60.
 async fn host(db: &TestDb) -> Host {
     db.freeze_clock(minute(60)).await;
     let host = Host::new(db, "web-1");
@@ -58,109 +58,109 @@ async fn host(db: &TestDb) -> Host {
     host
 }
 
-async fn starts(host: &Host, telling: &NotificationLease, told: NotifiedState) -> bool {
-    host.store.start_telling(telling, told, TTL).await.unwrap()
+async fn acquire_lease(host: &Host, lease: &NotificationLease, state: NotifiedState) -> bool {
+    host.store.start_telling(lease, state, TTL).await.unwrap()
 }
 
-async fn one_tells_at_a_time_of_a_job_and_target(db: &TestDb) {
+async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
     let host = host(db).await;
     let first = telling();
-    assert!(starts(&host, &first, NotifiedState::default()).await);
-    assert!(!starts(&host, &telling(), NotifiedState::default()).await);
-    assert!(is_being_told(&host).await);
+    assert!(acquire_lease(&host, &first, NotifiedState::default()).await);
+    assert!(!acquire_lease(&host, &telling(), NotifiedState::default()).await);
+    assert!(is_leased(&host).await);
     let of_host = NotificationLease { target: Target::of_host(&host.name), ..telling() };
-    assert!(starts(&host, &of_host, NotifiedState::default()).await);
-    assert!(starts(&host, &NotificationLease { job: job("restore"), ..telling() }, NotifiedState::default()).await);
+    assert!(acquire_lease(&host, &of_host, NotifiedState::default()).await);
+    assert!(acquire_lease(&host, &NotificationLease { job: job("restore"), ..telling() }, NotifiedState::default()).await);
     assert!(host.store.stop_telling(&first, None).await.unwrap());
-    assert!(!is_being_told(&host).await);
-    assert!(starts(&host, &telling(), NotifiedState::default()).await);
+    assert!(!is_leased(&host).await);
+    assert!(acquire_lease(&host, &telling(), NotifiedState::default()).await);
 }
 
-async fn of_many_that_ask_at_once_one_may_tell(db: &TestDb) {
+async fn only_one_concurrent_host_gets_the_notification_lease(db: &TestDb) {
     let host = host(db).await;
     let contenders = warm_stores(db, 4)
         .await
         .into_iter()
         .map(|store| async move { store.start_telling(&telling(), NotifiedState::default(), TTL).await.unwrap() });
-    assert_eq!(at_once(contenders).await.into_iter().filter(|may| *may).count(), 1);
+    assert_eq!(at_once(contenders).await.into_iter().filter(|granted| *granted).count(), 1);
     drop(host);
 }
 
-async fn what_was_told_is_seen_by_all_and_what_could_not_be_told_is_not(db: &TestDb) {
+async fn only_sent_notifications_are_recorded_and_all_hosts_see_them(db: &TestDb) {
     let host = host(db).await;
-    assert_eq!(told_so_far(&host).await, NotifiedState::default());
+    assert_eq!(notified_state(&host).await, NotifiedState::default());
     let failed = telling();
-    assert!(starts(&host, &failed, NotifiedState::default()).await);
+    assert!(acquire_lease(&host, &failed, NotifiedState::default()).await);
     assert!(host.store.stop_telling(&failed, None).await.unwrap());
-    assert_eq!(told_so_far(&host).await, NotifiedState::default());
+    assert_eq!(notified_state(&host).await, NotifiedState::default());
     tell(&host, minute(1), true).await;
-    assert_eq!(told_so_far(&Host::new(db, "web-2")).await, told(minute(1), true));
+    assert_eq!(notified_state(&Host::new(db, "web-2")).await, notified(minute(1), true));
     let failed = telling();
-    assert!(starts(&host, &failed, told(minute(1), true)).await);
+    assert!(acquire_lease(&host, &failed, notified(minute(1), true)).await);
     assert!(host.store.stop_telling(&failed, None).await.unwrap());
-    assert_eq!(told_so_far(&host).await, told(minute(1), true));
+    assert_eq!(notified_state(&host).await, notified(minute(1), true));
     tell(&host, minute(2), false).await;
-    assert_eq!(told_so_far(&host).await, told(minute(2), false));
+    assert_eq!(notified_state(&host).await, notified(minute(2), false));
 }
 
-async fn whoever_looked_before_something_was_told_looks_again(db: &TestDb) {
+async fn a_lease_request_based_on_stale_state_is_refused(db: &TestDb) {
     let host = host(db).await;
-    let looked = told_so_far(&host).await;
+    let stale = notified_state(&host).await;
     tell(&host, minute(1), true).await;
-    assert!(!starts(&host, &telling(), looked).await);
-    assert!(starts(&host, &telling(), told_so_far(&host).await).await);
+    assert!(!acquire_lease(&host, &telling(), stale).await);
+    assert!(acquire_lease(&host, &telling(), notified_state(&host).await).await);
 }
 
-async fn the_right_of_one_who_died_lapses(db: &TestDb) {
+async fn a_dead_holders_notification_lease_expires(db: &TestDb) {
     let host = host(db).await;
-    let died = telling();
-    assert!(starts(&host, &died, NotifiedState::default()).await);
+    let expired = telling();
+    assert!(acquire_lease(&host, &expired, NotifiedState::default()).await);
     db.freeze_clock(minute(60) + TTL - MILLISECOND).await;
-    assert!(!starts(&host, &telling(), NotifiedState::default()).await);
+    assert!(!acquire_lease(&host, &telling(), NotifiedState::default()).await);
     db.freeze_clock(minute(60) + TTL).await;
-    assert!(!is_being_told(&host).await);
+    assert!(!is_leased(&host).await);
     let next = telling();
-    assert!(starts(&host, &next, NotifiedState::default()).await);
-    // It was not dead after all, and notes nothing over the other's head.
-    assert!(!host.store.stop_telling(&died, Some(told(minute(1), true))).await.unwrap());
-    assert_eq!(told_so_far(&host).await, NotifiedState::default());
-    assert!(host.store.stop_telling(&next, Some(told(minute(1), true))).await.unwrap());
+    assert!(acquire_lease(&host, &next, NotifiedState::default()).await);
+    // The first holder is still alive, but cannot record anything after losing the lease.
+    assert!(!host.store.stop_telling(&expired, Some(notified(minute(1), true))).await.unwrap());
+    assert_eq!(notified_state(&host).await, NotifiedState::default());
+    assert!(host.store.stop_telling(&next, Some(notified(minute(1), true))).await.unwrap());
 }
 
-async fn asking_twice_and_noting_twice_does_no_harm(db: &TestDb) {
+async fn acquiring_or_releasing_the_lease_twice_does_no_harm(db: &TestDb) {
     let host = host(db).await;
-    let telling = telling();
+    let lease = telling();
     for _ in 0..2 {
-        assert!(starts(&host, &telling, NotifiedState::default()).await);
+        assert!(acquire_lease(&host, &lease, NotifiedState::default()).await);
     }
-    assert!(host.store.stop_telling(&telling, Some(told(minute(1), true))).await.unwrap());
-    assert!(!host.store.stop_telling(&telling, Some(told(minute(1), true))).await.unwrap());
-    assert_eq!(told_so_far(&host).await, told(minute(1), true));
+    assert!(host.store.stop_telling(&lease, Some(notified(minute(1), true))).await.unwrap());
+    assert!(!host.store.stop_telling(&lease, Some(notified(minute(1), true))).await.unwrap());
+    assert_eq!(notified_state(&host).await, notified(minute(1), true));
 }
 
-async fn what_a_clock_that_was_wrong_left_behind_counts_for_nothing(db: &TestDb) {
+async fn state_written_while_the_clock_was_ahead_is_ignored(db: &TestDb) {
     let host = host(db).await;
-    // No host's clock is ahead of the database's.
+    // The recorded time is capped at the database's clock.
     tell(&host, minute(90), true).await;
-    assert_eq!(told_so_far(&host).await, told(minute(60), true));
+    assert_eq!(notified_state(&host).await, notified(minute(60), true));
     db.freeze_clock(minute(30)).await;
-    assert_eq!(told_so_far(&host).await, NotifiedState::default());
+    assert_eq!(notified_state(&host).await, NotifiedState::default());
     tell(&host, minute(1), true).await;
-    assert_eq!(told_so_far(&host).await, told(minute(1), true));
+    assert_eq!(notified_state(&host).await, notified(minute(1), true));
     db.sql(format!("UPDATE notices SET teller = '{}', telling_until = '{}'", Uuid::now_v7(), text(minute(500)))).await;
-    assert!(!is_being_told(&host).await);
+    assert!(!is_leased(&host).await);
     tell(&host, minute(2), true).await;
 }
 
-async fn what_was_told_is_forgotten_with_the_job_of_a_host(db: &TestDb) {
+async fn per_host_notification_state_is_pruned_when_the_host_lacks_the_job(db: &TestDb) {
     let host = host(db).await;
     host.register("backup", "digest").await;
     tell(&host, minute(1), true).await;
     let of_host = NotificationLease { target: Target::of_host(&host.name), ..telling() };
-    assert!(starts(&host, &of_host, NotifiedState::default()).await);
+    assert!(acquire_lease(&host, &of_host, NotifiedState::default()).await);
     let retention = Retention { keep: TTL, keep_runs: 100, horizon: 100 * TTL, after: None };
     host.store.prune(&retention).await.unwrap();
-    assert_eq!(told_so_far(&host).await, told(minute(1), true), "the job is still there");
+    assert_eq!(notified_state(&host).await, notified(minute(1), true), "the fleet job's state is kept");
     let left = NotificationLease { teller: Uuid::now_v7(), ..of_host };
-    assert!(starts(&host, &left, NotifiedState::default()).await, "that of the host is not");
+    assert!(acquire_lease(&host, &left, NotifiedState::default()).await, "the per-host state is pruned");
 }

@@ -1,4 +1,4 @@
-//! Tables of released versions, with what daemons left in them, brought to this one.
+//! Migrating databases of released versions, with the data that daemons left in them.
 
 use std::hash::Hasher;
 
@@ -15,16 +15,15 @@ use super::fixtures::*;
 use crate::support::length::is_long;
 
 on_both_databases!(
-    what_was_accounted_for_is_carried_over,
+    watermarks_and_missed_ranges_are_carried_over,
     a_paused_job_stays_paused,
-    runs_and_locks_go_on,
-    a_binary_of_the_first_version_is_refused_from_then_on,
-    every_released_version_is_brought_to_this_one,
-    a_migration_whose_turn_it_is_has_the_time_that_a_large_history_takes,
+    open_runs_and_locks_are_carried_over,
+    a_version_1_binary_is_refused_after_the_migration,
+    every_released_version_migrates_to_the_current_one,
+    a_slow_migration_does_not_time_out,
 );
 
-/// A database of the first version in which a job was registered at noon and accounted for a minute
-/// longer.
+/// A version 1 database with one job, whose watermark is a minute after noon.
 async fn first_version(db: &TestDb) -> TestDb {
     let old = db.of_version(1).await;
     let accounted = text(noon() + TTL);
@@ -41,7 +40,7 @@ async fn migrate(old: &TestDb) -> Host {
     host
 }
 
-/// An open run as the first version left it.
+/// Inserts an open run as version 1 stored it.
 async fn insert_run(old: &TestDb, name: &str, state: &str, rest: &str) -> RunId {
     let run = RunId::generate();
     let (at, until) = (text(noon() + 4 * TTL), text(noon() + 9 * TTL));
@@ -54,7 +53,7 @@ async fn insert_run(old: &TestDb, name: &str, state: &str, rest: &str) -> RunId 
     run
 }
 
-async fn what_was_accounted_for_is_carried_over(db: &TestDb) {
+async fn watermarks_and_missed_ranges_are_carried_over(db: &TestDb) {
     let old = first_version(db).await;
     old.sql(format!(
         "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
@@ -63,7 +62,7 @@ async fn what_was_accounted_for_is_carried_over(db: &TestDb) {
     ))
     .await;
     let host = migrate(&old).await;
-    let asked = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
+    let queries = [ProgressQuery { job: job("backup"), target: Target::fleet() }];
     let expected = JobProgress {
         job: job("backup"),
         target: Target::fleet(),
@@ -74,10 +73,10 @@ async fn what_was_accounted_for_is_carried_over(db: &TestDb) {
         edited_at: None,
         former: None,
     };
-    assert_eq!(host.store.progress(&asked).await.unwrap(), std::slice::from_ref(&expected));
-    // The same file, read again, changes nothing.
+    assert_eq!(host.store.progress(&queries).await.unwrap(), std::slice::from_ref(&expected));
+    // Registering the same definition again changes nothing.
     host.register("backup", "digest").await;
-    assert_eq!(host.store.progress(&asked).await.unwrap(), [expected]);
+    assert_eq!(host.store.progress(&queries).await.unwrap(), [expected]);
     assert_eq!(host.store.claim(&host.claim("backup", noon() + TTL)).await.unwrap(), Claimed::Settled);
     host.run(&host.claim("backup", noon() + 2 * TTL)).await;
     let range = MissedRow {
@@ -103,7 +102,7 @@ async fn a_paused_job_stays_paused(db: &TestDb) {
     old.remove().await;
 }
 
-async fn runs_and_locks_go_on(db: &TestDb) {
+async fn open_runs_and_locks_are_carried_over(db: &TestDb) {
     let old = first_version(db).await;
     let waiting = insert_run(&old, "backup", "waiting", "reason = 'drain'").await;
     let owner = Host::new(db, "web-2").claimant("job:restore").owner;
@@ -133,15 +132,15 @@ async fn runs_and_locks_go_on(db: &TestDb) {
     old.remove().await;
 }
 
-async fn a_binary_of_the_first_version_is_refused_from_then_on(db: &TestDb) {
+async fn a_version_1_binary_is_refused_after_the_migration(db: &TestDb) {
     let old = first_version(db).await;
     migrate(&old).await;
     assert_eq!(old.sql("SELECT version, min_reader FROM cronlatch_schema").await, [format!("{SCHEMA_VERSION}|2")]);
     old.remove().await;
 }
 
-/// What every port asks of the tables is there.
-async fn every_released_version_is_brought_to_this_one(db: &TestDb) {
+/// Uses each store trait to check that the schema is complete.
+async fn every_released_version_migrates_to_the_current_one(db: &TestDb) {
     for version in 1..=RELEASED.len() {
         let old = db.of_version(version).await;
         let host = Host::new(&old, "web-1");
@@ -159,10 +158,11 @@ async fn every_released_version_is_brought_to_this_one(db: &TestDb) {
     }
 }
 
-/// Longer than any other call has, and on PostgreSQL, with `CRONLATCH_TEST_LONG`, longer than it waits for its turn.
-async fn a_migration_whose_turn_it_is_has_the_time_that_a_large_history_takes(db: &TestDb) {
+/// The migration outlasts the call timeout. On PostgreSQL with `CRONLATCH_TEST_LONG`, it also outlasts the timeout for
+/// acquiring the migration lock.
+async fn a_slow_migration_does_not_time_out(db: &TestDb) {
     let old = db.of_version(2).await;
-    let slowly = match old {
+    let slow_down = match old {
         TestDb::Postgres(_) => {
             let seconds = if is_long() { 62 } else { 1 };
             format!(
@@ -170,19 +170,19 @@ async fn a_migration_whose_turn_it_is_has_the_time_that_a_large_history_takes(db
                  CREATE EVENT TRIGGER slow ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION slow()"
             )
         }
-        // It can't sleep.
+        // SQLite has no sleep function.
         TestDb::Sqlite(_) => "CREATE VIEW many (n) AS WITH RECURSIVE number (n) AS (
                 SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 6000000) SELECT n FROM number;
              CREATE TRIGGER slow BEFORE UPDATE ON cronlatch_schema BEGIN SELECT count(*) FROM many; END"
             .to_owned(),
     };
-    old.sql(slowly).await;
+    old.sql(slow_down).await;
     let store = old.store_with(|options| options.call_timeout = SECOND);
     assert_eq!(store.migrate().await.unwrap(), Migrated { from: 2, to: SCHEMA_VERSION });
     old.remove().await;
 }
 
-/// A change would reach none of the databases that have seen them: it belongs into the next one.
+/// An edit would not reach databases that have already applied the migration. Add a new migration instead.
 #[test]
 fn a_released_migration_is_never_edited() {
     let digest = |text: &str| {

@@ -1,7 +1,6 @@
-//! Calls that had to wait for a row or the file: no answer is true by the clock of before the wait.
+//! Calls that wait for a row lock or for the SQLite file must use the time after the wait.
 //!
-//! The waits here are short, below every bound; those that are not stand in the files of one
-//! database.
+//! The waits here are shorter than every timeout. Longer waits are tested in the database-specific files.
 
 use std::time::{Duration, Instant};
 
@@ -14,15 +13,15 @@ use super::fixtures::*;
 use crate::support::wait::{PATIENCE, eventually_async};
 
 on_both_databases!(
-    a_grant_that_had_to_wait_counts_from_the_end_of_the_wait,
-    an_owner_whose_grant_ran_out_while_it_waited_has_a_new_one,
+    a_blocked_grant_counts_from_the_end_of_the_wait,
+    an_owner_whose_grant_expired_during_the_wait_gets_a_new_one,
     a_release_that_waited_past_the_expiry_finds_nothing,
-    a_call_that_waited_for_its_turn_is_carried_out,
+    a_briefly_blocked_call_completes,
 );
 
 const SHORT: Duration = Duration::from_millis(250);
 
-async fn a_grant_that_had_to_wait_counts_from_the_end_of_the_wait(db: &TestDb) {
+async fn a_blocked_grant_counts_from_the_end_of_the_wait(db: &TestDb) {
     let store = db.store();
     for round in 0.. {
         let name = format!("report-{round}");
@@ -36,18 +35,18 @@ async fn a_grant_that_had_to_wait_counts_from_the_end_of_the_wait(db: &TestDb) {
         let sent = BootInstant::now();
         waiting.spawn(async move { taker.acquire(&short).await });
         eventually_async("the wait is longer than the grant", PATIENCE, async || began.elapsed() > SHORT).await;
-        let let_go_at = db.now().await;
+        let unblocked_at = db.now().await;
         blocker.end().await;
         let Some(answer) = unless_busy(waiting.join_all().await, round) else { continue };
         let grant = answer.granted();
-        assert!(grant.acquired_at >= let_go_at, "granted at {}, blocked until {let_go_at}", grant.acquired_at);
+        assert!(grant.acquired_at >= unblocked_at, "granted at {}, blocked until {unblocked_at}", grant.acquired_at);
         assert_eq!(grant.expires_at, grant.acquired_at + SHORT);
         assert!(grant.valid_until >= sent + SHORT && grant.valid_until <= BootInstant::now() + SHORT);
         return;
     }
 }
 
-async fn an_owner_whose_grant_ran_out_while_it_waited_has_a_new_one(db: &TestDb) {
+async fn an_owner_whose_grant_expired_during_the_wait_gets_a_new_one(db: &TestDb) {
     let store = db.store();
     for round in 0.. {
         let name = format!("report-{round}");
@@ -57,7 +56,7 @@ async fn an_owner_whose_grant_ran_out_while_it_waited_has_a_new_one(db: &TestDb)
         let (taker, again) = (store.clone(), attempt(&name, "a"));
         let mut waiting = JoinSet::new();
         waiting.spawn(async move { taker.acquire(&again).await });
-        eventually_async("the grant ran out", PATIENCE, async || db.now().await > first.expires_at).await;
+        eventually_async("the grant expires", PATIENCE, async || db.now().await > first.expires_at).await;
         blocker.end().await;
         let Some(answer) = unless_busy(waiting.join_all().await, round) else { continue };
         let second = answer.granted();
@@ -74,10 +73,10 @@ async fn a_release_that_waited_past_the_expiry_finds_nothing(db: &TestDb) {
         let short = Acquire { ttl: ttl(SHORT), ..attempt(&name, "a") };
         let grant = store.acquire(&short).await.unwrap().granted();
         let blocker = db.block("distributed_locks", &format!("resource = '{name}'")).await;
-        let (releaser, what) = (store.clone(), resource(&name));
+        let (releaser, lock_name) = (store.clone(), resource(&name));
         let mut waiting = JoinSet::new();
-        waiting.spawn(async move { releaser.release(&what, &owner("a"), None).await });
-        eventually_async("the grant ran out", PATIENCE, async || db.now().await > grant.expires_at).await;
+        waiting.spawn(async move { releaser.release(&lock_name, &owner("a"), None).await });
+        eventually_async("the grant expires", PATIENCE, async || db.now().await > grant.expires_at).await;
         blocker.end().await;
         let Some(answer) = unless_busy(waiting.join_all().await, round) else { continue };
         assert_eq!(answer, Released::NotFound);
@@ -86,7 +85,7 @@ async fn a_release_that_waited_past_the_expiry_finds_nothing(db: &TestDb) {
     }
 }
 
-async fn a_call_that_waited_for_its_turn_is_carried_out(db: &TestDb) {
+async fn a_briefly_blocked_call_completes(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     for round in 0.. {
@@ -95,7 +94,7 @@ async fn a_call_that_waited_for_its_turn_is_carried_out(db: &TestDb) {
         let mut waiting = JoinSet::new();
         let began = Instant::now();
         waiting.spawn(async move { store.finish(&key, &success(), &[]).await });
-        eventually_async("it has waited", PATIENCE, async || began.elapsed() > 50 * MILLISECOND).await;
+        eventually_async("the call has waited", PATIENCE, async || began.elapsed() > 50 * MILLISECOND).await;
         blocker.end().await;
         let Some(answer) = unless_busy(waiting.join_all().await, round) else { continue };
         assert_eq!(answer.recorded, Recorded::Yes);
@@ -104,8 +103,8 @@ async fn a_call_that_waited_for_its_turn_is_carried_out(db: &TestDb) {
     }
 }
 
-/// The one answer; `None` if this machine was so slow that the wait became too long, which is an
-/// answer, too, but a few times at most.
+/// Returns the only result, or `None` if a slow machine made the call return `Busy`. That is tolerated only in the
+/// first five rounds.
 #[track_caller]
 fn unless_busy<T>(mut answers: Vec<Result<T, StoreError>>, round: u32) -> Option<T> {
     match answers.pop().unwrap() {
