@@ -1,7 +1,7 @@
-//! How many locks a second are taken and given back over HTTP, beside the store alone, and what that does to heartbeats.
+//! Lock throughput over HTTP compared with direct store calls, and the effect of that load on heartbeats.
 //!
-//! SQLite in memory that is a file (`/dev/shm`): waiting for a disk is taken out on both sides, as `synchronous = NORMAL`
-//! does, so that what HTTP costs is seen. The comparison is made in nine alternating pairs (`compare`).
+//! SQLite is on tmpfs (`/dev/shm`). Like `synchronous = NORMAL`, this removes disk waits from both sides and exposes
+//! the cost of HTTP. The comparison uses nine alternating pairs (see `compare`).
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 #[path = "compare/mod.rs"]
@@ -25,11 +25,11 @@ use serde_json::Value;
 use compare::{Bound, PAIRS, Side, figure, pairs, percentile, report};
 
 const CLIENTS: usize = 8;
-/// How long each side works each time; without optimisation only what is printed matters.
-const WHILE: Duration = Duration::from_millis(if cfg!(debug_assertions) { 200 } else { 1_000 });
-const ENOUGH: f64 = 2_000.0;
-const OF_THE_STORE: f64 = 0.5;
-/// How much less may be left of a lease when it is renewed: the jitter of a machine whose cores are all busy.
+/// The duration of one sample. A debug build only checks that the benchmark works.
+const SAMPLE_TIME: Duration = Duration::from_millis(if cfg!(debug_assertions) { 200 } else { 1_000 });
+const SUFFICIENT_RATE: f64 = 2_000.0;
+const MIN_RATIO_TO_STORE: f64 = 0.5;
+/// How far the time left on a lease at renewal may drop under load: the jitter of a fully loaded machine.
 const JITTER: Bound = Bound::AtMost(25.0);
 
 fn main() {
@@ -38,18 +38,18 @@ fn main() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let store = runtime.block_on(open(&folder.path().join("alone.db")));
     over_http(&daemon);
-    runtime.block_on(alone(&store));
+    runtime.block_on(direct(&store));
 
     let rates = pairs(|side| match side {
         Side::Ours => over_http(&daemon),
-        Side::Bare => runtime.block_on(alone(&store)),
+        Side::Bare => runtime.block_on(direct(&store)),
     });
     let bare = percentile(&mut rates.iter().map(|(_, store)| *store).collect::<Vec<_>>(), 50);
-    let bound = Bound::AtLeast(OF_THE_STORE.min(ENOUGH / bare));
+    let bound = Bound::AtLeast(MIN_RATIO_TO_STORE.min(SUFFICIENT_RATE / bare));
     report("SQLite, locks taken and freed a second; over HTTP / by the store", &rates, bound);
-    let mut less: Vec<f64> = (0..PAIRS)
+    let mut margin_drops: Vec<f64> = (0..PAIRS)
         .map(|_| {
-            let quiet = daemon.least_margin(|| wait(WHILE));
+            let quiet = daemon.least_margin(|| wait(SAMPLE_TIME));
             (quiet
                 - daemon.least_margin(|| {
                     over_http(&daemon);
@@ -58,7 +58,7 @@ fn main() {
         .collect();
     figure(
         "by how much less is left of a lease under that load when it is renewed",
-        percentile(&mut less, 50),
+        percentile(&mut margin_drops, 50),
         "ms",
         JITTER,
     );
@@ -69,14 +69,14 @@ fn wait(duration: Duration) {
     std::thread::sleep(duration);
 }
 
-/// When a lease was renewed, and until when it has been since.
+/// The time of a renewal and the resulting expiry.
 type Renewal = (DateTime<Utc>, DateTime<Utc>);
 
 /// A daemon with a job whose lease is renewed ten times a second.
 struct Daemon {
     child: Child,
     socket: std::path::PathBuf,
-    /// Written by the log's reader.
+    /// Written by the log reader thread.
     renewals: Arc<Mutex<Vec<Renewal>>>,
 }
 
@@ -113,15 +113,15 @@ impl Daemon {
             }
         });
         let daemon = Self { child, socket, renewals };
-        let began = Instant::now();
+        let started = Instant::now();
         while daemon.renewals.lock().unwrap().is_empty() {
-            assert!(began.elapsed() < Duration::from_secs(30), "the daemon renews no lease");
+            assert!(started.elapsed() < Duration::from_secs(30), "the daemon renews no lease");
             wait(Duration::from_millis(10));
         }
         daemon
     }
 
-    /// In milliseconds, what was left of a lease when it was renewed, at least, while something is done.
+    /// Returns the least time left on the lease at any renewal while `what` runs, in milliseconds.
     fn least_margin(&self, what: impl FnOnce()) -> i64 {
         self.renewals.lock().unwrap().clear();
         what();
@@ -131,28 +131,28 @@ impl Daemon {
     }
 }
 
-/// Cycles a second of clients that keep their connections.
+/// Returns the lock cycles per second of clients with persistent connections.
 fn over_http(daemon: &Daemon) -> f64 {
-    let (over, cycles) = (AtomicBool::new(false), AtomicU32::new(0));
-    let began = Instant::now();
+    let (stop, cycles) = (AtomicBool::new(false), AtomicU32::new(0));
+    let started = Instant::now();
     std::thread::scope(|scope| {
         for client in 0..CLIENTS {
-            let (over, cycles) = (&over, &cycles);
+            let (stop, cycles) = (&stop, &cycles);
             scope.spawn(move || {
                 let mut stream = BufReader::new(UnixStream::connect(&daemon.socket).unwrap());
                 let acquire = request("POST", client, "{\"owner\":\"bench\",\"ttl_seconds\":60}");
                 let release = request("DELETE", client, "{\"owner\":\"bench\"}");
-                while !over.load(Ordering::Relaxed) {
-                    assert_eq!(ask(&mut stream, &acquire), 200);
-                    assert_eq!(ask(&mut stream, &release), 204);
+                while !stop.load(Ordering::Relaxed) {
+                    assert_eq!(round_trip(&mut stream, &acquire), 200);
+                    assert_eq!(round_trip(&mut stream, &release), 204);
                     cycles.fetch_add(1, Ordering::Relaxed);
                 }
             });
         }
-        wait(WHILE);
-        over.store(true, Ordering::Relaxed);
+        wait(SAMPLE_TIME);
+        stop.store(true, Ordering::Relaxed);
     });
-    f64::from(cycles.into_inner()) / began.elapsed().as_secs_f64()
+    f64::from(cycles.into_inner()) / started.elapsed().as_secs_f64()
 }
 
 fn request(method: &str, client: usize, body: &str) -> Vec<u8> {
@@ -162,8 +162,8 @@ fn request(method: &str, client: usize, body: &str) -> Vec<u8> {
     format!("{head}content-length: {length}\r\n\r\n{body}").into_bytes()
 }
 
-/// The status of the answer.
-fn ask(stream: &mut BufReader<UnixStream>, request: &[u8]) -> u16 {
+/// Sends a request and returns the response status.
+fn round_trip(stream: &mut BufReader<UnixStream>, request: &[u8]) -> u16 {
     stream.get_mut().write_all(request).unwrap();
     let (mut line, mut status, mut length) = (String::new(), 0, 0);
     loop {
@@ -199,10 +199,10 @@ async fn open(file: &Path) -> SharedStore {
     store
 }
 
-/// Cycles a second of as many tasks, by the same calls.
-async fn alone(store: &SharedStore) -> f64 {
+/// Returns the lock cycles per second of the same number of tasks making the same store calls directly.
+async fn direct(store: &SharedStore) -> f64 {
     let cycles = Arc::new(AtomicU32::new(0));
-    let began = Instant::now();
+    let started = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
     for client in 0..CLIENTS {
         let (store, cycles) = (store.clone(), cycles.clone());
@@ -215,7 +215,7 @@ async fn alone(store: &SharedStore) -> f64 {
                 expected_now: None,
             };
             let holding = CommandHolder { host, user: "bench".to_owned(), command: "bench".to_owned(), pid: None };
-            while began.elapsed() < WHILE {
+            while started.elapsed() < SAMPLE_TIME {
                 assert!(matches!(store.hold(&acquire, &holding).await.unwrap(), Acquired::Granted(_)));
                 let released = store.let_go(&acquire.resource, &acquire.owner, None).await.unwrap();
                 assert_eq!(released, Released::Released);
@@ -226,5 +226,5 @@ async fn alone(store: &SharedStore) -> f64 {
     while let Some(done) = tasks.join_next().await {
         done.unwrap();
     }
-    f64::from(cycles.load(Ordering::Relaxed)) / began.elapsed().as_secs_f64()
+    f64::from(cycles.load(Ordering::Relaxed)) / started.elapsed().as_secs_f64()
 }

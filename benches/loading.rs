@@ -1,10 +1,10 @@
-//! How long 10,000 jobs take from their files to their first instants, and how much memory.
+//! The time and memory needed to load 10,000 jobs and compute their first scheduled times.
 //!
 //! ```sh
 //! cargo bench --bench loading
 //! ```
-//! Each layout is loaded several times in a process of its own: the least time of the processor counts, which depends
-//! less on other work on the machine, and the most memory that the process had until the first loading was done.
+//! Each layout is loaded several times in its own process. The results are the minimum CPU time, which is less
+//! sensitive to other work on the machine, and the peak memory at the end of the first load.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 #[path = "compare/mod.rs"]
@@ -26,37 +26,37 @@ const JOBS: usize = 10_000;
 const ROUNDS: usize = if cfg!(debug_assertions) { 1 } else { 15 };
 const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/a.db\"\n[daemon]\ntimezone = \"Europe/Berlin\"\n";
 
-/// Names, and the number of jobs in one file of `jobs.d`; none: all stand in the main file.
+/// Each layout's name and jobs per file in `jobs.d`. `None` puts all jobs in the main file.
 const LAYOUTS: [(&str, Option<usize>); 3] =
     [("one file", None), ("100 jobs a file", Some(100)), ("one job a file", Some(1))];
 
 fn main() {
     match env::var("CRONLATCH_BENCH_FOLDER") {
         Ok(folder) => measure(Path::new(&folder)),
-        Err(_) => LAYOUTS.iter().for_each(|(name, a_file)| run(name, *a_file)),
+        Err(_) => LAYOUTS.iter().for_each(|(name, jobs_per_file)| run(name, *jobs_per_file)),
     }
 }
 
-/// Writes the files and measures in a process that has done nothing else.
-fn run(name: &str, a_file: Option<usize>) {
+/// Writes the files and measures in a fresh process.
+fn run(name: &str, jobs_per_file: Option<usize>) {
     let folder = tempfile::tempdir().unwrap();
     let main = folder.path().join("cronlatch.toml");
-    match a_file {
+    match jobs_per_file {
         None => fs::write(main, format!("{HEAD}{}", jobs(0, JOBS))).unwrap(),
-        Some(a_file) => {
+        Some(jobs_per_file) => {
             fs::write(main, HEAD).unwrap();
             fs::create_dir(folder.path().join("jobs.d")).unwrap();
-            for first in (0..JOBS).step_by(a_file) {
+            for first in (0..JOBS).step_by(jobs_per_file) {
                 let file = folder.path().join(format!("jobs.d/{first:05}.toml"));
-                fs::write(file, jobs(first, a_file)).unwrap();
+                fs::write(file, jobs(first, jobs_per_file)).unwrap();
             }
         }
     }
     let measured =
         Command::new(env::current_exe().unwrap()).env("CRONLATCH_BENCH_FOLDER", folder.path()).output().unwrap();
     assert!(measured.status.success(), "{measured:?}");
-    let said = String::from_utf8(measured.stdout).unwrap();
-    let figures: Vec<f64> = said.split_whitespace().map(|figure| figure.parse().unwrap()).collect();
+    let stdout = String::from_utf8(measured.stdout).unwrap();
+    let figures: Vec<f64> = stdout.split_whitespace().map(|figure| figure.parse().unwrap()).collect();
     let what = format!("{JOBS} jobs read, {name}");
     figure(&format!("{what}: least time of the processor"), figures[0], "ms", Bound::AtMost(300.0));
     figure(&format!("{what}: most memory"), figures[1], "MB", Bound::AtMost(40.0));
@@ -82,25 +82,25 @@ fn measure(folder: &Path) {
     let mut least = Duration::MAX;
     let mut memory = 0;
     for round in 0..ROUNDS {
-        let begun = processor_time();
+        let started = cpu_time();
         let loaded = config::load(&main);
         let now = Utc::now();
         let queued = loaded.jobs.iter().filter_map(|job| job.schedule.next_after(now)).count();
-        least = least.min(processor_time() - begun);
+        least = least.min(cpu_time() - started);
         assert_eq!((queued, loaded.problems.len()), (JOBS, 0));
         if round == 0 {
-            memory = most_memory_kib() / 1024;
+            memory = peak_memory_kib() / 1024;
         }
     }
     println!("{} {memory}", least.as_secs_f64() * 1e3);
 }
 
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap()
 }
 
 /// `VmHWM` of this process.
-fn most_memory_kib() -> usize {
+fn peak_memory_kib() -> usize {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     line.split_whitespace().next().unwrap().parse().unwrap()

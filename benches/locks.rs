@@ -1,7 +1,7 @@
-//! What the tables of locks cost: the store beside the same statements without it, and figures that have a bound of their own.
+//! The cost of locks: the store compared with the same statements sent directly, and some absolute bounds.
 //!
-//! Comparisons are made in nine alternating pairs (`compare`). PostgreSQL runs without fsync, so that what the disk costs does
-//! not hide the rest; SQLite both ways, with the memory that is a file (`/dev/shm`).
+//! Comparisons use nine alternating pairs (see `compare`). PostgreSQL runs without fsync, so that disk latency does not
+//! hide other costs. SQLite is measured both on disk and on tmpfs (`/dev/shm`).
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 #[path = "compare/mod.rs"]
@@ -24,17 +24,17 @@ use tokio::task::JoinSet;
 use compare::{Bound, Side, figure, note, pairs, report};
 use support::postgres::Cluster;
 
-/// How long each side works each time; without optimisation only what is printed matters.
-const WHILE: Duration = Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 1_000 });
+/// The duration of one sample. A debug build only checks that the benchmark works.
+const SAMPLE_TIME: Duration = Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 1_000 });
 
-/// As many as are renewed by one statement.
+/// The number of leases that one statement renews.
 const LEASES: usize = if cfg!(debug_assertions) { 1_000 } else { 10_000 };
-/// A million renewals.
-const BEATS: usize = if cfg!(debug_assertions) { 3 } else { 100 };
+/// Enough heartbeats for a million renewals.
+const HEARTBEATS: usize = if cfg!(debug_assertions) { 3 } else { 100 };
 
 const PROCESSES: usize = 16;
 
-/// What a process of this bench is for, and on which file.
+/// Environment variables that give a worker process its role and database file.
 const ROLE: &str = "CRONLATCH_BENCH_ROLE";
 const FILE: &str = "CRONLATCH_BENCH_FILE";
 
@@ -92,28 +92,28 @@ fn acquire(resource: &str, owner: &str) -> Acquire {
     }
 }
 
-/// Takes a lock and gives it back.
+/// Acquires and releases a lock.
 async fn cycle(store: &SharedStore, acquire: &Acquire) {
     assert!(matches!(store.acquire(acquire).await.unwrap(), Acquired::Granted(_)));
     let released = store.release(&acquire.resource, &acquire.owner, None).await.unwrap();
     assert_eq!(released, Released::Released);
 }
 
-/// How often something is done in a second by so many at once.
+/// Returns the operations per second of `clients` concurrent tasks.
 async fn rate<F: Future<Output = u32> + Send + 'static>(clients: usize, work: impl Fn(usize) -> F) -> f64 {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut all = JoinSet::new();
     (0..clients).for_each(|client| drop(all.spawn(work(client))));
     let done: u32 = all.join_all().await.into_iter().sum();
-    f64::from(done) / begun.elapsed().as_secs_f64()
+    f64::from(done) / started.elapsed().as_secs_f64()
 }
 
 async fn with_store(store: &SharedStore, clients: usize) -> f64 {
     rate(clients, |client| {
         let (store, acquire) = (store.clone(), acquire(&format!("lock-{client}"), "bench"));
         async move {
-            let (begun, mut done) = (Instant::now(), 0);
-            while begun.elapsed() < WHILE {
+            let (started, mut done) = (Instant::now(), 0);
+            while started.elapsed() < SAMPLE_TIME {
                 cycle(&store, &acquire).await;
                 done += 1;
             }
@@ -128,8 +128,8 @@ async fn without_store(url: &str, clients: usize) -> f64 {
         let (url, lock) = (url.to_owned(), format!("lock-{client}"));
         async move {
             let mut connection = PgConnection::connect(&url).await.unwrap();
-            let (begun, mut done) = (Instant::now(), 0);
-            while begun.elapsed() < WHILE {
+            let (started, mut done) = (Instant::now(), 0);
+            while started.elapsed() < SAMPLE_TIME {
                 let now = Utc::now();
                 let taken = sqlx::query("SELECT (cronlatch_acquire_v2($1, 'bench', 60000, $2, $3)).outcome")
                     .bind(&lock)
@@ -147,16 +147,16 @@ async fn without_store(url: &str, clients: usize) -> f64 {
     .await
 }
 
-/// What an attempt costs the database that is refused.
+/// Measures the database cost of a refused acquisition.
 async fn refusals(store: &SharedStore, cluster: &Cluster, url: &str) {
     let holder = acquire("held", "holder");
     store.acquire(&holder).await.unwrap();
-    let before = written(cluster, url).await;
+    let before = wal_bytes(cluster, url).await;
     let refused = rate(16, |client| {
         let (store, acquire) = (store.clone(), acquire("held", &format!("loser-{client}")));
         async move {
-            let (begun, mut done) = (Instant::now(), 0);
-            while begun.elapsed() < WHILE {
+            let (started, mut done) = (Instant::now(), 0);
+            while started.elapsed() < SAMPLE_TIME {
                 assert!(matches!(store.acquire(&acquire).await.unwrap(), Acquired::Held(_)));
                 done += 1;
             }
@@ -164,17 +164,17 @@ async fn refusals(store: &SharedStore, cluster: &Cluster, url: &str) {
         }
     })
     .await;
-    let each = (written(cluster, url).await - before) / (refused * WHILE.as_secs_f64());
-    let begun = Instant::now();
+    let each = (wal_bytes(cluster, url).await - before) / (refused * SAMPLE_TIME.as_secs_f64());
+    let started = Instant::now();
     store.release(&holder.resource, &holder.owner, None).await.unwrap();
-    let freed = begun.elapsed().as_secs_f64() * 1e3;
+    let freed = started.elapsed().as_secs_f64() * 1e3;
     note("PostgreSQL, attempts a second on a lock that is held, clients: 16", format!("{refused:.0}"));
     figure("what such an attempt writes to the database's log", each, "bytes", Bound::AtMost(1.0));
     figure("its holder's release meanwhile", freed, "ms", Bound::AtMost(10.0));
 }
 
-/// How many bytes the server's log has by now.
-async fn written(cluster: &Cluster, url: &str) -> f64 {
+/// The number of WAL bytes written so far.
+async fn wal_bytes(cluster: &Cluster, url: &str) -> f64 {
     let database = url.rsplit('/').next().unwrap().split('?').next().unwrap();
     cluster.psql(database, "SELECT pg_current_wal_insert_lsn() - '0/0'::pg_lsn").await.parse().unwrap()
 }
@@ -198,16 +198,16 @@ async fn heartbeats(store: &SharedStore, cluster: &Cluster, url: &str) {
         })
         .collect();
     let size = "SELECT pg_table_size('distributed_locks') / 1024";
-    let (size_before, before, begun) =
-        (cluster.psql(database, size).await, written(cluster, url).await, Instant::now());
-    for _ in 0..BEATS {
+    let (size_before, before, started) =
+        (cluster.psql(database, size).await, wal_bytes(cluster, url).await, Instant::now());
+    for _ in 0..HEARTBEATS {
         let renewed = store.renew(&batch, Duration::from_secs(20)).await.unwrap();
         assert!(renewed.iter().all(|renewed| matches!(renewed, Renewed::Renewed { .. })));
     }
-    let each = begun.elapsed().as_secs_f64() * 1e3 / BEATS as f64;
-    let bytes = (written(cluster, url).await - before) / (BEATS * LEASES) as f64;
+    let each = started.elapsed().as_secs_f64() * 1e3 / HEARTBEATS as f64;
+    let bytes = (wal_bytes(cluster, url).await - before) / (HEARTBEATS * LEASES) as f64;
     let hot = "SELECT round(100.0 * sum(n_tup_hot_upd) / sum(n_tup_upd), 1) FROM pg_stat_user_tables WHERE relname = 'distributed_locks'";
-    // The session reports what it has done when it is idle for a second, or ends.
+    // A session flushes its statistics when it has been idle for a second, or exits.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let (hot, size_after) = (cluster.psql(database, hot).await, cluster.psql(database, size).await);
     let (hot, size_after): (f64, f64) = (hot.parse().unwrap(), size_after.parse().unwrap());
@@ -215,10 +215,10 @@ async fn heartbeats(store: &SharedStore, cluster: &Cluster, url: &str) {
     figure("what a renewal writes to the database's log", bytes, "bytes", Bound::AtMost(100.0));
     figure("renewals that touch no index", hot, "%", Bound::AtLeast(99.0));
     let grown = size_after / size_before.parse::<f64>().unwrap();
-    figure(&format!("the table after {} renewals / before", BEATS * LEASES), grown, "", Bound::AtMost(1.1));
+    figure(&format!("the table after {} renewals / before", HEARTBEATS * LEASES), grown, "", Bound::AtMost(1.1));
 }
 
-/// Several processes on one file: nobody starves.
+/// Checks that no process starves when several share one SQLite file.
 fn many_processes(place: &str, folder: &Path) {
     let folder = tempfile::tempdir_in(folder).unwrap();
     let file = folder.path().join("cronlatch.db");
@@ -233,11 +233,11 @@ fn many_processes(place: &str, folder: &Path) {
                 command.env(ROLE, role).env(FILE, &file).stdout(Stdio::piped()).spawn().unwrap()
             })
             .collect();
-        let said =
+        let output =
             workers.into_iter().map(|worker| String::from_utf8(worker.wait_with_output().unwrap().stdout).unwrap());
-        let done: Vec<(f64, f64)> = said
-            .map(|said| {
-                let (cycles, longest) = said.trim().split_once(' ').unwrap();
+        let done: Vec<(f64, f64)> = output
+            .map(|output| {
+                let (cycles, longest) = output.trim().split_once(' ').unwrap();
                 (cycles.parse().unwrap(), longest.parse().unwrap())
             })
             .collect();
@@ -247,7 +247,7 @@ fn many_processes(place: &str, folder: &Path) {
             let longest = done.iter().map(|(_, longest)| *longest).fold(0.0, f64::max);
             worst = (worst.0.min(least / most), worst.1.max(longest));
         }
-        done.iter().map(|(cycles, _)| cycles).sum::<f64>() / WHILE.as_secs_f64()
+        done.iter().map(|(cycles, _)| cycles).sum::<f64>() / SAMPLE_TIME.as_secs_f64()
     };
     let rates = pairs(|side| with_role(if side == Side::Ours { "store" } else { "bare" }));
     let what = format!(
@@ -259,15 +259,15 @@ fn many_processes(place: &str, folder: &Path) {
     figure("the longest wait", longest, "ms", Bound::AtMost(200.0));
 }
 
-/// What one of these processes does: takes a lock and gives it back, and prints how often, and how long that took at worst.
+/// A worker process: acquires and releases a lock repeatedly, then prints the cycle count and the longest cycle.
 async fn work_on_sqlite(role: &str, file: &Path) {
     let acquire = acquire(&format!("lock-{}", std::process::id()), "bench");
     let store = open(Location::Sqlite { path: file.to_owned() });
     let options = SqliteConnectOptions::new().filename(file).busy_timeout(Duration::from_secs(20));
     let options = options.journal_mode(SqliteJournalMode::Wal).synchronous(SqliteSynchronous::Full);
     let mut bare = options.connect().await.unwrap();
-    let (begun, mut done, mut longest) = (Instant::now(), 0, Duration::ZERO);
-    while begun.elapsed() < WHILE {
+    let (started, mut done, mut longest) = (Instant::now(), 0, Duration::ZERO);
+    while started.elapsed() < SAMPLE_TIME {
         let since = Instant::now();
         if role == "store" {
             cycle(&store, &acquire).await;
@@ -280,7 +280,7 @@ async fn work_on_sqlite(role: &str, file: &Path) {
     println!("{done} {}", longest.as_millis());
 }
 
-/// The same statements, each in a transaction, without a gate.
+/// The baseline: the same statements and transactions, without the store's gate file.
 async fn bare_cycle(connection: &mut sqlx::SqliteConnection, lock: &str) {
     const TAKE: &str = "INSERT INTO distributed_locks (resource, owner, token, acquired_at, renewed_at, expires_at) \
         VALUES ($1, 'bench', $2, '2026-01-01T00:00:00.000Z', '2026-01-01T00:00:00.000Z', '2036-01-01T00:00:00.000Z') \

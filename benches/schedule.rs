@@ -1,4 +1,4 @@
-//! How long it takes to read a schedule, to find its next instant, and to count what has passed.
+//! The time to parse a schedule, find its next scheduled time and count the triggers in a period.
 //!
 //! `cargo bench --bench schedule`; `cargo test --bench schedule` runs each case once.
 
@@ -10,7 +10,7 @@ use chrono_tz::Tz;
 use criterion::{Criterion, criterion_group, criterion_main};
 use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
 
-/// What most jobs have, then what costs more.
+/// Common expressions first, then more expensive ones.
 const EXPRESSIONS: [(&str, &str); 11] = [
     ("every minute", "* * * * *"),
     ("every 5 minutes", "*/5 * * * *"),
@@ -48,7 +48,7 @@ fn read(bench: &mut Criterion) {
 fn next(bench: &mut Criterion) {
     let mut group = bench.benchmark_group("next");
     let mut case = |name: &str, schedule: &Schedule| {
-        // From one instant to the next, as a daemon asks.
+        // Step from one scheduled time to the next, as a daemon does.
         let mut after = now();
         group.bench_function(name, |bench| {
             bench.iter(|| {

@@ -1,6 +1,6 @@
-//! What the processes between daemon and job cost, beside starting the same programs without them.
+//! The overhead of the fork server and shims, compared with spawning the same programs directly.
 //!
-//! Each comparison is made in nine alternating pairs (`compare`).
+//! Each comparison uses nine alternating pairs (see `compare`).
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 #[path = "compare/mod.rs"]
@@ -19,7 +19,7 @@ use cronlatch::shim::{Child, ChildEvent, Executable, Program, SpawnRequest, Spaw
 
 use compare::{Bound, Side, figure, pairs, report};
 
-const AT_A_TIME: usize = 16;
+const CONCURRENCY: usize = 16;
 const RUNS: usize = 800;
 const BURST: usize = 100;
 const PROGRAM: &str = "/bin/true";
@@ -29,8 +29,8 @@ fn main() {
     let spawner = runtime.block_on(async {
         Arc::new(Spawner::start(Executable::at(Path::new(env!("CARGO_BIN_EXE_cronlatch"))).unwrap()).unwrap())
     });
-    runtime.block_on(with_shims(&spawner, AT_A_TIME));
-    plain(AT_A_TIME);
+    runtime.block_on(with_shims(&spawner, CONCURRENCY));
+    plain(CONCURRENCY);
 
     let rates = pairs(|side| match side {
         Side::Ours => runtime.block_on(with_shims(&spawner, RUNS)),
@@ -42,7 +42,7 @@ fn main() {
         Side::Bare => burst_plain(),
     });
     report("lateness of 100 at once, 99 %, ms; with shims / without", &lateness, Bound::AtMost(1.6));
-    figure("own memory of a shim", runtime.block_on(own_memory(&spawner)), "KiB", Bound::AtMost(600.0));
+    figure("own memory of a shim", runtime.block_on(private_memory(&spawner)), "KiB", Bound::AtMost(600.0));
 }
 
 fn request(program: &str) -> SpawnRequest {
@@ -58,33 +58,33 @@ fn request(program: &str) -> SpawnRequest {
     }
 }
 
-async fn end(mut child: Child) {
+async fn wait_for_exit(mut child: Child) {
     while !matches!(child.next().await, ChildEvent::Ended(_) | ChildEvent::Vanished) {}
 }
 
-/// Runs a second.
+/// Returns runs per second.
 async fn with_shims(spawner: &Arc<Spawner>, runs: usize) -> f64 {
     let left = Arc::new(AtomicUsize::new(runs));
-    let began = Instant::now();
+    let started = Instant::now();
     let mut workers = tokio::task::JoinSet::new();
-    for _ in 0..AT_A_TIME {
+    for _ in 0..CONCURRENCY {
         let (spawner, left) = (spawner.clone(), left.clone());
         workers.spawn(async move {
             while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
-                end(spawner.spawn(&request(PROGRAM), std::future::pending()).await.unwrap()).await;
+                wait_for_exit(spawner.spawn(&request(PROGRAM), std::future::pending()).await.unwrap()).await;
             }
         });
     }
     while workers.join_next().await.is_some() {}
-    rate(runs, began)
+    rate(runs, started)
 }
 
-/// Runs a second, by threads that spawn and wait.
+/// Returns runs per second for threads that spawn and wait directly.
 fn plain(runs: usize) -> f64 {
     let left = AtomicUsize::new(runs);
-    let began = Instant::now();
+    let started = Instant::now();
     std::thread::scope(|scope| {
-        for _ in 0..AT_A_TIME {
+        for _ in 0..CONCURRENCY {
             scope.spawn(|| {
                 while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
                     plain_command().output().unwrap();
@@ -92,7 +92,7 @@ fn plain(runs: usize) -> f64 {
             });
         }
     });
-    rate(runs, began)
+    rate(runs, started)
 }
 
 fn plain_command() -> Command {
@@ -101,20 +101,20 @@ fn plain_command() -> Command {
     command
 }
 
-fn rate(runs: usize, began: Instant) -> f64 {
-    f64::from(u32::try_from(runs).unwrap()) / began.elapsed().as_secs_f64()
+fn rate(runs: usize, started: Instant) -> f64 {
+    f64::from(u32::try_from(runs).unwrap()) / started.elapsed().as_secs_f64()
 }
 
-/// When 99 of 100 jobs of one instant are started, in milliseconds.
+/// Returns the time until 99 of 100 simultaneous jobs have started, in milliseconds.
 async fn burst_with_shims(spawner: &Arc<Spawner>) -> f64 {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut starts = tokio::task::JoinSet::new();
     for _ in 0..BURST {
         let spawner = spawner.clone();
         starts.spawn(async move {
             let child = spawner.spawn(&request(PROGRAM), std::future::pending()).await.unwrap();
-            let late = began.elapsed();
-            end(child).await;
+            let late = started.elapsed();
+            wait_for_exit(child).await;
             late
         });
     }
@@ -122,30 +122,30 @@ async fn burst_with_shims(spawner: &Arc<Spawner>) -> f64 {
     while let Some(start) = starts.join_next().await {
         late.push(start.unwrap());
     }
-    last_but_one(late)
+    p99_ms(late)
 }
 
 fn burst_plain() -> f64 {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut children = Vec::new();
     let mut late = Vec::new();
     for _ in 0..BURST {
         children.push(plain_command().spawn().unwrap());
-        late.push(began.elapsed());
+        late.push(started.elapsed());
     }
     for mut child in children {
         child.wait().unwrap();
     }
-    last_but_one(late)
+    p99_ms(late)
 }
 
-fn last_but_one(mut late: Vec<Duration>) -> f64 {
+fn p99_ms(mut late: Vec<Duration>) -> f64 {
     late.sort();
     late[BURST - 2].as_secs_f64() * 1_000.0
 }
 
-/// What a shim has for itself alone, in KiB.
-async fn own_memory(spawner: &Spawner) -> f64 {
+/// Returns the private memory of a shim, in KiB.
+async fn private_memory(spawner: &Spawner) -> f64 {
     let child = spawner.spawn(&request("/bin/sleep"), std::future::pending()).await.unwrap();
     let stat = fs::read_to_string(format!("/proc/{}/stat", child.pid())).unwrap();
     let shim = stat.rsplit_once(')').unwrap().1.split_whitespace().nth(1).unwrap().to_owned();
@@ -154,9 +154,9 @@ async fn own_memory(spawner: &Spawner) -> f64 {
         let line = rollup.lines().find(|line| line.starts_with(name)).unwrap();
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     };
-    // What is clean is the executable's, and on disk.
+    // Clean pages belong to the executable and are backed by its file.
     let own = field("Private_Dirty:");
     child.kill();
-    end(child).await;
+    wait_for_exit(child).await;
     own
 }

@@ -1,4 +1,4 @@
-//! `cronlatch doctor`: each check fails where it has to, held by the real binary and real databases.
+//! `cronlatch doctor`: each check detects its problem, tested with the real binary and real databases.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -15,18 +15,18 @@ use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::Database;
 
-/// A configuration of one job, and a database.
-struct Patient {
+/// A configuration with one job, and its database.
+struct Fixture {
     fleet: Fleet,
     database: Database,
 }
 
-impl Patient {
+impl Fixture {
     fn new(fleet: Fleet, database: Database) -> Self {
-        let patient = Self { fleet, database };
-        patient.configure(&patient.schedule().on("a"));
-        assert_eq!(patient.ask(&["migrate"]).code, 0);
-        patient
+        let fixture = Self { fleet, database };
+        fixture.configure(&fixture.schedule().on("a"));
+        assert_eq!(fixture.ask(&["migrate"]).code, 0);
+        fixture
     }
 
     fn sqlite() -> Self {
@@ -39,7 +39,7 @@ impl Patient {
         Self::new(Fleet::new(), Database::postgres_in(cluster))
     }
 
-    /// With time enough for calls that a busy machine makes slow.
+    /// Uses timeouts that are long enough for a busy machine.
     fn schedule(&self) -> Schedule {
         Schedule::new(&self.fleet, &self.database).timing(60_000, 15_000, 5_000).job("tick", NEVER, "true", &[])
     }
@@ -54,18 +54,18 @@ impl Patient {
         command.output().unwrap().into()
     }
 
-    /// The exit code, and the checks that are not well.
+    /// Returns the exit code and the checks that did not pass.
     #[track_caller]
-    fn complaints(&self) -> (i32, Vec<(String, String, String)>) {
+    fn problems(&self) -> (i32, Vec<(String, String, String)>) {
         let answer = self.ask(&["doctor", "--json"]);
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        // What this machine is like, and that no daemon runs, is not what these tests are about.
-        let is_ours = |object: &&Value| {
+        // Ignore checks that depend on this machine or on a running daemon.
+        let is_relevant = |object: &&Value| {
             let about_machine = ["clock", "cgroup", "limits", "time zones", "tzdata", "space", "hosts", "latency"];
             object["status"] != "ok" && !about_machine.contains(&object["check"].as_str().unwrap())
         };
         let objects = answer.objects();
-        let found = objects.iter().filter(is_ours).map(|object| {
+        let found = objects.iter().filter(is_relevant).map(|object| {
             (
                 text(&object["check"]),
                 text(&object["status"]),
@@ -75,10 +75,10 @@ impl Patient {
         (answer.code, found.collect())
     }
 
-    /// Asserts that one check alone complains, and how.
+    /// Asserts that exactly one check reports a problem, with the given status and text.
     #[track_caller]
-    fn assert_complaint(&self, code: i32, check: &str, status: &str, part: &str) {
-        let (found_code, found) = self.complaints();
+    fn assert_problem(&self, code: i32, check: &str, status: &str, part: &str) {
+        let (found_code, found) = self.problems();
         assert_eq!(found_code, code, "{found:?}");
         let [(found_check, found_status, text)] = found.as_slice() else { panic!("{found:?}") };
         assert_eq!((found_check.as_str(), found_status.as_str()), (check, status), "{found:?}");
@@ -87,10 +87,10 @@ impl Patient {
 }
 
 #[test]
-fn a_healthy_host_has_a_line_a_check_and_exit_code_0() {
-    for patient in [Patient::sqlite(), Patient::postgres(Cluster::shared())] {
-        assert_eq!(patient.complaints(), (0, Vec::new()));
-        let table = patient.ask(&["doctor"]);
+fn a_healthy_host_prints_one_line_per_check_and_exits_with_0() {
+    for fixture in [Fixture::sqlite(), Fixture::postgres(Cluster::shared())] {
+        assert_eq!(fixture.problems(), (0, Vec::new()));
+        let table = fixture.ask(&["doctor"]);
         assert_eq!(table.code, 0, "{table:?}");
         assert!(table.stdout.starts_with("STATE  CHECK "), "{table:?}");
         let checks =
@@ -99,45 +99,45 @@ fn a_healthy_host_has_a_line_a_check_and_exit_code_0() {
             assert!(table.stdout.lines().any(|line| line.contains(&format!("  {check}  "))), "{check}: {table:?}");
         }
         assert!(table.stdout.contains("No daemon is running."), "{table:?}");
-        assert_eq!(patient.ask(&["locks"]).stdout, "No locks are held.\n", "its own is free again");
+        assert_eq!(fixture.ask(&["locks"]).stdout, "No locks are held.\n", "doctor released its own lock");
     }
 }
 
 #[test]
 fn a_configuration_that_cannot_be_read_fails_with_78() {
-    let patient = Patient::sqlite();
-    patient.configure("[database]\nurl = \"odd\"\n");
-    let (code, found) = patient.complaints();
+    let fixture = Fixture::sqlite();
+    fixture.configure("[database]\nurl = \"odd\"\n");
+    let (code, found) = fixture.problems();
     assert_eq!(code, 78, "{found:?}");
     assert!(found.iter().any(|(check, status, _)| check == "configuration" && status == "fail"), "{found:?}");
 }
 
 #[test]
-fn a_password_that_everybody_can_read_fails() {
-    let patient = Patient::postgres(Cluster::shared());
-    let text = patient.schedule().on("a").replace("postgres@127", "postgres:hunter2@127");
-    patient.configure(&text);
-    let path = patient.fleet.config_path("a");
+fn a_world_readable_password_fails() {
+    let fixture = Fixture::postgres(Cluster::shared());
+    let text = fixture.schedule().on("a").replace("postgres@127", "postgres:hunter2@127");
+    fixture.configure(&text);
+    let path = fixture.fleet.config_path("a");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-    patient.assert_complaint(78, "permissions", "fail", "contains a password and is world-readable (mode 0644)");
-    assert!(!patient.ask(&["doctor"]).stdout.contains("hunter2"));
+    fixture.assert_problem(78, "permissions", "fail", "contains a password and is world-readable (mode 0644)");
+    assert!(!fixture.ask(&["doctor"]).stdout.contains("hunter2"));
     fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
-    assert_eq!(patient.complaints(), (0, Vec::new()));
+    assert_eq!(fixture.problems(), (0, Vec::new()));
 }
 
 #[test]
-fn what_everybody_can_write_or_read_is_named_with_the_remedy() {
-    let patient = Patient::sqlite();
-    let folder = patient.fleet.folder();
+fn unsafe_permissions_are_reported_with_the_fix() {
+    let fixture = Fixture::sqlite();
+    let folder = fixture.fleet.folder();
     let (state, run) = (folder.join("state"), folder.join("run"));
-    let text = patient.schedule().on("a").replace("[daemon]", &format!("[daemon]\nstate_dir = {state:?}"));
-    patient.configure(&format!("{text}\n[http]\nlisten = \"unix:{}\"\n", run.join("http.sock").display()));
+    let text = fixture.schedule().on("a").replace("[daemon]", &format!("[daemon]\nstate_dir = {state:?}"));
+    fixture.configure(&format!("{text}\n[http]\nlisten = \"unix:{}\"\n", run.join("http.sock").display()));
     fs::create_dir_all(&state).unwrap();
     fs::create_dir_all(&run).unwrap();
-    let database = patient.database.url().strip_prefix("sqlite://").unwrap();
-    assert_eq!(patient.complaints(), (0, Vec::new()));
-    let config = patient.fleet.config_path("a");
-    for (path, open, shut, (code, status), part) in [
+    let database = fixture.database.url().strip_prefix("sqlite://").unwrap();
+    assert_eq!(fixture.problems(), (0, Vec::new()));
+    let config = fixture.fleet.config_path("a");
+    for (path, unsafe_mode, safe_mode, (code, status), part) in [
         (
             config.parent().unwrap(),
             0o777,
@@ -150,13 +150,13 @@ fn what_everybody_can_write_or_read_is_named_with_the_remedy() {
         (&run, 0o777, 0o755, (78, "fail"), "can impersonate the daemon and capture API tokens. Run `chmod o-w"),
         (&state, 0o777, 0o755, (78, "fail"), "treat its database as a restored backup. Run `chmod o-w"),
     ] {
-        fs::set_permissions(path, fs::Permissions::from_mode(open)).unwrap();
-        patient.assert_complaint(code, "permissions", status, &format!("{part} {}`", path.display()));
-        fs::set_permissions(path, fs::Permissions::from_mode(shut)).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(unsafe_mode)).unwrap();
+        fixture.assert_problem(code, "permissions", status, &format!("{part} {}`", path.display()));
+        fs::set_permissions(path, fs::Permissions::from_mode(safe_mode)).unwrap();
     }
-    // The schedule itself puts a daemon of root out of work, and then says more.
+    // A world-writable configuration file also makes a root daemon refuse to run, so other checks may fail too.
     fs::set_permissions(&config, fs::Permissions::from_mode(0o646)).unwrap();
-    let (code, found) = patient.complaints();
+    let (code, found) = fixture.problems();
     assert_eq!(code, 78, "{found:?}");
     assert!(
         found.iter().any(|(check, _, text)| check == "permissions" && text.contains("change which jobs run")),
@@ -165,107 +165,107 @@ fn what_everybody_can_write_or_read_is_named_with_the_remedy() {
 }
 
 #[test]
-fn a_database_that_is_away_or_has_no_tables_fails_with_69() {
+fn an_unreachable_or_unmigrated_database_fails_with_69() {
     let mut cluster = Cluster::start();
-    let patient = Patient::postgres(&cluster);
+    let fixture = Fixture::postgres(&cluster);
     cluster.stop(Shutdown::Fast);
-    patient.assert_complaint(69, "database", "fail", "Check that the database is running");
+    fixture.assert_problem(69, "database", "fail", "Check that the database is running");
     cluster.start_again();
     let empty = Database::postgres_in(&cluster);
-    patient.configure(&patient.schedule().url(empty.url()).on("a"));
-    patient.assert_complaint(69, "schema", "fail", "run `cronlatch migrate`");
-    let sqlite = Database::sqlite_in(patient.fleet.folder());
-    patient.configure(&patient.schedule().url(sqlite.url()).on("a"));
-    patient.assert_complaint(69, "database", "fail", "does not exist");
+    fixture.configure(&fixture.schedule().url(empty.url()).on("a"));
+    fixture.assert_problem(69, "schema", "fail", "run `cronlatch migrate`");
+    let sqlite = Database::sqlite_in(fixture.fleet.folder());
+    fixture.configure(&fixture.schedule().url(sqlite.url()).on("a"));
+    fixture.assert_problem(69, "database", "fail", "does not exist");
 }
 
 #[test]
-fn settings_of_the_role_that_hurt_are_named() {
+fn harmful_role_settings_are_reported() {
     let cluster = Cluster::start();
-    let patient = Patient::postgres(&cluster);
-    let set = |setting: &str| patient.database.query(&format!("ALTER ROLE postgres {setting}"));
+    let fixture = Fixture::postgres(&cluster);
+    let set = |setting: &str| fixture.database.query(&format!("ALTER ROLE postgres {setting}"));
     set("SET statement_timeout = '1s'");
-    patient.assert_complaint(0, "statement timeout", "warn", "`statement_timeout` is 1000 ms");
+    fixture.assert_problem(0, "statement timeout", "warn", "`statement_timeout` is 1000 ms");
     set("RESET statement_timeout");
     set("SET synchronous_commit = off");
-    patient.assert_complaint(0, "durability", "warn", "`synchronous_commit` is off");
+    fixture.assert_problem(0, "durability", "warn", "`synchronous_commit` is off");
     set("RESET synchronous_commit");
     set("SET default_transaction_read_only = on");
-    let (code, found) = patient.complaints();
+    let (code, found) = fixture.problems();
     assert_eq!(code, 69, "{found:?}");
     assert!(found[0].2.contains("`default_transaction_read_only` is on"), "{found:?}");
 }
 
 #[test]
-fn rights_that_are_missing_are_named() {
+fn missing_privileges_are_reported() {
     let cluster = Cluster::start();
-    let patient = Patient::postgres(&cluster);
-    let sql = |sql: &str| patient.database.query(sql);
+    let fixture = Fixture::postgres(&cluster);
+    let sql = |sql: &str| fixture.database.query(sql);
     sql("CREATE ROLE weak LOGIN");
     sql("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO weak");
     sql("GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO weak");
-    patient.configure(&patient.schedule().on("a").replace("postgres@127", "weak@127"));
-    assert_eq!(patient.complaints(), (0, Vec::new()));
+    fixture.configure(&fixture.schedule().on("a").replace("postgres@127", "weak@127"));
+    assert_eq!(fixture.problems(), (0, Vec::new()));
     sql("REVOKE UPDATE ON requests FROM weak");
     let expected = "lacks these privileges: UPDATE on requests. Connect as the owner of the tables and `GRANT` them.";
-    patient.assert_complaint(69, "rights", "fail", expected);
+    fixture.assert_problem(69, "rights", "fail", expected);
 }
 
 #[test]
-fn a_pooler_that_nobody_was_told_of_is_found() {
+fn an_undeclared_pooler_is_detected() {
     let cluster = Cluster::start();
-    let patient = Patient::postgres(&cluster);
+    let fixture = Fixture::postgres(&cluster);
     let pooler = Pgbouncer::before(&cluster, 5);
-    let url = pooler.url(patient.database.url(), &cluster);
-    patient.configure(&patient.schedule().url(url.clone()).on("a"));
-    patient.assert_complaint(69, "pooler", "fail", "pooler = true");
-    let told = patient.schedule().url(url).on("a").replace("[daemon]", "pooler = true\n[daemon]");
-    patient.configure(&told);
-    assert_eq!(patient.complaints(), (0, Vec::new()));
+    let url = pooler.url(fixture.database.url(), &cluster);
+    fixture.configure(&fixture.schedule().url(url.clone()).on("a"));
+    fixture.assert_problem(69, "pooler", "fail", "pooler = true");
+    let with_pooler = fixture.schedule().url(url).on("a").replace("[daemon]", "pooler = true\n[daemon]");
+    fixture.configure(&with_pooler);
+    assert_eq!(fixture.problems(), (0, Vec::new()));
 }
 
 #[test]
-fn a_pooler_that_takes_all_settings_is_found_by_its_sessions() {
+fn a_pooler_that_accepts_all_settings_is_detected_by_its_sessions() {
     let cluster = Cluster::start();
-    let patient = Patient::postgres(&cluster);
+    let fixture = Fixture::postgres(&cluster);
     let pooler = Pgbouncer::before_with(&cluster, 5, "ignore_startup_parameters = extra_float_digits,options\n");
-    patient.configure(&patient.schedule().url(pooler.url(patient.database.url(), &cluster)).on("a"));
-    let (code, found) = patient.complaints();
+    fixture.configure(&fixture.schedule().url(pooler.url(fixture.database.url(), &cluster)).on("a"));
+    let (code, found) = fixture.problems();
     assert_eq!(code, 69, "{found:?}");
     assert!(found.iter().any(|(check, _, text)| check == "pooler" && text.contains("switches sessions")), "{found:?}");
 }
 
 #[test]
-fn a_clock_that_is_off_is_named() {
-    let patient = Patient::postgres(Cluster::shared());
+fn a_clock_offset_is_reported() {
+    let fixture = Fixture::postgres(Cluster::shared());
     let clock = "clock_timestamp() + interval ''10 seconds''";
     let sql = format!(
         "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {clock}'"
     );
-    patient.database.query(&sql);
-    patient.assert_complaint(0, "clock offset", "warn", "behind the database's");
+    fixture.database.query(&sql);
+    fixture.assert_problem(0, "clock offset", "warn", "behind the database's");
 }
 
 #[test]
-fn two_daemons_of_one_name_and_those_that_disagree_are_named() {
-    let mut patient = Patient::postgres(Cluster::shared());
-    let text = patient.schedule().timing(8_000, 1_200, 500).on("a");
-    patient.configure(&text);
-    patient.fleet.configure("b", &text.replace("\"true\"", "\"false\""));
-    patient.fleet.launch("a");
-    patient.fleet.launch("b");
-    patient.fleet.wait_until_up();
-    crate::support::wait::eventually("both are seen", crate::support::wait::PATIENCE, || {
-        let (code, found) = patient.complaints();
+fn duplicate_host_names_and_differing_schedules_are_reported() {
+    let mut fixture = Fixture::postgres(Cluster::shared());
+    let text = fixture.schedule().timing(8_000, 1_200, 500).on("a");
+    fixture.configure(&text);
+    fixture.fleet.configure("b", &text.replace("\"true\"", "\"false\""));
+    fixture.fleet.launch("a");
+    fixture.fleet.launch("b");
+    fixture.fleet.wait_until_up();
+    crate::support::wait::eventually("both warnings are reported", crate::support::wait::PATIENCE, || {
+        let (code, found) = fixture.problems();
         let checks: Vec<_> = found.iter().map(|(check, status, _)| (check.as_str(), status.as_str())).collect();
         code == 0 && checks == [("host names", "warn"), ("schedules", "warn")]
     });
 }
 
 #[test]
-fn a_folder_that_others_can_write_to_is_named() {
-    let patient = Patient::sqlite();
-    let folder = patient.fleet.folder();
+fn a_world_writable_directory_is_reported() {
+    let fixture = Fixture::sqlite();
+    let folder = fixture.fleet.folder();
     fs::set_permissions(folder, fs::Permissions::from_mode(0o777)).unwrap();
-    patient.assert_complaint(0, "folder", "warn", "is world-writable");
+    fixture.assert_problem(0, "folder", "warn", "is world-writable");
 }

@@ -14,7 +14,7 @@ use crate::support::wait::{PATIENCE, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 80;
-/// Each job runs every so many seconds, so that a machine that is busy with others doesn't hold a trigger off.
+/// Seconds between a job's runs, long enough that a run rarely blocks the next one on a busy machine.
 const PERIOD: usize = 4;
 
 fn seconds() -> usize {
@@ -25,7 +25,7 @@ fn expected_triggers() -> usize {
     JOBS / PERIOD * seconds()
 }
 
-/// The triggers that count: those of `seconds()` full seconds.
+/// The period whose triggers are checked, `seconds()` whole seconds long.
 #[derive(Clone, Copy)]
 struct Window {
     from: DateTime<Utc>,
@@ -47,10 +47,10 @@ fn three_daemons_on_sqlite_run_each_trigger_once() {
 
 fn run_fleet(mut fleet: Fleet, database: &Database) {
     let line = fleet.ledger().job(Duration::from_millis(20));
-    // A job of 20 ms may still take more than its period there: its next trigger waits then.
+    // On a busy machine even a 20 ms job can outlast its period, so the next trigger must wait.
     let schedule = (0..JOBS).fold(Schedule::new(&fleet, database).timing(12_000, 2_000, 1_000), |schedule, n| {
-        let instants = format!("{}/{PERIOD} * * * * *", n % PERIOD);
-        schedule.job(&format!("job-{n:02}"), &instants, &line, &["overlap = \"wait\""])
+        let expression = format!("{}/{PERIOD} * * * * *", n % PERIOD);
+        schedule.job(&format!("job-{n:02}"), &expression, &line, &["overlap = \"wait\""])
     });
     fleet.start(&HOSTS, |host| schedule.on(host));
     fleet.wait_until_up();
@@ -67,13 +67,13 @@ fn run_fleet(mut fleet: Fleet, database: &Database) {
     check_runs(&window.runs(database));
     let entries = fleet.ledger().read();
     check_ledger(&entries, window);
-    assert_eq!(database.held_locks(), Vec::<String>::new(), "after the daemons have gone");
+    assert_eq!(database.held_locks(), Vec::<String>::new(), "locks held after the daemons exited");
 }
 
-/// What the tables say.
+/// Checks the runs recorded in the database.
 fn check_runs(runs: &[Run]) {
-    let odd: Vec<_> = runs.iter().filter(|run| run.state != "succeeded" || run.attempt != 1).collect();
-    assert!(odd.is_empty(), "not every trigger succeeded at its first attempt: {odd:#?}");
+    let unexpected: Vec<_> = runs.iter().filter(|run| run.state != "succeeded" || run.attempt != 1).collect();
+    assert!(unexpected.is_empty(), "not every trigger succeeded at its first attempt: {unexpected:#?}");
     let mut triggers: Vec<_> = runs.iter().map(|run| (&run.job, run.scheduled_at)).collect();
     triggers.sort();
     triggers.dedup();
@@ -91,11 +91,11 @@ fn check_runs(runs: &[Run]) {
     }
 }
 
-/// What the jobs themselves say.
+/// Checks the ledger that the jobs wrote.
 fn check_ledger(entries: &Entries, window: Window) {
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
-    let ran = entries.runs_per_trigger().into_keys().filter(|(_, at)| window.holds(at.parse().unwrap())).count();
+    let ran = entries.runs_per_trigger().into_keys().filter(|(_, at)| window.contains(at.parse().unwrap())).count();
     assert_eq!(ran, expected_triggers(), "triggers that ran");
     let by_host = entries.runs_by_host();
     let all: usize = by_host.values().sum();
@@ -106,17 +106,17 @@ fn check_ledger(entries: &Entries, window: Window) {
 }
 
 impl Window {
-    /// Begins at a full second after the next one.
+    /// Starts at the second whole second from now.
     fn from_now() -> Self {
         let from = Utc::now().trunc_subsecs(0) + TimeDelta::seconds(2);
         Self { from, to: from + TimeDelta::seconds(seconds() as i64) }
     }
 
-    fn holds(self, at: DateTime<Utc>) -> bool {
+    fn contains(self, at: DateTime<Utc>) -> bool {
         self.from <= at && at < self.to
     }
 
     fn runs(self, database: &Database) -> Vec<Run> {
-        database.runs().into_iter().filter(|run| self.holds(run.scheduled_at)).collect()
+        database.runs().into_iter().filter(|run| self.contains(run.scheduled_at)).collect()
     }
 }

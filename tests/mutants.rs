@@ -1,11 +1,12 @@
-//! Rules of the product, broken on purpose, one at a time: the self-test under faults finds each.
+//! Mutation tests: removes one protocol rule at a time and checks that the chaos self-test detects it.
 //!
-//! With `tests/run --long mutants::`, which builds the program once for each of them. The short form sees to it that
-//! they still are what the sources say.
+//! `tests/run --long mutants::` builds the binary once per mutant. The short form only checks that each mutation still
+//! matches the source.
 //!
-//! Two rules are not here, for what they guard has a second guard, and nothing can be seen from outside where one of the two is
-//! missing: a renewal asks for the owner, and a deadline counts from before the request, but the shim ends a tree by
-//! the deadline that it knows, and no answer is taken that comes later than the slack. The model in `tests/protocol` has both.
+//! Two rules have no mutant here: a renewal must match the owner, and a deadline counts from when the request was sent.
+//! Each has a second safeguard, so removing it has no visible effect: the shim kills the job at its last known
+//! deadline, and a response that takes longer than the margin is discarded. The model in `tests/protocol` covers both
+//! rules.
 #![allow(clippy::print_stderr)]
 
 use std::fs;
@@ -19,67 +20,67 @@ struct Mutant {
     name: &'static str,
     file: &'static str,
     rule: &'static str,
-    instead: &'static str,
-    /// The promise that is found to be broken; there may be others.
-    promise: &'static str,
+    replacement: &'static str,
+    /// The guarantee that must be reported as violated. Others may be violated too.
+    guarantee: &'static str,
 }
 
 const MUTANTS: [Mutant; 8] = [
     Mutant {
-        name: "the clock that decides whether a lock has run out is two seconds ahead",
+        name: "locks expire two seconds early",
         file: "migrations/postgres/0001_initial.sql",
         rule: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
-        instead: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    UPDATE distributed_locks SET expires_at = expires_at - interval '2 seconds' WHERE resource = p_resource AND released_at IS NULL AND expires_at < cronlatch_now_v1() + interval '2 seconds';\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
-        promise: "a dead host's lock is not taken over before it expires",
+        replacement: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    UPDATE distributed_locks SET expires_at = expires_at - interval '2 seconds' WHERE resource = p_resource AND released_at IS NULL AND expires_at < cronlatch_now_v1() + interval '2 seconds';\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
+        guarantee: "a dead host's lock is not taken over before it expires",
     },
     Mutant {
-        name: "the end of a run frees its lock, whoever has that by now",
+        name: "finishing a run releases the lock regardless of its owner",
         file: "migrations/postgres/0004_operators.sql",
         rule: "    SELECT * INTO l FROM distributed_locks\n    WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL FOR UPDATE;\n    IF FOUND THEN\n        lock := CASE",
-        instead: "    SELECT * INTO l FROM distributed_locks\n    WHERE resource = p_resource AND released_at IS NULL FOR UPDATE;\n    IF FOUND THEN\n        lock := CASE",
-        promise: "runs that share a lock never overlap",
+        replacement: "    SELECT * INTO l FROM distributed_locks\n    WHERE resource = p_resource AND released_at IS NULL FOR UPDATE;\n    IF FOUND THEN\n        lock := CASE",
+        guarantee: "runs that share a lock never overlap",
     },
     Mutant {
-        name: "a claim takes the lock, but not the trigger",
+        name: "claims do not deduplicate triggers",
         file: "migrations/postgres/0008_lock_order.sql",
         rule: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
-        instead: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_run::text, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
-        promise: "no attempt is started twice",
+        replacement: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_run::text, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
+        guarantee: "no attempt is started twice",
     },
     Mutant {
-        name: "a shim does not know when the lease ends",
+        name: "the shim has no lease deadline",
         file: "src/run/supervisor/leased_tree.rs",
         rule: "OnLeaseLost::Kill => deadline.kill_at,",
-        instead: "OnLeaseLost::Kill => BootInstant::NEVER,",
-        promise: "runs that share a lock never overlap",
+        replacement: "OnLeaseLost::Kill => BootInstant::NEVER,",
+        guarantee: "runs that share a lock never overlap",
     },
     Mutant {
-        name: "a run is over when its own process is",
+        name: "a run ends when its main process exits",
         file: "src/shim/supervisor/run_loop/mod.rs",
         rule: "if reaped.no_children_left && self.exit.is_some() {",
-        instead: "if self.exit.is_some() {",
-        promise: "runs that share a lock never overlap",
+        replacement: "if self.exit.is_some() {",
+        guarantee: "runs that share a lock never overlap",
     },
     Mutant {
-        name: "nobody looks for runs of dead hosts",
+        name: "runs of dead hosts are not recovered",
         file: "src/daemon/maintenance/recovery.rs",
         rule: "if db.deadlines_are_reliable()",
-        instead: "if !db.deadlines_are_reliable()",
-        promise: "no runs, locks or daemons remain active at the end",
+        replacement: "if !db.deadlines_are_reliable()",
+        guarantee: "no runs, locks or daemons remain active at the end",
     },
     Mutant {
-        name: "nobody looks for triggers that have no row",
+        name: "missed triggers are not scanned for",
         file: "src/daemon/maintenance/catch_up/scan.rs",
         rule: "    while self.ctx.clock.is_untrusted() || !self.db.restore.may_claim() {",
-        instead: "    if !names.is_empty() {\n        return BTreeSet::new();\n    }\n    while self.ctx.clock.is_untrusted() || !self.db.restore.may_claim() {",
-        promise: "every trigger has a run or is recorded as missed",
+        replacement: "    if !names.is_empty() {\n        return BTreeSet::new();\n    }\n    while self.ctx.clock.is_untrusted() || !self.db.restore.may_claim() {",
+        guarantee: "every trigger has a run or is recorded as missed",
     },
     Mutant {
-        name: "whoever fails is said to have done its work",
+        name: "failed runs are recorded as succeeded",
         file: "src/run/supervisor/result.rs",
         rule: "(None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Failed, None),",
-        instead: "(None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Succeeded, None),",
-        promise: "the run history matches what the jobs did",
+        replacement: "(None, Exit::Code(_) | Exit::Signal(_)) => (RunState::Succeeded, None),",
+        guarantee: "the run history matches what the jobs did",
     },
 ];
 
@@ -90,7 +91,7 @@ fn root() -> &'static Path {
 }
 
 #[test]
-fn each_rule_is_where_its_mutant_looks_for_it() {
+fn each_mutation_matches_the_source_exactly_once() {
     for Mutant { name, file, rule, .. } in MUTANTS {
         let text = fs::read_to_string(root().join(file)).unwrap();
         assert_eq!(text.matches(rule).count(), 1, "{name}: {file}");
@@ -99,19 +100,20 @@ fn each_rule_is_where_its_mutant_looks_for_it() {
 
 #[test]
 #[ignore = "needs --long"]
-fn each_mutant_is_found() {
+fn the_selftest_detects_each_mutant() {
     let only = std::env::var("CRONLATCH_TEST_MUTANT").unwrap_or_default();
     assert!(MUTANTS.iter().any(|mutant| mutant.name.contains(&only)), "no mutant's name contains {only:?}");
-    let spared: Vec<_> = MUTANTS.iter().filter(|mutant| mutant.name.contains(&only)).filter_map(survives).collect();
-    assert!(spared.is_empty(), "{}", spared.join("\n\n"));
+    let survivors: Vec<_> = MUTANTS.iter().filter(|mutant| mutant.name.contains(&only)).filter_map(survives).collect();
+    assert!(survivors.is_empty(), "{}", survivors.join("\n\n"));
 }
 
-/// What the self-test said, if it has not found it with any seed: each brings other faults at other moments, and one rule may
-/// matter for one of them only. On SQLite other things go wrong than on PostgreSQL: all hosts stand still at once there.
+/// Returns the self-test's output if no seed detects the mutant. Each seed injects different faults at different times,
+/// and a rule may matter for only one of them. SQLite fails differently from PostgreSQL, because all hosts stall at
+/// once.
 fn survives(mutant: &Mutant) -> Option<String> {
     let binary = build(mutant);
     let scratch = Scratch::new("mutant", Farewell::Kill);
-    let mut said = String::new();
+    let mut transcript = String::new();
     let databases = [Database::postgres(), Database::sqlite_in(scratch.path())];
     for (seed, database) in SEEDS.iter().flat_map(|seed| databases.iter().map(move |database| (seed, database))) {
         let config = scratch.path().join("cronlatch.toml");
@@ -119,17 +121,17 @@ fn survives(mutant: &Mutant) -> Option<String> {
         let mut command = Command::new(&binary);
         command.args(["selftest", "--chaos", "--for", "2m", "--seed", seed, "--config"]).arg(config);
         let output = command.env("TMPDIR", scratch.path()).stdin(Stdio::null()).output().unwrap();
-        said += &String::from_utf8_lossy(&output.stdout);
-        if said.contains(&format!("Violated: {}", mutant.promise)) {
+        transcript += &String::from_utf8_lossy(&output.stdout);
+        if transcript.contains(&format!("Violated: {}", mutant.guarantee)) {
             eprintln!("found with seed {seed}: {}", mutant.name);
             return None;
         }
-        said += &String::from_utf8_lossy(&output.stderr);
+        transcript += &String::from_utf8_lossy(&output.stderr);
     }
-    Some(format!("not found: {}\n{said}", mutant.name))
+    Some(format!("not found: {}\n{transcript}", mutant.name))
 }
 
-/// The program with the mutant in it.
+/// Builds the binary with the mutation applied.
 fn build(mutant: &Mutant) -> PathBuf {
     let target = root().join("target/mutants");
     let tree = target.join("tree");
@@ -139,12 +141,12 @@ fn build(mutant: &Mutant) -> PathBuf {
     assert!(copied.success());
     let file = tree.join(mutant.file);
     let text = fs::read_to_string(root().join(mutant.file)).unwrap();
-    fs::write(&file, text.replace(mutant.rule, mutant.instead)).unwrap();
+    fs::write(&file, text.replace(mutant.rule, mutant.replacement)).unwrap();
     // Use rustup's proxy on PATH. Without it, a dependency's own `rust-toolchain` file would select the compiler.
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--locked", "--bin", "cronlatch", "--target-dir"]).arg(&target).current_dir(&tree);
     let built = cargo.status().unwrap();
-    // As it was, and newer than what was built of it.
+    // Restore the file. Its new modification time makes the next build recompile it.
     fs::write(&file, text).unwrap();
     assert!(built.success(), "{}", mutant.name);
     target.join("debug/cronlatch")

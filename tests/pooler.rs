@@ -1,5 +1,5 @@
-//! Through a stock pgbouncer in transaction mode: no statement of one host meets the session of
-//! another's.
+//! The store behind a default PgBouncer in transaction mode. No host's statement may be affected by another host's
+//! session state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,8 +68,8 @@ fn claim(host: &HostName, instance: InstanceId, number: u32) -> Claim {
     }
 }
 
-/// One host's whole life, over and over: how many triggers it won.
-async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> usize {
+/// Claims, renews and finishes each trigger as one host. Returns the number of triggers that it won.
+async fn run_host(store: SharedStore, number: usize, triggers: Arc<Vec<Trigger>>) -> usize {
     let host = HostName::new(format!("host-{number}")).unwrap();
     let instance = InstanceId::generate();
     store
@@ -87,9 +87,9 @@ async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> us
         .await
         .unwrap();
     let mut won = 0;
-    for (at, trigger) in epoch.iter().enumerate() {
+    for (at, trigger) in triggers.iter().enumerate() {
         let claim = Claim { trigger: trigger.clone(), ..claim(&host, instance, u32::try_from(at).unwrap()) };
-        // Sent until it is answered, as a host does it.
+        // Retry until there is a response, as a daemon does.
         let answer = loop {
             match store.claim(&claim).await {
                 Ok(answer) => break answer,
@@ -116,7 +116,7 @@ async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> us
         };
         let renewed = store.renew(&[renewal], TIMEOUT).await.unwrap();
         assert!(matches!(renewed[..], [Renewed::Renewed { .. }]), "{renewed:?}");
-        let ending = RunResult {
+        let result = RunResult {
             state: RunState::Succeeded,
             exit_code: Some(0),
             signal: None,
@@ -127,7 +127,7 @@ async fn live(store: SharedStore, number: usize, epoch: Arc<Vec<Trigger>>) -> us
             cpu: None,
             memory_peak_kib: None,
         };
-        assert_eq!(store.finish(&key, &ending, &[]).await.unwrap().recorded, Recorded::Yes);
+        assert_eq!(store.finish(&key, &result, &[]).await.unwrap().recorded, Recorded::Yes);
         store.recover(None).await.unwrap();
     }
     won
@@ -144,14 +144,14 @@ async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
     first.check_schema().await.unwrap();
     let host = HostName::new("planner").unwrap();
     let instance = InstanceId::generate();
-    let epoch: Vec<_> = (0..TRIGGERS).map(|number| claim(&host, instance, number).trigger).collect();
+    let triggers: Vec<_> = (0..TRIGGERS).map(|number| claim(&host, instance, number).trigger).collect();
     let mut hosts = JoinSet::new();
-    let epoch = Arc::new(epoch);
+    let triggers = Arc::new(triggers);
     for number in 0..HOSTS {
-        hosts.spawn(live(host_behind(&pooled, &direct), number, epoch.clone()));
+        hosts.spawn(run_host(host_behind(&pooled, &direct), number, triggers.clone()));
     }
     let won: usize = hosts.join_all().await.into_iter().sum();
-    assert_eq!(won, epoch.len());
+    assert_eq!(won, triggers.len());
     let seen = [JobRegistration {
         job: JobName::new("job-1").unwrap(),
         digest: "digest".to_owned(),
@@ -164,9 +164,10 @@ async fn hosts_behind_a_transaction_pooler_win_each_trigger_once() {
     assert_eq!(first.hosts().await.unwrap().len(), HOSTS);
 }
 
-/// Sessions are lent for a transaction each, so what one of them hears reaches whoever has it then, and is no answer.
+/// A pooler assigns a session for one transaction, so a notification would reach whichever client has the session at
+/// that time, as an unexpected message.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_listens_through_a_transaction_pooler_not_even_one_who_knows_of_none() {
+async fn listen_is_not_used_through_a_pooler_even_if_it_is_not_configured() {
     let cluster = Cluster::shared();
     let direct = cluster.create_database().await;
     let settings = "ignore_startup_parameters = extra_float_digits, options\n";
@@ -182,17 +183,17 @@ async fn nobody_listens_through_a_transaction_pooler_not_even_one_who_knows_of_n
     let aware = host_behind(&pooler.url(&direct, cluster), &direct);
     aware.migrate().await.unwrap();
     assert!(aware.listen().await.unwrap().is_none());
-    assert!(unaware_of(&pooler).listen().await.unwrap().is_none(), "its sessions are older");
+    assert!(unaware_of(&pooler).listen().await.unwrap().is_none(), "the pooler's sessions predate the connection");
 
-    // Its first session is as new as the connection for which it was made.
+    // A new pooler's first session is as new as the client connection that caused it to be opened.
     let pooler = Pgbouncer::before_with(cluster, 1, settings);
     let listener = unaware_of(&pooler).listen().await;
     assert!(!matches!(listener, Ok(Some(_))), "{listener:?}");
     let aware = host_behind(&pooler.url(&direct, cluster), &direct);
-    // Whoever had the session then may meet an error, once.
+    // The next client to use that session may get one error.
     aware.check_schema().await.ok();
     for _ in 0..10 {
         aware.notify_of_waiting().await.unwrap();
-        aware.check_schema().await.expect("nobody hears what others listen for");
+        aware.check_schema().await.expect("no client receives another client's notifications");
     }
 }

@@ -1,11 +1,11 @@
-//! The protocol in all its histories: the promises hold in each of them, and each rule that they rest on is needed.
-//! The model is a package of its own, `tests/protocol`.
+//! Model-checks the protocol: the guarantees hold in every history, and each rule is necessary. The model is the
+//! separate package `tests/protocol`.
 
 use cronlatch_protocol::{Findings, Mutant, Protocol};
 
 use crate::support::length::is_long;
 
-/// What a model must be able to reach, or it would promise by doing nothing.
+/// States that must be reachable. Otherwise a model that does nothing would satisfy the guarantees.
 const REACHED: [&str; 2] = ["a lost run is run again", "all triggers are done"];
 
 #[track_caller]
@@ -17,19 +17,19 @@ fn assert_holds(protocol: Protocol) {
 }
 
 #[test]
-fn the_promises_hold_whatever_waits_and_whatever_fails() {
+fn the_guarantees_hold_under_delays_and_faults() {
     // Two faults at once take minutes.
     let faults = if is_long() { 2 } else { 1 };
     assert_holds(Protocol { faults, ..Protocol::default() });
 }
 
 #[test]
-fn a_clock_of_the_database_that_steps_ahead_is_made_good_by_the_next_answer() {
+fn a_job_stops_at_the_next_response_after_a_database_clock_jump() {
     assert_holds(Protocol { faults: 1, clock_steps: true, ..Protocol::default() });
 }
 
 #[test]
-fn each_rule_that_is_broken_breaks_a_promise() {
+fn removing_any_rule_violates_a_guarantee() {
     for mutant in [
         Mutant::RenewWithoutOwner,
         Mutant::ReleaseWithoutToken,
@@ -39,7 +39,7 @@ fn each_rule_that_is_broken_breaks_a_promise() {
         Mutant::HostClockForExpiry,
         Mutant::LockOnlyClaim,
     ] {
-        // A renewal that is wrongly confirmed does harm only where a lock can be lost before its holder's deadline.
+        // A wrongly confirmed renewal is harmful only if a lock can be lost before its holder's deadline.
         let clock_steps = mutant == Mutant::RenewWithoutOwner;
         let findings = Protocol { mutant: Some(mutant), faults: 2, clock_steps }.check();
         assert!(findings.broken.is_some(), "{mutant:?} breaks nothing in {} states", findings.states);

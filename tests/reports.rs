@@ -1,4 +1,4 @@
-//! What `contention` and `why` tell of a real fleet: by its tables, and by its logs alone.
+//! `contention` and `why` on a real fleet, reading from the database or from the logs alone.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,10 +27,10 @@ fn command(arguments: &[&str]) -> Command {
     command
 }
 
-/// What each daemon of a fleet has said, a file a host.
+/// Writes each daemon's log to its own file and returns the paths.
 fn logs(fleet: &Fleet) -> Vec<PathBuf> {
-    let write = |(place, daemon): (usize, &crate::support::daemon::Daemon)| {
-        let path = fleet.folder().join(format!("{place}-{}.log", daemon.host()));
+    let write = |(index, daemon): (usize, &crate::support::daemon::Daemon)| {
+        let path = fleet.folder().join(format!("{index}-{}.log", daemon.host()));
         let lines = daemon.log().lines().iter().map(|line| format!("{line}\n")).collect::<String>();
         fs::write(&path, lines).unwrap();
         path
@@ -38,25 +38,25 @@ fn logs(fleet: &Fleet) -> Vec<PathBuf> {
     fleet.daemons().enumerate().map(write).collect()
 }
 
-/// Two hosts with two jobs on one lock: one holds it for a while, one skips, one waits; then a host is killed
+/// Runs two hosts with three jobs on one lock: one holds it for a while, one skips and one waits. Then kills a host
 /// while it holds a lock.
 fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
-    let gone = "if mkdir doomed.first 2>/dev/null; then sleep 60; fi";
+    let hangs_once = "if mkdir doomed.first 2>/dev/null; then sleep 60; fi";
     let schedule = Schedule::new(fleet, database)
         .job("holder", EVERY_SECOND, "sleep 2.5", &[SHARED])
         .job("skips", EVERY_SECOND, "true", &[SHARED])
         .job("waits", EVERY_SECOND, "true", &[SHARED, "overlap = \"wait\"", "wait_for = \"20s\""])
-        .job("doomed", EVERY_SECOND, gone, &[])
+        .job("doomed", EVERY_SECOND, hangs_once, &[])
         .job("fails", EVERY_SECOND, "exit 3", &["retries = 1", "retry_delay = \"100ms\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let by_holder = |run: &Run| {
         run.state == "skipped"
             && database.runs_of("holder").iter().any(|holder| run.blocked_by.as_ref() == Some(&holder.id))
     };
-    database.wait_for_run("skips", "is held off", by_holder);
+    database.wait_for_run("skips", "is blocked", by_holder);
     let waited = |run: &Run| run.state == "succeeded" && run.blocked_by.is_some();
     database.wait_for_run("waits", "has waited", waited);
-    let doomed = database.wait_for_run("doomed", "is under way", |run| run.state == "running");
+    let doomed = database.wait_for_run("doomed", "is running", |run| run.state == "running");
     let host = doomed.host.unwrap();
     // A kill between a commit and its log line would make the database and the log differ, so let the host go idle.
     assert_eq!(ask(&fleet.config_path(&host), &["hosts", "drain", &host]).code, 0);
@@ -75,10 +75,10 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
     fleet[other].wait_exit(PATIENCE);
 }
 
-/// The figures that the tables and the logs must agree in.
+/// Extracts the figures on which the database and the logs must agree.
 fn figures(report: &Value) -> Value {
-    let triggers = report["held_off_triggers"].as_array().unwrap().iter().map(|off| {
-        json!([off["run"], off["job"], off["became"], off["reason"], off["holder_run"], off["holder_host"]])
+    let triggers = report["held_off_triggers"].as_array().unwrap().iter().map(|blocked| {
+        json!([blocked["run"], blocked["job"], blocked["became"], blocked["reason"], blocked["holder_run"], blocked["holder_host"]])
     });
     let mut triggers: Vec<_> = triggers.collect();
     triggers.sort_by_key(Value::to_string);
@@ -107,46 +107,46 @@ fn most_frequent_blocked_pairs(report: &Value) -> Vec<String> {
     counts.keys().map(|[job, holder, host]| format!("{job} was blocked {times} by {holder} on {host}")).collect()
 }
 
-fn agree(database: &Database, fleet: &mut Fleet) {
+fn assert_reports_agree(database: &Database, fleet: &mut Fleet) {
     fleet_with_contention(database, fleet);
     let config = fleet.config_path("a");
-    let by_tables = ask(&config, &["contention", "--json"]).objects();
+    let by_database = ask(&config, &["contention", "--json"]).objects();
     let logs = logs(fleet);
     let mut from_logs = command(&["contention", "--json", "--from-log"]);
     let by_logs = Answer::from(from_logs.args(&logs).output().unwrap());
     assert_eq!((by_logs.code, by_logs.stderr.as_str()), (0, ""), "{by_logs:?}");
     let by_logs = by_logs.objects();
     let names = |reports: &[Value]| reports.iter().map(|report| report["lock"].clone()).collect::<Vec<_>>();
-    assert_eq!(names(&by_tables), names(&by_logs));
-    assert_eq!(by_tables[0]["lock"], "shared");
-    for (table, log) in by_tables.iter().zip(&by_logs) {
+    assert_eq!(names(&by_database), names(&by_logs));
+    assert_eq!(by_database[0]["lock"], "shared");
+    for (table, log) in by_database.iter().zip(&by_logs) {
         assert_eq!(figures(table), figures(log), "{}", table["lock"]);
-        // A log says when a process started, the tables when its lock was given. If the machine stood still between the
-        // two, all figures but the median have it.
-        for (figure, off) in [
+        // The log records when a process started, and the database when its lock was granted. A stall between the two
+        // affects every figure except the median.
+        for (figure, tolerance) in [
             ("held_median_ms", 1_000.0),
             ("held_longest_ms", 4_000.0),
             ("held_total_ms", 4_000.0),
             ("wait_longest_ms", 4_000.0),
         ] {
             let [table, log] = [table, log].map(|report| report[figure].as_f64().unwrap());
-            assert!((table - log).abs() <= off + table * 0.2, "{figure}: {table} and {log}");
+            assert!((table - log).abs() <= tolerance + table * 0.2, "{figure}: {table} and {log}");
         }
     }
-    let doomed = by_tables.iter().find(|report| report["lock"] == "job:doomed").unwrap();
+    let doomed = by_database.iter().find(|report| report["lock"] == "job:doomed").unwrap();
     assert_eq!((&doomed["lost"], &doomed["lost_runs"][0]["reason"]), (&1.into(), &"lease_expired".into()), "{doomed}");
     let text = ask(&config, &["contention", "shared"]).stdout;
     for part in ["Lock shared: acquired ", "\n  blocked ", "waited", "█"] {
         assert!(text.contains(part), "{part} is missing in:\n{text}");
     }
-    let pairs = most_frequent_blocked_pairs(&by_tables[0]);
+    let pairs = most_frequent_blocked_pairs(&by_database[0]);
     assert!(pairs.iter().any(|pair| text.contains(pair)), "none of {pairs:?} is in:\n{text}");
     assert!(!text.contains("job:doomed"), "{text}");
-    by_the_journal(fleet, &logs, &by_logs);
+    assert_journal_agrees(fleet, &logs, &by_logs);
 }
 
-/// The same lines as a journal has them, by a `journalctl` that notes what it was asked for.
-fn by_the_journal(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
+/// Checks the same log lines in journal format, using a fake `journalctl` that records its arguments.
+fn assert_journal_agrees(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
     let bin = fleet.folder().join("bin");
     fs::create_dir(&bin).unwrap();
     let lines = logs.iter().flat_map(|log| fs::read_to_string(log).unwrap().lines().map(entry).collect::<Vec<_>>());
@@ -154,17 +154,17 @@ fn by_the_journal(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
     let journalctl = format!("echo \"$@\" >{0}/asked\nexec cat {0}/entries", bin.display());
     write_script(&bin.join("journalctl"), &journalctl);
     let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
-    let mut told = command(&["contention", "--from-journal", "--json", "--since", "2h"]);
-    let told = Answer::from(told.env("PATH", path).output().unwrap()).objects();
-    assert_eq!(told.iter().map(figures).collect::<Vec<_>>(), by_logs.iter().map(figures).collect::<Vec<_>>());
-    let asked = fs::read_to_string(bin.join("asked")).unwrap();
-    assert!(asked.contains("-o json") && asked.contains("CRONLATCH_EVENT=lock.contended"), "{asked}");
+    let mut result = command(&["contention", "--from-journal", "--json", "--since", "2h"]);
+    let result = Answer::from(result.env("PATH", path).output().unwrap()).objects();
+    assert_eq!(result.iter().map(figures).collect::<Vec<_>>(), by_logs.iter().map(figures).collect::<Vec<_>>());
+    let journalctl_arguments = fs::read_to_string(bin.join("asked")).unwrap();
+    assert!(journalctl_arguments.contains("-o json") && journalctl_arguments.contains("CRONLATCH_EVENT=lock.contended"), "{journalctl_arguments}");
     let none = Answer::from(command(&["contention", "--from-journal"]).env("PATH", "/nonexistent").output().unwrap());
     assert_eq!(none.code, 69, "{none:?}");
     assert!(none.stderr.contains("--from-log"), "{none:?}");
 }
 
-/// A line of a log as `journalctl -o json` says it: every value is text.
+/// Converts a log line to the format of `journalctl -o json`, in which every value is a string.
 fn entry(line: &str) -> String {
     let Value::Object(fields) = serde_json::from_str(line).unwrap() else { return String::new() };
     let at = crate::support::tables::instant(&fields["timestamp"]).unwrap();
@@ -177,20 +177,20 @@ fn entry(line: &str) -> String {
 }
 
 #[test]
-fn the_tables_the_logs_and_the_journal_of_a_fleet_on_postgresql_tell_the_same() {
+fn contention_agrees_across_database_logs_and_journal_on_postgresql() {
     let mut fleet = Fleet::new();
-    agree(&Database::postgres(), &mut fleet);
+    assert_reports_agree(&Database::postgres(), &mut fleet);
 }
 
 #[test]
-fn the_tables_the_logs_and_the_journal_of_a_fleet_on_sqlite_tell_the_same() {
+fn contention_agrees_across_database_logs_and_journal_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    agree(&database, &mut fleet);
+    assert_reports_agree(&database, &mut fleet);
 }
 
 #[test]
-fn logs_may_be_broken_but_not_packed_empty_or_missing() {
+fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
     let folder = Fleet::new();
     let file = |name: &str, bytes: &[u8]| {
         let path = folder.folder().join(name);
@@ -201,15 +201,15 @@ fn logs_may_be_broken_but_not_packed_empty_or_missing() {
         |paths: &[&str]| Answer::from(command(&["contention", "--json", "--from-log"]).args(paths).output().unwrap());
     let started = r#"{"timestamp":"2026-12-02T02:15:00Z","event":"run.started","host":"a","job":"j","run":"r","lock":"job:j","token":1}"#;
     let cut = file("cut.log", format!("{started}\nplain text\n\n{{\"event\":\"run.st").as_bytes());
-    let told = of(&[&cut]);
-    assert_eq!((told.code, &told.objects()[0]["lock"]), (0, &"job:j".into()), "{told:?}");
+    let result = of(&[&cut]);
+    assert_eq!((result.code, &result.objects()[0]["lock"]), (0, &"job:j".into()), "{result:?}");
     assert!(
-        told.stderr.contains("cut.log: skipped 2 of 4 lines that are not valid JSON") && told.stderr.contains("line 2"),
-        "{told:?}"
+        result.stderr.contains("cut.log: skipped 2 of 4 lines that are not valid JSON") && result.stderr.contains("line 2"),
+        "{result:?}"
     );
-    let packed = file("web.log.2.gz", b"\x1f\x8b\x08\x00");
+    let compressed = file("web.log.2.gz", b"\x1f\x8b\x08\x00");
     let refused =
-        [of(&[&cut, &packed]), of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]), of(&["/no/such.log"])];
+        [of(&[&cut, &compressed]), of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]), of(&["/no/such.log"])];
     let remedies = ["zcat", "format = \"json\"", "cannot read /no/such.log"];
     for (refused, remedy) in refused.iter().zip(remedies) {
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
@@ -217,18 +217,18 @@ fn logs_may_be_broken_but_not_packed_empty_or_missing() {
     }
 }
 
-/// The findings about a trigger, and their sentences.
+/// Runs `why` and returns the kind and sentence of each finding.
 fn why(config: &Path, job: &str, at: &str) -> Vec<(String, String)> {
-    let told = ask(config, &["why", job, at, "--json"]);
-    assert_eq!(told.code, 0, "{told:?}");
+    let result = ask(config, &["why", job, at, "--json"]);
+    assert_eq!(result.code, 0, "{result:?}");
     let pair = |finding: &Value| {
         (finding["kind"].as_str().unwrap().to_owned(), finding["sentence"].as_str().unwrap().to_owned())
     };
-    told.objects().iter().map(pair).collect()
+    result.objects().iter().map(pair).collect()
 }
 
 #[test]
-fn why_tells_what_became_of_a_trigger() {
+fn why_explains_the_outcome_of_a_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let holds = "if mkdir first 2>/dev/null; then sleep 60; fi";
@@ -238,7 +238,7 @@ fn why_tells_what_became_of_a_trigger() {
         .job("nightly", "15 2 * * *", "true", &["timezone = \"Europe/Berlin\""])
         .bare("after-tick", "true", &["after = [\"nightly\"]"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let skipped = database.wait_for_run("slow", "is held off", |run| run.state == "skipped");
+    let skipped = database.wait_for_run("slow", "is blocked", |run| run.state == "skipped");
     // `why` ranks only the hosts that were registered when the trigger was due. The first trigger can be due earlier.
     eventually("the host is registered", PATIENCE, || !database.rows("hosts").is_empty());
     let registered = Utc::now();
@@ -246,43 +246,43 @@ fn why_tells_what_became_of_a_trigger() {
     let config = fleet.config_path("a");
     let at = |run: &Run| run.scheduled_at.to_rfc3339();
 
-    let told = why(&config, "tick", &at(&ran));
-    assert_eq!((told.len(), told[0].0.as_str()), (1, "ran"), "{told:?}");
-    assert!(told[0].1.starts_with("Ran on a (the only eligible daemon") && told[0].1.contains(&ran.id), "{told:?}");
-    let told = why(&config, "slow", &at(&skipped));
+    let result = why(&config, "tick", &at(&ran));
+    assert_eq!((result.len(), result[0].0.as_str()), (1, "ran"), "{result:?}");
+    assert!(result[0].1.starts_with("Ran on a (the only eligible daemon") && result[0].1.contains(&ran.id), "{result:?}");
+    let result = why(&config, "slow", &at(&skipped));
     let holder = skipped.blocked_by.as_deref().unwrap();
     let expected = format!("Skipped: lock job:slow was held by run {holder} of slow on a since ");
-    assert_eq!(told[0].0, "skipped");
-    assert!(told[0].1.starts_with(&expected) && told[0].1.contains(" left on the lease"), "{told:?}");
+    assert_eq!(result[0].0, "skipped");
+    assert!(result[0].1.starts_with(&expected) && result[0].1.contains(" left on the lease"), "{result:?}");
     let running = database.runs_of("slow").into_iter().find(|run| run.id == holder).unwrap();
     assert_eq!(why(&config, "slow", &at(&running))[0].0, "running");
 
-    let told = why(&config, "nightly", "2026-12-02 02:16");
-    assert_eq!(told[0].0, "not_an_instant");
+    let result = why(&config, "nightly", "2026-12-02 02:16");
+    assert_eq!(result[0].0, "not_an_instant");
     let nearest = ["Wed 2026-12-02 02:15:00 +01:00", "Thu 2026-12-03 02:15:00 +01:00"];
-    assert!(nearest.iter().all(|near| told[0].1.contains(near)), "{told:?}");
+    assert!(nearest.iter().all(|near| result[0].1.contains(near)), "{result:?}");
     assert_eq!(why(&config, "nightly", "2099-12-02 02:15")[0].0, "not_due");
-    let told = why(&config, "nightly", "2020-12-02 02:15");
-    assert_eq!(told.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(), ["unknown", "no_daemon"], "{told:?}");
+    let result = why(&config, "nightly", "2020-12-02 02:15");
+    assert_eq!(result.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(), ["unknown", "no_daemon"], "{result:?}");
     assert!(why(&config, "after-tick", "02:15")[0].1.contains("runs only after nightly succeeds"));
 
-    for (arguments, said) in
+    for (arguments, message) in
         [(["why", "typo", "02:15"], "no job \"typo\""), (["why", "tick", "noon"], "yesterday 08:00")]
     {
         let refused = ask(&config, &arguments);
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
-        assert!(refused.stderr.contains(said), "{refused:?}");
+        assert!(refused.stderr.contains(message), "{refused:?}");
     }
     let text = ask(&config, &["why", "slow", &at(&skipped)]).stdout;
     assert!(text.starts_with("slow at ") && text.contains("\nSkipped: lock job:slow was held by run "), "{text}");
 }
 
 #[test]
-fn why_tells_of_an_outage_which_hosts_did_not_reach_the_database() {
+fn why_lists_the_hosts_that_could_not_reach_the_database() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
-    // As long as the other host may still have a trigger waiting for room, it isn't missed.
+    // A trigger is not missed while the other host may still have it waiting for a run slot.
     let settings = ["catch_up = \"none\"", "start_deadline = \"3s\""];
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &settings);
     fleet.start(&["a", "b"], |host| schedule.on(host));
@@ -290,25 +290,25 @@ fn why_tells_of_an_outage_which_hosts_did_not_reach_the_database() {
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
     cluster.stop(Shutdown::Immediate);
     let lost = ["a", "b"].map(|host| fleet[host].wait_for_event("database.lost", |_| true));
-    let away_since =
+    let unreachable_since =
         lost.iter().filter_map(|event| crate::support::tables::instant(&event["timestamp"])).max().unwrap();
-    // One instant at least that nobody could claim.
-    let at = (away_since + TimeDelta::seconds(2)).trunc_subsecs(0);
-    // What is tried again and again is given up at the next try after a later trigger has come, two seconds apart at most.
-    eventually("nobody tries it any more", PATIENCE, || Utc::now() > at + TimeDelta::seconds(5));
+    // A scheduled time that no host could claim.
+    let at = (unreachable_since + TimeDelta::seconds(2)).trunc_subsecs(0);
+    // A claim is abandoned at its first retry after a newer trigger is due, and retries are at most two seconds apart.
+    eventually("no host retries the claim any more", PATIENCE, || Utc::now() > at + TimeDelta::seconds(5));
     cluster.start_again();
     let recorded = || database.query("SELECT host FROM outages ORDER BY host") == ["a", "b"];
-    eventually("both hosts have told of their outage", PATIENCE, recorded);
-    let is_told = || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
-    eventually("the trigger is accounted for", PATIENCE, is_told);
-    let told = why(&fleet.config_path("a"), "tick", &at.to_rfc3339());
+    eventually("both hosts have recorded their outage", PATIENCE, recorded);
+    let is_recorded_as_missed = || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
+    eventually("the trigger is accounted for", PATIENCE, is_recorded_as_missed);
+    let result = why(&fleet.config_path("a"), "tick", &at.to_rfc3339());
     assert_eq!(
-        told.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(),
+        result.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(),
         ["missed", "outage", "outage"],
-        "{told:?}"
+        "{result:?}"
     );
-    assert!(told[0].1.contains("catch_up = \"none\""), "{told:?}");
-    for ((_, sentence), host) in told[1..].iter().zip(["a", "b"]) {
+    assert!(result[0].1.contains("catch_up = \"none\""), "{result:?}");
+    for ((_, sentence), host) in result[1..].iter().zip(["a", "b"]) {
         assert!(sentence.starts_with(&format!("Host {host} could not reach the database between ")), "{sentence}");
     }
 }

@@ -1,6 +1,6 @@
-//! Three hosts, 200 jobs, three quarters of an hour with mild faults: nothing grows.
+//! Soak test: three hosts run 200 jobs for 45 minutes with mild faults, and resource usage must not grow.
 //!
-//! `tests/run --long --nocapture soak::`; `CRONLATCH_TEST_SOAK=5` for five minutes, of which each is a round.
+//! Run it with `tests/run --long --nocapture soak::`. `CRONLATCH_TEST_SOAK=5` shortens it to five one-minute rounds.
 #![allow(clippy::print_stderr)]
 
 use std::time::{Duration, Instant};
@@ -16,10 +16,10 @@ use crate::support::wait::{PATIENCE, eventually};
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 200;
 
-/// What is there after a minute.
+/// The resource usage at the end of a round.
 #[derive(Debug)]
-struct Measured {
-    /// Of the hosts that are never started anew.
+struct Sample {
+    /// The total for the hosts that are never restarted.
     memory_kib: u64,
     descriptors: usize,
     runs: usize,
@@ -27,7 +27,7 @@ struct Measured {
 
 #[test]
 #[ignore = "needs --long"]
-fn nothing_grows_in_three_quarters_of_an_hour() {
+fn resource_usage_does_not_grow_over_45_minutes() {
     let minutes = std::env::var("CRONLATCH_TEST_SOAK").ok().and_then(|text| text.parse().ok()).unwrap_or(45);
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -43,39 +43,39 @@ fn nothing_grows_in_three_quarters_of_an_hour() {
     let history = "[history]\nkeep = \"5m\"\nkeep_runs = 3\n";
     fleet.start(&HOSTS, |host| format!("{}\n{history}", schedule.on(host)));
     fleet.wait_until_up();
-    let mut measured: Vec<Measured> = Vec::new();
+    let mut samples: Vec<Sample> = Vec::new();
     for minute in 0..minutes {
         let until = Instant::now() + Duration::from_secs(60);
-        disturb(&mut fleet, &database, minute);
+        inject_fault(&mut fleet, &database, minute);
         eventually("the minute is over", Duration::from_secs(70), || Instant::now() > until);
         let both = ["a", "b"].map(|host| belongings(fleet[host].pid()));
         let runs = database.query("SELECT count(*)::text FROM runs")[0].parse().unwrap();
-        measured.push(Measured {
-            memory_kib: both.iter().map(|one| one.memory_kib).sum(),
-            descriptors: both.iter().map(|one| one.descriptors).sum(),
+        samples.push(Sample {
+            memory_kib: both.iter().map(|sample| sample.memory_kib).sum(),
+            descriptors: both.iter().map(|sample| sample.descriptors).sum(),
             runs,
         });
-        eprintln!("minute {minute}: {:?}", measured.last().unwrap());
+        eprintln!("minute {minute}: {:?}", samples.last().unwrap());
     }
     fleet.drain(PATIENCE);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
-    // The first third is for what is made once, and for the first history that is old enough to go.
-    let (early, late) = measured[measured.len() / 3..].split_at(measured.len() / 3);
-    let most = |of: &[Measured], what: fn(&Measured) -> u64| of.iter().map(what).max().unwrap_or_default();
+    // Skip the first third, which covers one-time allocations and the time until history is old enough to prune.
+    let (early, late) = samples[samples.len() / 3..].split_at(samples.len() / 3);
+    let most = |of: &[Sample], what: fn(&Sample) -> u64| of.iter().map(what).max().unwrap_or_default();
     let grown = |what| most(late, what).saturating_sub(most(early, what));
-    assert!(grown(|one| one.memory_kib) < 4 * 1_024, "memory: {measured:#?}");
-    assert!(grown(|one| one.descriptors as u64) < 32, "descriptors: {measured:#?}");
-    // It is pruned every ten to thirty minutes, by whichever host is the one that does: what is left then is to stay the same.
-    let pruned = measured.windows(2).filter(|pair| pair[1].runs < pair[0].runs).map(|pair| pair[1].runs);
+    assert!(grown(|sample| sample.memory_kib) < 4 * 1_024, "memory: {samples:#?}");
+    assert!(grown(|sample| sample.descriptors as u64) < 32, "descriptors: {samples:#?}");
+    // One of the hosts prunes the history every 10 to 30 minutes. The number of runs left afterwards must not grow.
+    let pruned = samples.windows(2).filter(|pair| pair[1].runs < pair[0].runs).map(|pair| pair[1].runs);
     let left: Vec<_> = pruned.collect();
     let is_flat = left.len() > 1 && left[left.len() - 1] < left[0] * 11 / 10;
-    assert!(is_flat || minutes < 45, "the history: {measured:#?}");
+    assert!(is_flat || minutes < 45, "the history: {samples:#?}");
 }
 
-/// What happens in a good data centre, too.
-fn disturb(fleet: &mut Fleet, database: &Database, minute: usize) {
+/// Injects a fault that also occurs in a healthy data centre.
+fn inject_fault(fleet: &mut Fleet, database: &Database, minute: usize) {
     match minute % 4 {
         0 => {
             fleet["b"].signal(Signal::STOP);

@@ -1,20 +1,20 @@
-//! One line of the table for each figure, and two ways to do the same in nine alternating pairs: a machine that is busy with
-//! others slows both.
+//! Prints benchmark results as table rows. Comparisons use nine alternating pairs, so that other load on the machine
+//! affects both sides equally.
 #![allow(dead_code, reason = "each bench compiles this module for itself and uses a part of it")]
 
 use std::fmt::Display;
 
-/// How often each side has its turn.
+/// The number of samples per side.
 pub const PAIRS: usize = 9;
 
-/// Which of the two.
+/// A side of a comparison: cronlatch or the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
     Ours,
     Bare,
 }
 
-/// What a figure may be.
+/// The acceptable range of a result.
 #[derive(Clone, Copy, Debug)]
 pub enum Bound {
     AtLeast(f64),
@@ -29,7 +29,7 @@ impl Bound {
         }
     }
 
-    /// The one that the bound likes best.
+    /// Returns the end of the interval that is most favourable for this bound.
     fn best(self, [low, high]: [f64; 2]) -> f64 {
         match self {
             Self::AtLeast(_) => high,
@@ -47,7 +47,7 @@ impl Display for Bound {
     }
 }
 
-/// Runs both sides in turn; the first of a pair changes.
+/// Samples both sides in pairs, alternating which runs first.
 pub fn pairs(mut run: impl FnMut(Side) -> f64) -> Vec<(f64, f64)> {
     let pair = |pair: usize| {
         if pair.is_multiple_of(2) {
@@ -61,7 +61,7 @@ pub fn pairs(mut run: impl FnMut(Side) -> f64) -> Vec<(f64, f64)> {
     (0..PAIRS).map(pair).collect()
 }
 
-/// A line of the table for the median of the ratios, and the interval that holds seven of the nine.
+/// Prints a row with the median ratio and the interval that contains seven of the nine ratios.
 pub fn report(what: &str, pairs: &[(f64, f64)], bound: Bound) {
     let sorted = |pick: fn(&(f64, f64)) -> f64| {
         let mut figures: Vec<f64> = pairs.iter().map(pick).collect();
@@ -79,20 +79,20 @@ pub fn report(what: &str, pairs: &[(f64, f64)], bound: Bound) {
     println!("| {what} | {median:.2} ({low:.2} to {high:.2}; {ours:.1} / {bare:.1}) | {bound} | {verdict} |");
 }
 
-/// A line of the table for one figure.
+/// Prints a row for one result.
 pub fn figure(what: &str, figure: f64, unit: &str, bound: Bound) {
     let verdict = if bound.allows(figure) { "within" } else { "BEYOND" };
     let digits = if figure.abs() < 10.0 { 2 } else { 0 };
     println!("| {what} | {figure:.digits$} {unit} | {bound} | {verdict} |");
 }
 
-/// A line of the table for what has no bound.
+/// Prints a row for a result that has no bound.
 pub fn note(what: &str, figure: impl Display) {
     println!("| {what} | {figure} | | |");
 }
 
-/// The figure below which so many hundredths of all lie.
-pub fn percentile(figures: &mut [f64], hundredths: usize) -> f64 {
+/// Returns a percentile by the nearest-rank method.
+pub fn percentile(figures: &mut [f64], percent: usize) -> f64 {
     figures.sort_by(f64::total_cmp);
-    figures[(figures.len() * hundredths).div_ceil(100).max(1) - 1]
+    figures[(figures.len() * percent).div_ceil(100).max(1) - 1]
 }

@@ -12,7 +12,7 @@ use crate::{IS_TRIAL, server};
 const HOSTS: usize = if IS_TRIAL { 3 } else { 50 };
 const SECONDS: usize = if IS_TRIAL { 3 } else { 20 };
 
-/// How often a job ticks, in minutes, from seldom to often.
+/// The job periods to measure, in minutes, from longest to shortest.
 const PERIODS: &[usize] = if IS_TRIAL { &[1] } else { &[10, 5, 2, 1] };
 const JOBS: usize = if IS_TRIAL { 60 } else { 10_000 };
 
@@ -25,7 +25,7 @@ fn start(fleet: &mut Fleet, schedule: &Schedule) {
     fleet.wait_until_up();
 }
 
-/// What it costs that all hosts could take each trigger.
+/// Measures the overhead of every host being eligible for every trigger.
 pub fn claims() {
     const JOBS: usize = 20;
     let cluster = server::start();
@@ -37,23 +37,23 @@ pub fn claims() {
     }
     start(&mut fleet, &schedule);
     let runs = || server::number(&database, "SELECT count(*)::text FROM runs");
-    // Each hears of the others with its beat, every 30 seconds.
+    // Each host learns of the others at its heartbeat, every 30 seconds.
     thread::sleep(Duration::from_secs(if IS_TRIAL { 1 } else { 40 }));
     database.query("SELECT pg_stat_statements_reset()::text");
     let claims = || server::statements(&database, "%cronlatch_claim_%");
-    let looks = || server::statements(&database, "%SELECT i.place%");
-    let (mut before, mut claims_a_trigger, mut looks_a_trigger) = ((claims(), looks(), runs()), Vec::new(), Vec::new());
+    let lookups = || server::statements(&database, "%SELECT i.place%");
+    let (mut before, mut claims_per_trigger, mut lookups_per_trigger) = ((claims(), lookups(), runs()), Vec::new(), Vec::new());
     for _ in 0..SECONDS {
         thread::sleep(Duration::from_secs(1));
-        let now = (claims(), looks(), runs());
+        let now = (claims(), lookups(), runs());
         let triggers = (now.2 - before.2).max(1.0);
-        claims_a_trigger.push((now.0 - before.0) / triggers);
-        looks_a_trigger.push((now.1 - before.1) / triggers);
+        claims_per_trigger.push((now.0 - before.0) / triggers);
+        lookups_per_trigger.push((now.1 - before.1) / triggers);
         before = now;
     }
     let of = format!("a trigger, {HOSTS} hosts, {JOBS} triggers a second, median");
-    figure(&format!("claims {of}"), percentile(&mut claims_a_trigger, 50), "", Bound::AtMost(1.5));
-    note(&format!("looks whether it is claimed {of}"), format!("{:.2}", percentile(&mut looks_a_trigger, 50)));
+    figure(&format!("claims {of}"), percentile(&mut claims_per_trigger, 50), "", Bound::AtMost(1.5));
+    note(&format!("looks whether it is claimed {of}"), format!("{:.2}", percentile(&mut lookups_per_trigger, 50)));
     server::explain(&database);
     fleet.drain(PATIENCE);
     let errors = cluster.errors_in_log();
@@ -61,7 +61,7 @@ pub fn claims() {
     errors.iter().take(5).for_each(|error| eprintln!("{error}"));
 }
 
-/// How many triggers a database carries.
+/// Measures the trigger rate that one database sustains.
 pub fn scale() {
     let cluster = server::start();
     for &minutes in PERIODS {
@@ -76,13 +76,13 @@ pub fn scale() {
         start(&mut fleet, &schedule);
         let ended = || server::number(&database, "SELECT count(*)::text FROM runs WHERE finished_at IS NOT NULL");
         eventually("triggers are run", PATIENCE, || ended() > 5.0);
-        let of_the_clock = "SELECT extract(epoch FROM clock_timestamp())::text";
-        let (from, before) = (server::number(&database, of_the_clock), ended());
+        let clock_query = "SELECT extract(epoch FROM clock_timestamp())::text";
+        let (from, before) = (server::number(&database, clock_query), ended());
         let (statements, log) = (server::statements(&database, "%"), server::log_bytes(&database));
         thread::sleep(Duration::from_secs(if IS_TRIAL { 2 } else { 45 }));
         let [runs, statements, log] =
             [ended() - before, server::statements(&database, "%") - statements, server::log_bytes(&database) - log];
-        let to = server::number(&database, of_the_clock);
+        let to = server::number(&database, clock_query);
         let late = format!(
             "SELECT coalesce(percentile_disc(0.99) WITHIN GROUP (ORDER BY extract(epoch FROM coalesce(started_at, now()) - scheduled_at)), 0)::text \
              FROM runs WHERE scheduled_at BETWEEN to_timestamp({from}) AND to_timestamp({})",

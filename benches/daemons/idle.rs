@@ -1,4 +1,4 @@
-//! What a daemon costs that has nothing to do.
+//! The resource usage of an idle daemon.
 
 use std::fs;
 use std::thread;
@@ -10,9 +10,9 @@ use crate::support::schedule::Schedule;
 use crate::{IS_TRIAL, server};
 
 const JOBS: usize = if IS_TRIAL { 100 } else { 10_000 };
-/// Long after the start, whatever was put off then is done.
-const SETTLES: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 40 });
-const WATCHED: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 90 });
+/// Long enough for all deferred startup work to finish.
+const WARM_UP: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 40 });
+const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 90 });
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
 pub fn measure() {
@@ -23,29 +23,29 @@ pub fn measure() {
     for job in 0..JOBS {
         schedule = schedule.job(&format!("job-{job}"), "0 0 1 1 *", "true", &[]);
     }
-    // The first one makes the tables.
+    // The first start creates the schema.
     for what in ["first start", "start"] {
-        let begun = Instant::now();
+        let started = Instant::now();
         fleet.start(&["a"], |host| schedule.on(host));
         fleet.wait_until_up();
-        let took = begun.elapsed().as_secs_f64() * 1e3;
+        let took = started.elapsed().as_secs_f64() * 1e3;
         figure(&format!("{what} until ready, {JOBS} jobs"), took, "ms", Bound::AtMost(500.0));
     }
     let pid = fleet["a"].pid();
-    thread::sleep(SETTLES);
+    thread::sleep(WARM_UP);
     database.query("SELECT pg_stat_statements_reset()::text");
     let (cpu_before, statements_before) = (cpu(pid), server::statements(&database, "%"));
-    thread::sleep(WATCHED);
-    let share = (cpu(pid) - cpu_before) / WATCHED.as_secs_f64() * 100.0;
+    thread::sleep(MEASUREMENT_TIME);
+    let share = (cpu(pid) - cpu_before) / MEASUREMENT_TIME.as_secs_f64() * 100.0;
     let statements = server::statements(&database, "%") - statements_before;
     figure(&format!("idle, {JOBS} jobs: CPU"), share, "% of a core", Bound::AtMost(0.2));
     figure(&format!("idle, {JOBS} jobs: resident memory"), resident(pid), "MB", Bound::AtMost(40.0));
     server::explain(&database);
-    let a_heartbeat = statements / WATCHED.as_secs_f64() * HEARTBEAT.as_secs_f64();
-    figure(&format!("idle, {JOBS} jobs: statements a heartbeat"), a_heartbeat, "", Bound::AtMost(2.0));
+    let per_heartbeat = statements / MEASUREMENT_TIME.as_secs_f64() * HEARTBEAT.as_secs_f64();
+    figure(&format!("idle, {JOBS} jobs: statements a heartbeat"), per_heartbeat, "", Bound::AtMost(2.0));
 }
 
-/// Seconds of the processor that a process has used.
+/// The CPU time that a process has used, in seconds.
 fn cpu(pid: i32) -> f64 {
     let scheduled = fs::read_dir(format!("/proc/{pid}/task")).unwrap().map(|task| {
         let text = fs::read_to_string(task.unwrap().path().join("schedstat")).unwrap();

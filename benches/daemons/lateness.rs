@@ -1,4 +1,4 @@
-//! How late jobs start, beside a loop that only sleeps to the instant and spawns.
+//! How late jobs start, compared with a loop that only sleeps until the scheduled time and spawns them.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -12,10 +12,10 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 use crate::{IS_TRIAL, server};
 
-/// How many jobs at one instant; how many seconds until the next one; how many instants for one figure; the bound.
+/// Jobs per scheduled time, period in seconds, scheduled times per sample, and the bound on the ratio.
 const CASES: [(usize, u64, usize, f64); 3] = [(1, 2, 5, 1.3), (100, 4, 1, 1.5), (1_000, 12, 1, 2.0)];
 
-/// Writes the time at which it was started, and costs as little as a program can.
+/// A minimal program that records the time at which it started.
 const MARK: &str = r#"
 #include <fcntl.h>
 #include <stdio.h>
@@ -34,7 +34,7 @@ int main(int argc, char **argv) {
 pub fn measure() {
     let cluster = server::start();
     let cases = if IS_TRIAL { &CASES[..1] } else { &CASES };
-    for &(jobs, period, instants, bound) in cases {
+    for &(jobs, period, periods_per_sample, bound) in cases {
         let mut fleet = Fleet::new();
         let database = server::database(&cluster);
         let mark = compile(fleet.folder());
@@ -46,13 +46,13 @@ pub fn measure() {
         for job in 0..jobs {
             schedule = schedule.table(&format!("job-{job}"), &format!("*/{period} * * * * *"), &[&command]);
         }
-        // The loop has no bound either.
-        let room = format!("[daemon]\nmax_running_jobs = {}\n", 2 * jobs);
-        fleet.start(&["a"], |host| schedule.on(host).replacen("[daemon]\n", &room, 1));
+        // The baseline loop has no concurrency limit either.
+        let slots = format!("[daemon]\nmax_running_jobs = {}\n", 2 * jobs);
+        fleet.start(&["a"], |host| schedule.on(host).replacen("[daemon]\n", &slots, 1));
         fleet.wait_until_up();
         eventually("the first have run", PATIENCE, || lateness(&ours, period, 0.0).len() >= 2 * jobs);
-        let rounds = if IS_TRIAL { PAIRS } else { PAIRS * instants };
-        let begun = next(period, 0.0);
+        let rounds = if IS_TRIAL { PAIRS } else { PAIRS * periods_per_sample };
+        let first_scheduled = next(period, 0.0);
         database.query("SELECT pg_stat_statements_reset()::text");
         for _ in 0..rounds {
             let half = period as f64 / 2.0;
@@ -62,7 +62,7 @@ pub fn measure() {
         fleet.drain(PATIENCE);
         let [mut ours, mut bare] = [(&ours, 0.0), (&bare, period as f64 / 2.0)].map(|(file, offset)| {
             let late = lateness(file, period, offset);
-            let late = late.into_iter().filter(|(at, _)| *at >= begun).map(|(_, late)| late * 1e3);
+            let late = late.into_iter().filter(|(at, _)| *at >= first_scheduled).map(|(_, late)| late * 1e3);
             let mut late: Vec<f64> = late.take(rounds * jobs).collect();
             late.chunks_mut(rounds * jobs / PAIRS).map(|chunk| percentile(chunk, 99)).collect::<Vec<_>>()
         });
@@ -74,12 +74,12 @@ pub fn measure() {
             &pairs,
             Bound::AtMost(bound),
         );
-        claims(&database, jobs, begun);
+        claims(&database, jobs, first_scheduled);
         server::explain(&database);
     }
 }
 
-/// When the database had the claims.
+/// Reports how late the database recorded the claims.
 fn claims(database: &Database, jobs: usize, since: f64) {
     let late = format!(
         "SELECT (percentile_disc(0.99) WITHIN GROUP (ORDER BY extract(epoch FROM claimed_at - scheduled_at) * 1000))::text \
@@ -100,7 +100,7 @@ fn now() -> f64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs_f64()
 }
 
-/// The next instant of every `period` seconds and so much after.
+/// Returns the next time that is `offset` seconds after a multiple of `period`.
 fn next(period: u64, offset: f64) -> f64 {
     let period = period as f64;
     ((now() - offset) / period).ceil() * period + offset
@@ -110,7 +110,7 @@ fn sleep_until(at: f64) {
     thread::sleep(Duration::from_secs_f64((at - now()).max(0.0)));
 }
 
-/// What a scheduler can't do without.
+/// The baseline: the minimum work that any scheduler must do.
 fn spawn_at(at: f64, jobs: usize, mark: &Path, file: &Path) {
     sleep_until(at);
     let spawn = |_| Command::new(mark).arg(file).stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
@@ -120,14 +120,14 @@ fn spawn_at(at: f64, jobs: usize, mark: &Path, file: &Path) {
     }
 }
 
-/// The instants in a file, and how long after them each job began, in seconds.
+/// Returns the scheduled time and lateness, in seconds, of each start recorded in a file.
 fn lateness(file: &Path, period: u64, offset: f64) -> Vec<(f64, f64)> {
     let period = period as f64;
     let text = fs::read_to_string(file).unwrap();
     let started = text.lines().filter_map(|line| line.parse::<f64>().ok());
     let late = |at: f64| {
-        let instant = ((at - offset) / period).floor() * period + offset;
-        (instant, at - instant)
+        let scheduled = ((at - offset) / period).floor() * period + offset;
+        (scheduled, at - scheduled)
     };
     started.map(late).collect()
 }

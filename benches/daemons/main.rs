@@ -1,9 +1,9 @@
-//! Whole daemons: how late jobs start, what waiting costs, what many hosts cost one another and their database.
+//! Benchmarks of whole daemons: start lateness, idle cost, and the load that many hosts put on one database.
 //!
 //! ```sh
 //! cargo bench --bench daemons [lateness | idle | hosts | scale]...
 //! ```
-//! PostgreSQL runs without fsync: what a commit costs on a disk is the disk's.
+//! PostgreSQL runs without fsync, so that the results do not depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, reason = "what is measured is a while in which the bench does nothing")]
 
@@ -16,7 +16,7 @@ mod server;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 
-/// Without optimisation everything is done once, and only what is printed matters.
+/// A debug build runs a minimal version of each benchmark, only to check that it works.
 const IS_TRIAL: bool = cfg!(debug_assertions);
 
 fn main() {

@@ -1,9 +1,9 @@
-//! A PostgreSQL that counts its statements.
+//! A PostgreSQL server that counts its statements.
 
 use crate::support::postgres::{Cluster, Setup};
 use crate::support::tables::Database;
 
-/// With room for many hosts.
+/// Starts a server sized for many hosts.
 pub fn start() -> Cluster {
     let settings = [
         ("shared_preload_libraries", "pg_stat_statements"),
@@ -15,14 +15,14 @@ pub fn start() -> Cluster {
     Cluster::start_with(Setup { settings, ..Setup::default() })
 }
 
-/// An empty database in it.
+/// Creates an empty database with `pg_stat_statements`.
 pub fn database(cluster: &Cluster) -> Database {
     let database = Database::postgres_in(cluster);
     database.query("CREATE EXTENSION pg_stat_statements");
     database
 }
 
-/// How many statements it has answered whose text is like this, but for those of this module.
+/// Counts the executed statements that match a LIKE pattern, excluding queries of the statistics themselves.
 pub fn statements(database: &Database, like: &str) -> f64 {
     let sum = "SELECT coalesce(sum(calls), 0)::text FROM pg_stat_statements s \
                JOIN pg_database d ON d.oid = s.dbid AND d.datname = current_database() \
@@ -30,7 +30,7 @@ pub fn statements(database: &Database, like: &str) -> f64 {
     number(database, &format!("{sum} '{like}'"))
 }
 
-/// How many bytes its log has.
+/// The number of WAL bytes written so far.
 pub fn log_bytes(database: &Database) -> f64 {
     number(database, "SELECT (pg_current_wal_insert_lsn() - '0/0'::pg_lsn)::text")
 }
@@ -39,7 +39,7 @@ pub fn number(database: &Database, sql: &str) -> f64 {
     database.query(sql)[0].parse().unwrap()
 }
 
-/// Says on standard error which statements cost most.
+/// Prints the most expensive statements to standard error.
 pub fn explain(database: &Database) {
     let rows = database.query(
         "SELECT format('%s calls, %s ms: %s', calls, round(total_exec_time), left(regexp_replace(query, '\\s+', ' ', 'g'), 120)) \

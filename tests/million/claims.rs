@@ -1,4 +1,4 @@
-//! What a daemon asks for each run, and what it asks again and again.
+//! Measures the queries that a daemon makes for each run and periodically.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ use crate::support::tables::Database;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// What is kept by default, of jobs whose triggers are all over.
+/// The default retention, for jobs whose triggers are all accounted for.
 const RETENTION: Retention = Retention {
     keep: Duration::from_secs(90 * 86_400),
     keep_runs: 10_000,
@@ -26,7 +26,7 @@ const RETENTION: Retention = Retention {
     after: None,
 };
 
-/// A daemon, as far as the tables see it.
+/// A daemon as the database sees it.
 struct Host {
     name: HostName,
     instance: InstanceId,
@@ -63,14 +63,14 @@ pub fn measure(figures: &mut Figures, database: &Database, bound: Duration) {
     figures.usually("what is asked for", bound, || {
         timed(|| runtime.block_on(store.asked_for(host.instance, false)).unwrap()).0
     });
-    // Of fifty jobs, each in a transaction of its own.
+    // One step prunes 50 jobs, each in its own transaction.
     figures.usually("a step of pruning", 20 * bound, || timed(|| runtime.block_on(store.prune(&RETENTION)).unwrap()).0);
 }
 
 fn timed<T>(what: impl FnOnce() -> T) -> (Duration, T) {
-    let begun = Instant::now();
+    let started = Instant::now();
     let answer = what();
-    (begun.elapsed(), answer)
+    (started.elapsed(), answer)
 }
 
 impl Host {
@@ -98,7 +98,7 @@ impl Host {
         }
     }
 
-    /// To a trigger that is due now.
+    /// Builds a claim for a trigger that is due now.
     fn claim(&self, job: &str) -> Claim {
         Claim {
             run: RunId::generate(),
@@ -127,7 +127,7 @@ impl Host {
     }
 
     fn finish(&self, key: &RunKey) {
-        let ending = RunResult {
+        let result = RunResult {
             state: RunState::Succeeded,
             exit_code: Some(0),
             signal: None,
@@ -138,6 +138,6 @@ impl Host {
             cpu: None,
             memory_peak_kib: None,
         };
-        self.runtime.block_on(self.store.finish(key, &ending, &[])).unwrap();
+        self.runtime.block_on(self.store.finish(key, &result, &[])).unwrap();
     }
 }

@@ -1,36 +1,36 @@
-//! What was measured, as the lines of a table.
+//! Prints measurements as table rows and checks them against their bounds.
 
 use std::time::Duration;
 
-/// How often each thing is asked.
+/// How many times each operation is measured.
 pub const ROUNDS: usize = 9;
 
-/// What is printed and, in the end, judged.
+/// The rows that exceeded their bound.
 #[derive(Default)]
 pub struct Figures(Vec<String>);
 
 impl Figures {
-    /// Asks several times; half of the answers have to come within the bound.
-    pub fn usually(&mut self, what: &str, bound: Duration, ask: impl FnMut() -> Duration) {
-        let times = times(ask);
-        self.note(what, &times, times[ROUNDS / 2], bound);
+    /// Measures repeatedly. The median must be within the bound.
+    pub fn usually(&mut self, what: &str, bound: Duration, measure: impl FnMut() -> Duration) {
+        let times = times(measure);
+        self.record(what, &times, times[ROUNDS / 2], bound);
     }
 
-    /// Asks several times; each answer has to come within the bound. In a debug build, which is measured beside other
-    /// tests, one may be late.
-    pub fn always(&mut self, what: &str, bound: Duration, ask: impl FnMut() -> Duration) {
-        let times = times(ask);
+    /// Measures repeatedly. Every sample must be within the bound, except for one in a debug build, which runs
+    /// alongside other tests.
+    pub fn always(&mut self, what: &str, bound: Duration, measure: impl FnMut() -> Duration) {
+        let times = times(measure);
         let judged = if cfg!(debug_assertions) { ROUNDS - 2 } else { ROUNDS - 1 };
-        self.note(what, &times, times[judged], bound);
+        self.record(what, &times, times[judged], bound);
     }
 
-    /// Panics with all that took too long.
+    /// Panics with every measurement that exceeded its bound.
     #[track_caller]
     pub fn judge(self) {
         assert!(self.0.is_empty(), "{:#?}", self.0);
     }
 
-    fn note(&mut self, what: &str, times: &[Duration], judged: Duration, bound: Duration) {
+    fn record(&mut self, what: &str, times: &[Duration], judged: Duration, bound: Duration) {
         let ms = |time: Duration| time.as_secs_f64() * 1e3;
         let verdict = if judged <= bound { "within" } else { "BEYOND" };
         let (median, worst) = (ms(times[ROUNDS / 2]), ms(times[ROUNDS - 1]));
@@ -42,8 +42,8 @@ impl Figures {
     }
 }
 
-fn times(mut ask: impl FnMut() -> Duration) -> Vec<Duration> {
-    let mut times: Vec<_> = (0..ROUNDS).map(|_| ask()).collect();
+fn times(mut measure: impl FnMut() -> Duration) -> Vec<Duration> {
+    let mut times: Vec<_> = (0..ROUNDS).map(|_| measure()).collect();
     times.sort_unstable();
     times
 }

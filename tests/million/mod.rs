@@ -1,10 +1,10 @@
-//! How answers grow with the history: each listing, from the start of its process, each claim and what daemons ask again and
-//! again take 50 ms at most with a million runs in the tables.
+//! Query latency with a large history. With a million runs, each listing (including process startup), claim and
+//! periodic daemon query must take at most 50 ms.
 //!
-//! With `cargo build --release` and `CRONLATCH_TEST_BINARY=$PWD/target/release/cronlatch tests/run --long --nocapture
-//! million::`, which prints a table. `CRONLATCH_TEST_RUNS=50000000` makes as many runs instead; so many take 30 GB
-//! and half an hour. `CRONLATCH_TEST_HISTORY=postgres://...` measures a database that was filled so before, and kept. The short
-//! form makes a hundredth of a million, and the time of a debug build is only looked at roughly.
+//! To print a table, run `cargo build --release` and then `CRONLATCH_TEST_BINARY=$PWD/target/release/cronlatch
+//! tests/run --long --nocapture million::`. `CRONLATCH_TEST_RUNS` sets the number of runs; 50000000 take 30 GB and half
+//! an hour. `CRONLATCH_TEST_HISTORY=postgres://...` reuses a database that was filled earlier. The short form inserts
+//! 10,000 runs, and debug builds have only a loose bound.
 #![allow(clippy::print_stdout)]
 
 pub mod claims;
@@ -25,19 +25,19 @@ use crate::support::wait::{PATIENCE, eventually};
 use figures::Figures;
 
 #[test]
-fn answers_from_a_million_runs_on_postgresql_come_at_once() {
+fn queries_on_a_million_runs_are_fast_on_postgresql() {
     let kept = std::env::var("CRONLATCH_TEST_HISTORY");
     measure(&mut Fleet::new(), &kept.map_or_else(|_| Database::postgres(), Database::at));
 }
 
 #[test]
-fn answers_from_a_million_runs_on_sqlite_come_at_once() {
+fn queries_on_a_million_runs_are_fast_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     measure(&mut fleet, &database);
 }
 
-/// How many runs there are.
+/// The number of runs to insert.
 fn runs() -> u32 {
     match std::env::var("CRONLATCH_TEST_RUNS") {
         Ok(runs) => runs.parse().expect("CRONLATCH_TEST_RUNS is a number"),
@@ -46,20 +46,20 @@ fn runs() -> u32 {
     }
 }
 
-/// How long an answer may take, in milliseconds of an optimised build.
+/// The latency bound: `ms` for an optimised build, and two seconds otherwise.
 fn bound(ms: u64) -> Duration {
     let is_release = std::env::var_os(OTHER_BINARY).is_some() || !cfg!(debug_assertions);
     if is_release { Duration::from_millis(ms) } else { Duration::from_secs(2) }
 }
 
-/// A release build to ask instead of the binary that was built with the tests.
+/// Names a release build to measure instead of the binary that was built with the tests.
 const OTHER_BINARY: &str = "CRONLATCH_TEST_BINARY";
 
-/// One database at a time: each would slow the other down.
-static ALONE: Mutex<()> = Mutex::new(());
+/// Measures one database at a time, because each would slow the other down.
+static SERIAL: Mutex<()> = Mutex::new(());
 
 fn measure(fleet: &mut Fleet, database: &Database) {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let _serial = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     let mut schedule = Schedule::new(fleet, database);
     for job in 0..100 {
         schedule = schedule.job(&format!("hourly-{job}"), "*/13 * * * *", "true", &[]);
@@ -68,10 +68,10 @@ fn measure(fleet: &mut Fleet, database: &Database) {
     let config = fleet.config_path("a");
     let binary = std::env::var(OTHER_BINARY).unwrap_or_else(|_| BINARY.to_owned());
     let ask = |arguments: &[&str]| {
-        let begun = Instant::now();
+        let started = Instant::now();
         let answer =
             Command::new(&binary).args(arguments).arg("--config").arg(&config).stdin(Stdio::null()).output().unwrap();
-        let took = begun.elapsed();
+        let took = started.elapsed();
         assert!(answer.status.success(), "{arguments:?}: {answer:?}");
         took
     };
@@ -88,7 +88,7 @@ fn measure(fleet: &mut Fleet, database: &Database) {
     figures.judge();
 }
 
-/// What commands list. Returns the newest run and one that is old.
+/// Measures the CLI listings. Returns the IDs of the newest run and an old one.
 fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) -> Duration) -> (String, String) {
     let one = |sql: &str| database.query(sql).remove(0);
     let newest = one("SELECT CAST(id AS text) FROM runs ORDER BY id DESC LIMIT 1");
@@ -99,7 +99,7 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
     };
     let at = one(&format!("SELECT {at} FROM runs WHERE id = '{middle}'"));
     let end = &middle[middle.len() - 12..];
-    let questions: [&[&str]; 26] = [
+    let commands: [&[&str]; 26] = [
         &["status"],
         &["runs"],
         &["runs", "--before", &middle],
@@ -127,30 +127,31 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
         &["contention", "--since", "1h"],
         &["logs", &newest],
     ];
-    for arguments in questions {
+    for arguments in commands {
         figures.usually(&format!("`{}`", arguments.join(" ")), bound(50), || ask(arguments));
     }
     (newest, middle)
 }
 
-/// The pages of a daemon, with many more jobs. Each first one waits for a new look at the tables.
-fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, of_runs: &[&str]) {
+/// Measures the web pages of a daemon with many more jobs. The first request for each page waits for a fresh database
+/// query.
+fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, run_pages: &[&str]) {
     for job in 0..(runs() / 100).min(10_000) {
         schedule = schedule.job(&format!("many-{job}"), NEVER, "true", &[]);
     }
     let socket = fleet.folder().join("http.sock");
     fleet.start(&["a"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display()));
     fleet.wait_until_up();
-    let door = Door::Unix(socket);
+    let endpoint = Door::Unix(socket);
     let read = |path: &str| {
-        let begun = Instant::now();
-        let page = door.connect().ask("GET", path, &[("accept", "text/html")], None);
-        let took = begun.elapsed();
+        let started = Instant::now();
+        let page = endpoint.connect().ask("GET", path, &[("accept", "text/html")], None);
+        let took = started.elapsed();
         assert_eq!(page.status, 200, "{path}: {page:?}");
         (took, String::from_utf8(page.body).unwrap())
     };
-    eventually("its jobs are known", PATIENCE, || read("/?job=many-1").1.contains("data-job=\"many-1\""));
-    let of_all = [
+    eventually("the daemon lists its jobs", PATIENCE, || read("/?job=many-1").1.contains("data-job=\"many-1\""));
+    let general_pages = [
         "/",
         "/?page=7",
         "/?state=wrong",
@@ -162,7 +163,7 @@ fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, of_ru
         "/timeline?since=24h",
         "/timeline?since=24h&lock=job%3Ahourly-7",
     ];
-    for path in of_all.iter().chain(of_runs) {
+    for path in general_pages.iter().chain(run_pages) {
         figures.always(&format!("page `{path}`"), bound(100), || read(path).0);
     }
 }

@@ -1,14 +1,14 @@
-//! A history as a fleet leaves it: most runs are of few jobs, and a few of them didn't end well.
+//! Generates a realistic history: a few jobs account for most runs, and a few runs are unsuccessful.
 
 use crate::support::tables::Database;
 
-/// What all rows lie in: so much history is kept by default.
+/// The period that the rows span, which is the default retention.
 const DAYS: u32 = 90;
 
-/// So many rows are made by one statement.
+/// The number of rows that one statement inserts.
 const CHUNK: u32 = 1_000_000;
 
-/// What a row of number `n`, from 0 on, is like. The numbers are prime to those of the jobs, so that each job has some.
+/// The state of row `n`, counting from 0. The moduli are coprime to the job counts, so every job gets each state.
 const STATE: &str = "CASE WHEN n % 997 = 7 THEN 'lost' WHEN n % 101 = 3 THEN 'failed' WHEN n % 53 = 9 THEN 'skipped' \
                      ELSE 'succeeded' END";
 
@@ -16,10 +16,10 @@ const COLUMNS: &str = "id, job, scheduled_at, trigger, state, created_at, host, 
                        finished_at, exit_code, reason, start_deadline_ms, start_by, output_tail, held_by, held_lock, \
                        held_since, held_left_ms";
 
-/// How the jobs' names begin, of how many in a hundred runs they are, and how many in a hundred jobs they are.
+/// Each group's name prefix, percentage of runs and percentage of jobs.
 const JOBS: [(&str, u32, u32); 4] = [("often", 62, 3), ("regular", 31, 8), ("hourly", 5, 14), ("daily", 2, 75)];
 
-/// Which database it is.
+/// The name of the database backend.
 pub fn kind(database: &Database) -> &'static str {
     if database.url().starts_with("postgres") { "PostgreSQL" } else { "SQLite" }
 }
@@ -31,9 +31,9 @@ pub fn fill(database: &Database, runs: u32) {
     for first in (0..runs).step_by(CHUNK as usize) {
         let last = runs.min(first.saturating_add(CHUNK)) - 1;
         database.query(&if is_postgres {
-            in_postgres(runs, jobs, first, last)
+            postgres_insert(runs, jobs, first, last)
         } else {
-            in_sqlite(runs, jobs, first, last)
+            sqlite_insert(runs, jobs, first, last)
         });
     }
     let now = if is_postgres { "now()" } else { "strftime('%Y-%m-%dT%H:%M:%fZ')" };
@@ -42,29 +42,30 @@ pub fn fill(database: &Database, runs: u32) {
         "INSERT INTO job_progress (job, digest, caught_up_through, seen_at) SELECT name, 'd', {now}, {now} FROM jobs \
          WHERE true ON CONFLICT DO NOTHING"
     ));
-    // What a history that has grown slowly has had long ago.
+    // A history that grew gradually would already have been vacuumed and analyzed.
     if is_postgres {
         database.query("VACUUM ANALYZE");
     }
 }
 
-/// The job of a row.
+/// Returns the SQL expression for a row's job name.
 fn job(jobs: u32) -> String {
     let mut cases = String::new();
     let mut below = 0;
-    for (name, of_runs, of_jobs) in JOBS {
-        let number = format!("(n / 100 * {of_runs} + n % 100 - {below}) % {}", (jobs * of_jobs / 100).max(1));
-        below += of_runs;
+    for (name, run_share, job_share) in JOBS {
+        let number = format!("(n / 100 * {run_share} + n % 100 - {below}) % {}", (jobs * job_share / 100).max(1));
+        below += run_share;
         cases += &format!(" WHEN n % 100 < {below} THEN '{name}-' || ({number})");
     }
     format!("CASE{cases} END")
 }
 
-fn step(runs: u32) -> f64 {
+fn seconds_per_run(runs: u32) -> f64 {
     f64::from(DAYS * 86_400) / f64::from(runs)
 }
 
-/// What comes after the id, from `at`, `state`, `skips` and `job` of `t`, and the row's number. SQLite binds `||` first.
+/// Returns the column values after the ID, computed from `n`, `at`, `state`, `skips` and `job` of `t`. The parentheses
+/// are needed because `||` has the highest precedence in SQLite.
 fn values(scheduled_at: &str, finished_at: &str) -> String {
     format!(
         "job, {scheduled_at}, 'schedule', state, at, 'web-' || (n % 3), \
@@ -78,7 +79,7 @@ fn values(scheduled_at: &str, finished_at: &str) -> String {
     )
 }
 
-fn in_postgres(runs: u32, jobs: u32, first: u32, last: u32) -> String {
+fn postgres_insert(runs: u32, jobs: u32, first: u32, last: u32) -> String {
     format!(
         "INSERT INTO runs ({COLUMNS}) SELECT (lpad(to_hex((extract(epoch FROM at) * 1000)::bigint), 12, '0') || '7' || \
              substr(digits, 1, 3) || '8' || substr(digits, 4, 15))::uuid, {} \
@@ -87,11 +88,11 @@ fn in_postgres(runs: u32, jobs: u32, first: u32, last: u32) -> String {
                FROM generate_series({first}::bigint, {last}) n) t",
         values("date_trunc('second', at)", "at + n % 7 * interval '1 second'"),
         job(jobs),
-        step(runs),
+        seconds_per_run(runs),
     )
 }
 
-fn in_sqlite(runs: u32, jobs: u32, first: u32, last: u32) -> String {
+fn sqlite_insert(runs: u32, jobs: u32, first: u32, last: u32) -> String {
     let at = |ms: &str| format!("strftime('%Y-%m-%dT%H:%M:%fZ', ({ms}) / 1000.0, 'unixepoch')");
     format!(
         "WITH RECURSIVE number (n) AS (SELECT {first} UNION ALL SELECT n + 1 FROM number WHERE n < {last}) \
@@ -102,6 +103,6 @@ fn in_sqlite(runs: u32, jobs: u32, first: u32, last: u32) -> String {
         values("strftime('%Y-%m-%dT%H:%M:%S.000Z', ms / 1000, 'unixepoch')", &at("ms + n % 7 * 1000")),
         at("ms"),
         job(jobs),
-        step(runs),
+        seconds_per_run(runs),
     )
 }

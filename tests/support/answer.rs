@@ -1,17 +1,14 @@
-//! What a command answered.
+//! The exit code and output of a command.
 
 use std::process::Output;
 
 use serde_json::Value;
 
-/// All that a script sees of a command that has ended.
+/// The result of a finished command.
 #[derive(Debug)]
 pub struct Answer {
-    /// Its exit code.
     pub code: i32,
-    /// Its standard output.
     pub stdout: String,
-    /// Its standard error.
     pub stderr: String,
 }
 
@@ -19,7 +16,7 @@ impl From<Output> for Answer {
     fn from(output: Output) -> Self {
         let text = |bytes| String::from_utf8(bytes).expect("commands write UTF-8");
         Self {
-            code: output.status.code().expect("it was not killed"),
+            code: output.status.code().expect("the command was not killed by a signal"),
             stdout: text(output.stdout),
             stderr: text(output.stderr),
         }
@@ -27,7 +24,7 @@ impl From<Output> for Answer {
 }
 
 impl Answer {
-    /// The objects of the one JSON array that its output is.
+    /// Parses standard output as a JSON array.
     #[track_caller]
     pub fn objects(&self) -> Vec<Value> {
         serde_json::from_str(&self.stdout).unwrap_or_else(|error| panic!("{error}: {self:?}"))

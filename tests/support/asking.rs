@@ -1,4 +1,4 @@
-//! Commands of the binary that ask, with a configuration.
+//! Runs CLI commands with a configuration file.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -6,14 +6,14 @@ use std::process::{Command, Stdio};
 use super::answer::Answer;
 use super::daemon::BINARY;
 
-/// A command of the binary with a configuration, and nothing on its standard input.
+/// Builds a command with `--config` and an empty standard input.
 pub fn command(config: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(BINARY);
     command.args(arguments).arg("--config").arg(config).stdin(Stdio::null());
     command
 }
 
-/// What such a command answers.
+/// Runs a command and returns its exit code and output.
 pub fn ask(config: &Path, arguments: &[&str]) -> Answer {
-    command(config, arguments).output().expect("the binary is there").into()
+    command(config, arguments).output().expect("run the binary").into()
 }

@@ -1,4 +1,4 @@
-//! A client of HTTP/1.1 that hides nothing.
+//! A minimal HTTP/1.1 client that exposes the raw protocol.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -17,7 +17,7 @@ pub enum Door {
     Tcp(String),
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Reply {
     pub status: u16,
@@ -32,7 +32,7 @@ trait Stream: Read + Write + Send {
 
 impl Stream for UnixStream {
     fn close_writing(&self) {
-        // It may be closed from there already.
+        // The peer may already have closed the connection.
         self.shutdown(Shutdown::Write).ok();
     }
 }
@@ -43,7 +43,7 @@ impl Stream for TcpStream {
     }
 }
 
-/// A connection that is kept.
+/// A persistent connection.
 pub struct Connection(BufReader<Box<dyn Stream>>);
 
 impl Door {
@@ -52,16 +52,16 @@ impl Door {
     }
 
     pub fn try_connect(&self) -> std::io::Result<Connection> {
-        let patience = Some(PATIENCE);
+        let timeout = Some(PATIENCE);
         let stream: Box<dyn Stream> = match self {
             Self::Unix(path) => {
                 let stream = UnixStream::connect(path)?;
-                stream.set_read_timeout(patience)?;
+                stream.set_read_timeout(timeout)?;
                 Box::new(stream)
             }
             Self::Tcp(address) => {
                 let stream = TcpStream::connect(address)?;
-                stream.set_read_timeout(patience)?;
+                stream.set_read_timeout(timeout)?;
                 stream.set_nodelay(true)?;
                 Box::new(stream)
             }
@@ -69,7 +69,7 @@ impl Door {
         Ok(Connection(BufReader::new(stream)))
     }
 
-    /// One request on a connection of its own. A body is sent as JSON.
+    /// Sends one request on a new connection. A body is sent as JSON.
     #[track_caller]
     pub fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
         self.connect().ask(method, path, &[], body)
@@ -85,7 +85,7 @@ impl Connection {
             headers.push(("content-type", "application/json"));
         }
         self.send(method, path, &headers, text.as_deref().unwrap_or_default().as_bytes());
-        self.read(method).expect("an answer")
+        self.read(method).expect("the server responds")
     }
 
     /// Sends a request; `host` and `content-length` are added.
@@ -99,7 +99,7 @@ impl Connection {
             head.push_str(&format!("content-length: {}\r\n", body.len()));
         }
         let bytes = [head.as_bytes(), b"\r\n", body].concat();
-        // A server may answer before it has read all; that is what is read then.
+        // The server may respond before it has read the whole request. The caller then reads that response.
         self.raw(&bytes).ok();
     }
 
@@ -107,10 +107,10 @@ impl Connection {
         self.0.get_mut().write_all(bytes).and_then(|()| self.0.get_mut().flush())
     }
 
-    /// All that comes until the server closes.
+    /// Reads until the server closes the connection.
     pub fn read_to_end(&mut self) -> Vec<u8> {
         let mut rest = Vec::new();
-        // It may close with a reset: what has come counts.
+        // If the server resets the connection, keep what was received.
         self.0.read_to_end(&mut rest).ok();
         rest
     }
@@ -119,7 +119,7 @@ impl Connection {
         self.0.get_ref().close_writing();
     }
 
-    /// The answer to a request of this method; `None` at the end of the stream.
+    /// Reads the response to a `method` request. Returns `None` at the end of the stream.
     pub fn read(&mut self, method: &str) -> Option<Reply> {
         let line = self.line()?;
         let status = line.split(' ').nth(1)?.parse().ok()?;
@@ -159,7 +159,7 @@ impl Reply {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// Asserts that it is a problem of this status, as RFC 9457 has it, and gives its `detail`.
+    /// Asserts that this is an RFC 9457 problem with the given status, and returns its `detail`.
     #[track_caller]
     pub fn problem(&self, status: u16) -> String {
         assert_eq!(self.status, status, "{self:?}, {}", String::from_utf8_lossy(&self.body));

@@ -1,4 +1,4 @@
-//! The real binary as a daemon: started, listened to, signalled, killed.
+//! Runs the real binary as a daemon, captures its log and sends it signals.
 
 use std::io::{BufRead, BufReader, PipeReader};
 use std::path::Path;
@@ -16,9 +16,9 @@ use super::wait::{PATIENCE, eventually, eventually_some};
 pub const BINARY: &str = env!("CARGO_BIN_EXE_cronlatch");
 
 /// How many lines of a daemon's log are shown when its test fails.
-const LAST_WORDS: usize = 40;
+const LOG_TAIL_LINES: usize = 40;
 
-/// One running daemon. Dropping it kills it, without a farewell; a test that fails shows its last words.
+/// A daemon process. Dropping it sends SIGKILL and, if the test is failing, prints the end of the log.
 #[derive(Debug)]
 pub struct Daemon {
     host: String,
@@ -26,109 +26,104 @@ pub struct Daemon {
     log: Log,
 }
 
-/// What a daemon has said so far. Clones are the same log; it can outlive its daemon.
+/// A daemon's log so far. Clones share the same log, which can outlive the daemon.
 #[derive(Clone, Debug, Default)]
-pub struct Log(Arc<Mutex<Said>>);
+pub struct Log(Arc<Mutex<LogState>>);
 
 #[derive(Debug, Default)]
-struct Said {
-    /// Written by the reader's thread; read by the test.
+struct LogState {
+    /// Written by the reader thread and read by the test.
     lines: Vec<Value>,
     /// Set by the reader at end-of-file, when no process holds the daemon's output any more.
     closed: bool,
 }
 
 impl Daemon {
-    /// Starts `cronlatch daemon --config CONFIG`; its working directory is the configuration's
-    /// folder. `host` is what the test calls it.
+    /// Starts `cronlatch daemon --config CONFIG` in the configuration's directory. `host` names the daemon in the test.
     ///
-    /// With the configuration in a [`Scratch`](super::scratch::Scratch), as in a
-    /// [`Fleet`](super::fleet::Fleet), it ends with the test process too.
+    /// If the configuration is in a [`Scratch`](super::scratch::Scratch), as it is in a [`Fleet`](super::fleet::Fleet),
+    /// the daemon is also killed when the test process exits.
     pub fn start(host: &str, config: &Path) -> Self {
         Self::start_with(host, config, &[])
     }
 
-    /// As [`Self::start`], with more environment.
+    /// Like [`Self::start`], with additional environment variables.
     pub fn start_with(host: &str, config: &Path, env: &[(&str, &str)]) -> Self {
         let mut command = Command::new(BINARY);
         command.args(["daemon", "--config"]).arg(config).envs(env.iter().copied());
-        command.current_dir(config.parent().expect("a file is in a folder"));
+        command.current_dir(config.parent().expect("the file has a parent directory"));
         Self::from_command(host, &command)
     }
 
-    /// Starts what `command` says: the daemon inside another program, with a faked clock for one.
+    /// Starts an arbitrary command, such as the daemon inside a wrapper that fakes the clock.
     pub fn from_command(host: &str, command: &Command) -> Self {
         let mut command = in_own_session(command);
-        let (reader, writer) = std::io::pipe().expect("a pipe can be made");
+        let (reader, writer) = std::io::pipe().expect("create a pipe");
         let folder = command.get_current_dir().map(Path::to_owned).unwrap_or_else(std::env::temp_dir);
         command.env("STATE_DIRECTORY", folder.join(format!("state-{host}")));
         command.env("CRONLATCH_LOG_FORMAT", "json").stdin(Stdio::null());
-        command.stdout(writer.try_clone().expect("a pipe can be shared")).stderr(writer);
+        command.stdout(writer.try_clone().expect("clone the pipe")).stderr(writer);
         let child = command.spawn().unwrap_or_else(|e| panic!("can't start {command:?}: {e}"));
         Self { host: host.to_owned(), child, log: Log::read_from(reader) }
     }
 
-    /// What the test calls it.
+    /// The daemon's name in the test.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// Its process id.
     pub fn pid(&self) -> i32 {
         Pid::from_child(&self.child).as_raw_nonzero().get()
     }
 
-    /// What it has said so far.
     pub fn log(&self) -> &Log {
         &self.log
     }
 
-    /// Waits for an event of this name for which `pred` is true, said at any time since the start.
+    /// Waits for an event called `name` that matches `pred`, logged at any time since the start.
     ///
-    /// Panics after [`PATIENCE`], with the whole log.
+    /// Panics with the whole log after [`PATIENCE`].
     #[track_caller]
     pub fn wait_for_event(&self, name: &str, pred: impl Fn(&Value) -> bool) -> Value {
         self.wait_for_event_after(0, name, pred)
     }
 
-    /// As [`Self::wait_for_event`], but only what was said after `mark` (see [`Log::mark`]) counts.
+    /// Like [`Self::wait_for_event`], but ignores events logged before `mark` (see [`Log::mark`]).
     #[track_caller]
     pub fn wait_for_event_after(&self, mark: usize, name: &str, pred: impl Fn(&Value) -> bool) -> Value {
         let found = || self.log.events_after(mark, name).into_iter().find(&pred);
-        eventually_some(self.explained(format!("event {name}")), PATIENCE, found)
+        eventually_some(self.wait_context(format!("event {name}")), PATIENCE, found)
     }
 
-    /// Whether it has not ended yet.
     pub fn is_running(&mut self) -> bool {
-        self.child.try_wait().expect("it is our child").is_none()
+        self.child.try_wait().expect("the process is a child of the test").is_none()
     }
 
-    /// Sends a signal.
     pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal)
             .unwrap_or_else(|e| panic!("can't send {signal:?} to {}: {e}", self.host));
     }
 
-    /// Kills it with SIGKILL and waits until it is dead. What its jobs do is another question.
+    /// Sends SIGKILL and waits for the daemon to exit. Does not wait for its jobs.
     pub fn kill9(&mut self) {
-        self.child.kill().expect("it is our child");
-        self.child.wait().expect("it is our child");
+        self.child.kill().expect("the process is a child of the test");
+        self.child.wait().expect("the process is a child of the test");
     }
 
-    /// Waits until it has ended and all it said has been read.
+    /// Waits until the daemon has exited and all its output has been read.
     ///
-    /// Panics when `timeout` is over, with the whole log.
+    /// Panics with the whole log after `timeout`.
     #[track_caller]
     pub fn wait_exit(&mut self, timeout: Duration) -> ExitStatus {
-        let what = Explained { what: "the end".to_owned(), host: &self.host, log: &self.log };
-        let status = eventually_some(what, timeout, || self.child.try_wait().expect("it is our child"));
-        let what = self.explained("end-of-file (a process that the daemon started holds its output)".to_owned());
+        let what = WaitContext { what: "the exit".to_owned(), host: &self.host, log: &self.log };
+        let status = eventually_some(what, timeout, || self.child.try_wait().expect("the process is a child of the test"));
+        let what = self.wait_context("end-of-file (a process that the daemon started holds its output)".to_owned());
         eventually(what, PATIENCE, || self.log.is_closed());
         status
     }
 
-    fn explained(&self, what: String) -> Explained<'_> {
-        Explained { what, host: &self.host, log: &self.log }
+    fn wait_context(&self, what: String) -> WaitContext<'_> {
+        WaitContext { what, host: &self.host, log: &self.log }
     }
 }
 
@@ -156,80 +151,79 @@ pub fn in_own_session(inner: &Command) -> Command {
 impl Drop for Daemon {
     #[expect(clippy::print_stderr, reason = "shown with the test that fails")]
     fn drop(&mut self) {
-        // Errors mean that it is gone already.
+        // An error means that the process has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
         if thread::panicking() {
-            eprintln!("The last words of daemon {}:", self.host);
-            let said = self.log.said();
-            said.lines[said.lines.len().saturating_sub(LAST_WORDS)..].iter().for_each(|line| eprintln!("{line}"));
+            eprintln!("Last log lines of daemon {}:", self.host);
+            let state = self.log.lock();
+            state.lines[state.lines.len().saturating_sub(LOG_TAIL_LINES)..].iter().for_each(|line| eprintln!("{line}"));
         }
     }
 }
 
 impl Log {
-    /// Every line: an object, or a text if it was no JSON.
+    /// Returns every line as a JSON object, or as a string if it is not one.
     pub fn lines(&self) -> Vec<Value> {
-        self.said().lines.clone()
+        self.lock().lines.clone()
     }
 
-    /// A point in the log, for [`Daemon::wait_for_event_after`].
+    /// Returns the current position in the log, for [`Daemon::wait_for_event_after`].
     pub fn mark(&self) -> usize {
-        self.said().lines.len()
+        self.lock().lines.len()
     }
 
-    /// The events of this name so far.
     pub fn events(&self, name: &str) -> Vec<Value> {
         self.events_after(0, name)
     }
 
-    /// The events of this name after a point.
+    /// Returns the events called `name` that were logged after `mark`.
     pub fn events_after(&self, mark: usize, name: &str) -> Vec<Value> {
-        let said = self.said();
-        let after = said.lines.iter().skip(mark);
+        let state = self.lock();
+        let after = state.lines.iter().skip(mark);
         after.filter(|line| line.get("event").is_some_and(|event| event == name)).cloned().collect()
     }
 
-    /// The lines that are no JSON: what a panic prints, for one.
+    /// Returns the lines that are not JSON, such as a panic message.
     pub fn stray_lines(&self) -> Vec<String> {
-        self.said().lines.iter().filter_map(|line| line.as_str().map(str::to_owned)).collect()
+        self.lock().lines.iter().filter_map(|line| line.as_str().map(str::to_owned)).collect()
     }
 
     fn is_closed(&self) -> bool {
-        self.said().closed
+        self.lock().closed
     }
 
     fn read_from(pipe: PipeReader) -> Self {
         let log = Self::default();
         let written = log.clone();
-        // It ends with the last process that holds the pipe.
+        // The thread exits when the last process closes the pipe.
         thread::spawn(move || {
             for line in BufReader::new(pipe).split(b'\n').map_while(Result::ok) {
                 let line = String::from_utf8_lossy(&line).into_owned();
                 let object = serde_json::from_str(&line).ok().filter(Value::is_object);
-                written.said().lines.push(object.unwrap_or(Value::String(line)));
+                written.lock().lines.push(object.unwrap_or(Value::String(line)));
             }
-            written.said().closed = true;
+            written.lock().closed = true;
         });
         log
     }
 
-    fn said(&self) -> std::sync::MutexGuard<'_, Said> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, LogState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// What was waited for, with the log as it is when the message is written.
-struct Explained<'a> {
+/// A timeout message. It reads the log only when formatted, so that it includes the latest lines.
+struct WaitContext<'a> {
     what: String,
     host: &'a str,
     log: &'a Log,
 }
 
-impl std::fmt::Display for Explained<'_> {
+impl std::fmt::Display for WaitContext<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        writeln!(f, "{} of daemon {}, which said:", self.what, self.host)?;
-        self.log.said().lines.iter().try_for_each(|line| match line {
+        writeln!(f, "{} of daemon {}, which logged:", self.what, self.host)?;
+        self.log.lock().lines.iter().try_for_each(|line| match line {
             Value::String(stray) => writeln!(f, "{stray}"),
             object => writeln!(f, "{object}"),
         })

@@ -1,4 +1,4 @@
-//! Several daemons on this machine that believe to be different hosts.
+//! Several daemons on this machine that act as different hosts.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,28 +17,27 @@ use super::ledger::Ledger;
 use super::machine::copy_program;
 use super::scratch::{Farewell, Scratch};
 
-/// Daemons by host name, each with a folder and a configuration of its own, and one ledger.
+/// Daemons by host name, each with its own directory and configuration, and one shared ledger.
 ///
-/// Whatever works in the folder (jobs with `directory` set to [`Self::folder`] too) is killed when
-/// the fleet is dropped or the test process dies.
+/// Every process whose working directory is inside [`Self::folder`], including jobs, is killed when the fleet is
+/// dropped or the test process dies.
 #[derive(Debug)]
 pub struct Fleet {
-    /// First, so that its guard ends what is left before the daemons are waited for.
+    /// Declared first, so that its guard kills the remaining processes before the daemons are waited for.
     scratch: Scratch,
     daemons: BTreeMap<String, Daemon>,
     ledger: Ledger,
 }
 
 impl Fleet {
-    /// A folder and a ledger; no daemon yet.
+    /// Creates the directory and the ledger without starting a daemon.
     pub fn new() -> Self {
         let scratch = Scratch::new("fleet", Farewell::Kill);
         let ledger = Ledger::new(scratch.path());
         Self { scratch, daemons: BTreeMap::new(), ledger }
     }
 
-    /// Starts a daemon for each host, with the configuration text that `config` gives for it. It
-    /// must set `[daemon] host`.
+    /// Starts a daemon for each host with the configuration that `config` returns, which must set `[daemon] host`.
     pub fn start(&mut self, hosts: &[&str], config: impl Fn(&str) -> String) {
         for host in hosts {
             self.configure(host, &config(host));
@@ -49,19 +48,19 @@ impl Fleet {
     /// Writes a host's configuration, for its next start or reload.
     pub fn configure(&self, host: &str, config: &str) {
         let path = self.config_path(host);
-        fs::create_dir_all(path.parent().expect("a file is in a folder")).expect("the folder is our own");
-        // Renamed into place: a reload never meets half a file.
+        fs::create_dir_all(path.parent().expect("the file has a parent directory")).expect("the test directory is writable");
+        // Rename into place, so that a reload never reads a partial file.
         let written = path.with_extension("new");
-        fs::write(&written, config).expect("the folder is our own");
-        fs::rename(&written, &path).expect("the folder is our own");
+        fs::write(&written, config).expect("the test directory is writable");
+        fs::rename(&written, &path).expect("the test directory is writable");
     }
 
-    /// Starts a host's daemon with the configuration that is there; one that runs is killed first.
+    /// Starts a host's daemon with its existing configuration. A running daemon is killed first.
     pub fn launch(&mut self, host: &str) {
         self.launch_with(host, &[]);
     }
 
-    /// As [`Self::launch`], with more environment.
+    /// Like [`Self::launch`], with additional environment variables.
     pub fn launch_with(&mut self, host: &str, env: &[(&str, &str)]) {
         self.daemons.remove(host);
         let daemon = Daemon::start_with(host, &self.config_path(host), env);
@@ -81,7 +80,7 @@ impl Fleet {
         } else {
             copy_program(binary, &new);
         }
-        fs::rename(new, self.program(host)).expect("the folder is our own");
+        fs::rename(new, self.program(host)).expect("the test directory is writable");
     }
 
     /// Starts the installed binary and waits until it is up. The caller owns the daemon.
@@ -94,7 +93,7 @@ impl Fleet {
         daemon
     }
 
-    /// Waits until each daemon ticks.
+    /// Waits until every daemon has logged `daemon.started`.
     #[track_caller]
     pub fn wait_until_up(&self) {
         self.daemons.values().for_each(|daemon| drop(daemon.wait_for_event("daemon.started", |_| true)));
@@ -108,18 +107,18 @@ impl Fleet {
         assert_eq!(answer.code, 0, "{answer:?}");
     }
 
-    /// Ends all daemons by SIGTERM and waits until they have drained.
+    /// Sends SIGTERM to all daemons and waits until they have drained.
     pub fn drain(&mut self, timeout: Duration) {
         self.drain_and_keep(timeout);
         self.daemons.clear();
     }
 
-    /// As [`Self::drain`], but the daemons can still be asked what they said.
+    /// Like [`Self::drain`], but keeps the daemons' logs available.
     pub fn drain_and_keep(&mut self, timeout: Duration) {
         self.daemons.values().for_each(|daemon| daemon.signal(Signal::TERM));
         for daemon in self.daemons.values_mut() {
             let status = daemon.wait_exit(timeout);
-            assert!(status.success(), "{} ended with {status}", daemon.host());
+            assert!(status.success(), "{} exited with {status}", daemon.host());
         }
     }
 
@@ -128,17 +127,16 @@ impl Fleet {
         self.daemons.values()
     }
 
-    /// What the jobs wrote.
+    /// The ledger that the jobs write to.
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// The folder; a place for a SQLite file too.
+    /// The fleet's directory, which can also hold a SQLite file.
     pub fn folder(&self) -> &Path {
         self.scratch.path()
     }
 
-    /// Where a host's configuration is.
     pub fn config_path(&self, host: &str) -> PathBuf {
         self.folder().join(host).join("cronlatch.toml")
     }

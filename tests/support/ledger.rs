@@ -1,4 +1,4 @@
-//! The file that jobs append to, as tests read it: what is wrong fails them.
+//! Wraps the ledger, the file that jobs append to, so that errors and violations fail the test.
 
 use std::ops::Deref;
 use std::path::Path;
@@ -8,7 +8,7 @@ use cronlatch::selftest::ledger;
 #[allow(unused_imports, reason = "not every suite names them")]
 pub use cronlatch::selftest::ledger::{Entry, Mark};
 
-/// The file, and the words for jobs beside it.
+/// A ledger file and the shell commands that write to it.
 #[derive(Clone, Debug)]
 pub struct Ledger(ledger::Ledger);
 
@@ -17,28 +17,28 @@ pub struct Ledger(ledger::Ledger);
 pub struct Entries(ledger::Entries);
 
 impl Ledger {
-    /// Makes an empty one in `folder` that every user may append to.
+    /// Creates an empty, world-writable ledger in `folder`.
     pub fn new(folder: &Path) -> Self {
-        Self(ledger::Ledger::new(folder).expect("the folder is our own"))
+        Self(ledger::Ledger::new(folder).expect("the test directory is writable"))
     }
 
-    /// Reads it. Panics on a line that no job of ours wrote.
+    /// Reads the ledger. Panics on a malformed line.
     pub fn read(&self) -> Entries {
         Entries(self.0.read().unwrap_or_else(|error| panic!("{}: {error}", self.path().display())))
     }
 }
 
 impl Entries {
-    /// Panics unless nothing overlapped and tokens rose.
+    /// Panics if runs overlapped or fencing tokens did not increase.
     #[track_caller]
     pub fn assert_locks_held(&self) {
         let overlaps = self.overlaps_per_lock();
         assert!(overlaps.is_empty(), "runs overlapped: {overlaps:#?}");
         let tokens = self.tokens_out_of_order();
-        assert!(tokens.is_empty(), "fencing tokens fell: {tokens:#?}");
+        assert!(tokens.is_empty(), "fencing tokens did not increase: {tokens:#?}");
     }
 
-    /// Panics unless there is a trigger, and each ran exactly once.
+    /// Panics unless at least one trigger ran and none ran twice.
     #[track_caller]
     pub fn assert_each_trigger_ran_once(&self) {
         let runs = self.runs_per_trigger();

@@ -1,23 +1,23 @@
-//! What the integration tests stand on: real servers, real daemons, real faults.
+//! Shared support for the integration tests: real servers, real daemons and fault injection.
 //!
-//! | module | gives |
+//! | Module | Provides |
 //! |---|---|
 //! | [`postgres`] | a throwaway PostgreSQL that can be restarted, killed and paused |
-//! | [`proxy`] | a TCP proxy that delays, stalls, loses answers and cuts |
-//! | [`daemon`] | the real binary, its log as JSON values, its signals |
-//! | [`answer`] | what a command answered |
+//! | [`proxy`] | a TCP proxy that delays, stalls, drops responses and cuts connections |
+//! | [`daemon`] | a daemon process, with its log as JSON values |
+//! | [`answer`] | the exit code and output of a command |
 //! | [`client`] | a raw HTTP/1.1 client |
 //! | [`fleet`] | several daemons with one schedule and different host names |
 //! | [`ledger`] | a file that jobs append to, and the checks that read it |
 //! | [`length`] | whether to run the long form of a test |
-//! | [`schedule`] | the text of a configuration, from the keys that a test is about |
-//! | [`tables`] | the shared tables, read by SQL of its own |
-//! | [`machine`] | the clock that the ledger writes, whether a process lives, and programs to execute |
-//! | [`wait`] | the one place that sleeps: waiting for a state |
-//! | [`scratch`] | folders and processes that are gone when the test process is |
+//! | [`schedule`] | a builder for configuration files |
+//! | [`tables`] | database queries that do not use the store |
+//! | [`machine`] | the ledger's clock, process inspection and executable files |
+//! | [`wait`] | polling for a condition, the only code that sleeps |
+//! | [`scratch`] | directories and processes that are cleaned up when the test process exits |
 //!
-//! Everything here blocks its thread unless it is `async`, and nothing needs a runtime of the
-//! caller to go on: the proxy and the readers of logs have threads of their own.
+//! Everything here blocks its thread unless it is `async`. Nothing depends on the caller's runtime
+//! to make progress, because the proxy and the log readers have their own threads.
 #![allow(dead_code, reason = "the benchmarks include this module and use only part of it")]
 
 pub mod answer;

@@ -1,3 +1,5 @@
+//! A temporary PgBouncer in front of a test cluster.
+
 use std::fs;
 use std::net::TcpStream;
 use std::os::unix::fs::chown;
@@ -8,7 +10,7 @@ use super::postgres::{Cluster, Port};
 use super::scratch::{Farewell, Scratch, open_to_readers};
 use super::wait::eventually;
 
-/// A transaction-mode pgbouncer with stock settings before a cluster, gone with the test.
+/// A PgBouncer in transaction mode with default settings. It is killed on drop.
 #[derive(Debug)]
 pub struct Pgbouncer {
     port: Port,
@@ -17,19 +19,19 @@ pub struct Pgbouncer {
 }
 
 impl Pgbouncer {
-    /// Starts it with so many server connections.
+    /// Starts PgBouncer with `pool_size` server connections.
     pub fn before(cluster: &Cluster, pool_size: u32) -> Self {
         Self::before_with(cluster, pool_size, "")
     }
 
-    /// The same, with more lines of settings.
+    /// Like [`Self::before`], with additional lines of settings.
     pub fn before_with(cluster: &Cluster, pool_size: u32, more: &str) -> Self {
         let folder = Scratch::new("pgbouncer", Farewell::Kill);
         let port = Port::reserve();
         let path = folder.path();
         open_to_readers(path);
         if let Some(user) = cluster.user() {
-            chown(path, Some(user.uid), Some(user.gid)).expect("root may give a folder away");
+            chown(path, Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }
         let settings = format!(
             "[databases]\n* = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
@@ -39,11 +41,11 @@ impl Pgbouncer {
             port.number(),
         );
         let ini = path.join("pgbouncer.ini");
-        fs::write(&ini, settings).expect("the folder is our own");
-        let log = fs::File::create(path.join("log")).expect("the folder is our own");
+        fs::write(&ini, settings).expect("the test directory is writable");
+        let log = fs::File::create(path.join("log")).expect("the test directory is writable");
         let mut command = super::daemon::in_own_session(&cluster.command_of("/usr/sbin/pgbouncer"));
         command.arg("-q").arg(&ini).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        let child = command.current_dir(path).spawn().expect("pgbouncer can be started: tests/run installs it");
+        let child = command.current_dir(path).spawn().expect("start pgbouncer (tests/run installs it)");
         let pooler = Self { port, child, _folder: folder };
         eventually("pgbouncer listens", Duration::from_secs(10), || {
             TcpStream::connect(("127.0.0.1", pooler.port.number())).is_ok()
@@ -51,7 +53,7 @@ impl Pgbouncer {
         pooler
     }
 
-    /// The same database through the pooler.
+    /// Rewrites a direct URL to connect through the pooler.
     pub fn url(&self, direct: &str, cluster: &Cluster) -> String {
         direct.replace(&format!(":{}/", cluster.port()), &format!(":{}/", self.port.number()))
     }
@@ -59,7 +61,7 @@ impl Pgbouncer {
 
 impl Drop for Pgbouncer {
     fn drop(&mut self) {
-        // Errors mean that it has ended by itself.
+        // An error means that the process has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }

@@ -1,13 +1,11 @@
-//! A throwaway PostgreSQL, started by the test process and gone with it.
+//! A temporary PostgreSQL server that stops when the test process exits.
 //!
-//! The server runs as an unprivileged user, as it insists on: `postgres` (else `nobody`) when the
-//! tests run as root, otherwise the current user. It is found by `CRONLATCH_TEST_PG_BIN`, else it
-//! is the newest of `/usr/lib/postgresql/*/bin`. A missing server fails the test; nothing is ever
-//! skipped.
+//! PostgreSQL refuses to run as root. If the tests run as root, the server runs as `postgres` (or else `nobody`);
+//! otherwise it runs as the current user. The binaries come from `CRONLATCH_TEST_PG_BIN`, or else from the newest
+//! `/usr/lib/postgresql/*/bin`. A missing server fails the test instead of skipping it.
 //!
-//! [`Cluster::shared`] is the one that most tests use, each with a database of its own. The faults
-//! that strike a whole server take `&mut self`, so they need a cluster of one's own:
-//! [`Cluster::start`], 0.2 s.
+//! Most tests use [`Cluster::shared`], each with its own database. Faults that affect the whole server take `&mut
+//! self`, so they need a dedicated cluster from [`Cluster::start`], which takes 0.2 s.
 
 use std::os::unix::fs::chown;
 use std::path::{Path, PathBuf};
@@ -31,37 +29,37 @@ use installation::Installation;
 pub use installation::User;
 pub use port::Port;
 
-/// Recovery after a crash may take this long before the server is ready.
-const START: Duration = Duration::from_secs(60);
+/// The startup timeout, which allows for crash recovery.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Numbers the databases of this process; names are unique over all clusters.
+/// Numbers this process's databases, so that names are unique across clusters.
 static DATABASES: AtomicU32 = AtomicU32::new(0);
 
 /// How a cluster is set up.
 #[derive(Clone, Debug, Default)]
 pub struct Setup {
-    /// Keeps fsync and full page writes on. Off by default: that loses data at a power failure
-    /// only, not when processes are killed.
+    /// Enables fsync and full page writes. Off by default, which loses data only on power failure, not when processes
+    /// are killed.
     pub durable: bool,
-    /// Settings, name and value; they win over those of the suite.
+    /// Server settings as names and values. They override the suite's defaults.
     pub settings: Vec<(String, String)>,
-    /// Environment of the server alone, e.g. for a clock that is off.
+    /// Environment variables for the server only, for example to skew its clock.
     pub env: Vec<(String, String)>,
 }
 
-/// How a server is told to stop.
+/// A PostgreSQL shutdown mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shutdown {
-    /// SIGINT: sessions are ended, data written.
+    /// SIGINT: terminates sessions and flushes data.
     Fast,
-    /// SIGQUIT: as a crash, recovery at the next start.
+    /// SIGQUIT: acts like a crash, so the next start runs recovery.
     Immediate,
 }
 
-/// One server with its folder, port and socket.
+/// A server with its directory, port and socket.
 #[derive(Debug)]
 pub struct Cluster {
-    /// First, so that its guard has ended the server before we wait for it.
+    /// Declared first, so that its guard stops the server before `Postmaster` waits for it.
     scratch: Scratch,
     /// `None` while the server is stopped.
     postmaster: Option<Postmaster>,
@@ -70,33 +68,33 @@ pub struct Cluster {
     port: Port,
 }
 
-/// The server's first process, waited for when dropped.
+/// The server's main process. Dropping it waits for it to exit.
 #[derive(Debug)]
 struct Postmaster(Child);
 
-/// Processes that were stopped by SIGSTOP; they go on when this is dropped.
+/// Processes stopped by SIGSTOP. They resume when this is dropped.
 #[derive(Debug)]
 #[must_use = "what was paused goes on when this is dropped"]
 pub struct Paused(Vec<Pid>);
 
 impl Cluster {
-    /// Starts a cluster of one's own.
+    /// Starts a dedicated cluster.
     pub fn start() -> Self {
         Self::start_with(Setup::default())
     }
 
-    /// Starts a cluster whose fsync is on.
+    /// Starts a dedicated cluster with fsync enabled.
     pub fn start_durable() -> Self {
         Self::start_with(Setup { durable: true, ..Setup::default() })
     }
 
-    /// Starts a cluster of one's own, set up as said.
+    /// Starts a dedicated cluster with the given setup.
     pub fn start_with(setup: Setup) -> Self {
         let installation = Installation::find();
         let template = installation.template();
         let scratch = Scratch::new("pg", Farewell::Quit);
         if let Some(user) = &installation.user {
-            chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root may give a folder away");
+            chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }
         let copy =
             Command::new("cp").args(["-a", "--reflink=auto"]).arg(template).arg(scratch.path().join("data")).status();
@@ -111,7 +109,7 @@ impl Cluster {
         let installation = Installation::find();
         let scratch = Scratch::new("pg", Farewell::Quit);
         if let Some(user) = &installation.user {
-            chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root may give a folder away");
+            chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }
         let mut backup = installation.command("pg_basebackup", &[]);
         backup.args(["-h", "127.0.0.1", "-U", "postgres", "-X", "stream", "-R", "-c", "fast", "--no-sync"]);
@@ -129,28 +127,28 @@ impl Cluster {
         self.psql("postgres", "ALTER SYSTEM SET synchronous_standby_names = '*'").await;
         self.psql("postgres", "SELECT pg_reload_conf()").await;
         let is_synchronous = async || {
-            let said = self.psql("postgres", "SELECT sync_state FROM pg_stat_replication").await;
-            (said == "sync").then_some(())
+            let output = self.psql("postgres", "SELECT sync_state FROM pg_stat_replication").await;
+            (output == "sync").then_some(())
         };
         eventually_some_async("the standby is synchronous", PATIENCE, is_synchronous).await;
         standby
     }
 
-    /// Makes the server of a standby.
+    /// Promotes this standby to primary.
     pub async fn promote(&self) {
-        // What it had of the other's settings would let it wait for a standby of its own.
+        // The setting copied from the old primary would make this server wait for a standby of its own.
         self.psql("postgres", "SELECT pg_promote()").await;
         self.psql("postgres", "ALTER SYSTEM RESET synchronous_standby_names").await;
         self.psql("postgres", "SELECT pg_reload_conf()").await;
     }
 
-    /// The cluster of this test process, started by the first who asks.
+    /// The cluster shared by this test process, started on first use.
     pub fn shared() -> &'static Self {
         static SHARED: OnceLock<Cluster> = OnceLock::new();
         SHARED.get_or_init(Self::start)
     }
 
-    /// The URL of a database over TCP, without TLS. It has a query part already.
+    /// The URL of a database over TCP, without TLS. It already has a query string.
     pub fn url(&self, database: &str) -> String {
         format!("postgres://postgres@127.0.0.1:{}/{database}?sslmode=disable", self.port())
     }
@@ -161,22 +159,22 @@ impl Cluster {
         format!("postgres://postgres@{folder}:{}/{database}", self.port())
     }
 
-    /// The port on 127.0.0.1; it stays the same over restarts.
+    /// The port on 127.0.0.1. It does not change across restarts.
     pub fn port(&self) -> u16 {
         self.port.number()
     }
 
-    /// The folder: `data`, `log` and the socket.
+    /// The directory that contains `data`, `log` and the socket.
     pub fn folder(&self) -> &Path {
         self.scratch.path()
     }
 
-    /// The folder of the programs: `postgres`, `initdb`, `pg_ctl`; Debian has `pg_dump` and more there.
+    /// The directory of `postgres`, `initdb` and `pg_ctl`. On Debian it also has `pg_dump` and other clients.
     pub fn bin(&self) -> &Path {
         &self.installation.bin
     }
 
-    /// As whom the server runs; `None`: as the tests themselves.
+    /// The user that the server runs as, or `None` for the current user.
     pub fn user(&self) -> Option<&User> {
         self.installation.user.as_ref()
     }
@@ -191,52 +189,52 @@ impl Cluster {
         self.installation.major()
     }
 
-    /// Makes an empty database and returns its URL.
+    /// Creates an empty database and returns its URL.
     pub async fn create_database(&self) -> String {
         self.create("template1").await
     }
 
-    /// Makes a database as a copy of another of this cluster, given by its URL, and returns its URL.
+    /// Copies the database at `template_url` within this cluster and returns the copy's URL.
     ///
-    /// All pools of the original must have been closed.
+    /// All connections to the original must be closed first.
     pub async fn create_database_from(&self, template_url: &str) -> String {
         self.create(database_of(template_url)).await
     }
 
-    /// Runs statements and returns the rows of all as `psql -At` prints them: a line a row,
-    /// columns parted by `|`, NULL empty. Panics when one fails.
+    /// Runs statements and returns all their rows as `psql -At` prints them: one line per row, columns separated by
+    /// `|`, and NULL as an empty string. Panics if a statement fails.
     pub async fn psql(&self, database: &str, sql: &str) -> String {
         self.try_psql(database, sql).await.unwrap_or_else(|e| panic!("{sql}: {e}"))
     }
 
-    /// As [`Self::psql`], but a failure is an answer.
+    /// Like [`Self::psql`], but returns errors.
     pub async fn try_psql(&self, database: &str, sql: &str) -> Result<String, sqlx::Error> {
         let mut connection = PgConnection::connect(&self.url(database)).await?;
         let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await?;
         connection.close().await?;
-        Ok(rows.iter().map(printed).collect::<Vec<_>>().join("\n"))
+        Ok(rows.iter().map(format_row).collect::<Vec<_>>().join("\n"))
     }
 
-    /// Lets clients of a network in, too, given as `10.0.0.0/8`. The server has to listen there.
+    /// Also allows clients from `network`, such as `10.0.0.0/8`. The server must listen on that network.
     pub async fn admit(&self, network: &str) {
         let rules = self.data().join("pg_hba.conf");
         let rule = format!("host all all {network} trust\n");
-        fs::write(&rules, fs::read_to_string(&rules).expect("it is there") + &rule).expect("it can be written");
+        fs::write(&rules, fs::read_to_string(&rules).expect("read pg_hba.conf") + &rule).expect("write pg_hba.conf");
         self.psql("postgres", "SELECT pg_reload_conf()").await;
     }
 
-    /// The server's log since the cluster was made.
+    /// The server's log since the cluster was created.
     pub fn log(&self) -> String {
         fs::read_to_string(self.folder().join("log")).unwrap_or_default()
     }
 
-    /// The lines of the log that are an ERROR, FATAL or PANIC.
+    /// The log lines at level ERROR, FATAL or PANIC.
     pub fn errors_in_log(&self) -> Vec<String> {
         let is_error = |line: &&str| ["ERROR:", "FATAL:", "PANIC:"].iter().any(|level| line.contains(level));
         self.log().lines().filter(is_error).map(str::to_owned).collect()
     }
 
-    /// Stops the server and waits until it is gone.
+    /// Stops the server and waits for it to exit.
     pub fn stop(&mut self, how: Shutdown) {
         let signal = match how {
             Shutdown::Fast => Signal::INT,
@@ -245,10 +243,10 @@ impl Cluster {
         self.end(signal);
     }
 
-    /// Kills the server's first process; the others notice and leave. No recovery yet: `start_again`.
+    /// Kills the postmaster and waits for its children to exit. Recovery runs in `start_again`.
     pub fn kill9(&mut self) {
         self.end(Signal::KILL);
-        eventually("a killed server's other processes leave", PATIENCE, || self.processes().is_empty());
+        eventually("a killed server's other processes exit", PATIENCE, || self.processes().is_empty());
     }
 
     /// Starts a stopped or killed server on the same port and waits until it is ready.
@@ -257,16 +255,15 @@ impl Cluster {
         self.boot(false);
     }
 
-    /// Stops and starts.
     pub fn restart(&mut self, how: Shutdown) {
         self.stop(how);
         self.start_again();
     }
 
-    /// Stops every process of the server: sessions and new connections hang.
+    /// Sends SIGSTOP to every server process, so that sessions and new connections hang.
     pub fn pause_all(&mut self) -> Paused {
         let postmaster = self.postmaster_pid().expect("the server is running");
-        // It first, so that no process is added behind our back.
+        // Stop the postmaster first, so that it cannot fork more processes.
         let mut paused = Paused(vec![postmaster]);
         send(postmaster, Signal::STOP);
         for pid in self.processes().into_iter().filter(|pid| *pid != postmaster) {
@@ -276,10 +273,10 @@ impl Cluster {
         paused
     }
 
-    /// Stops the one process behind a session (`pg_backend_pid()`): a connection that hangs.
+    /// Sends SIGSTOP to one backend (see `pg_backend_pid()`), so that its connection hangs.
     pub fn pause_backend(&self, pid: i32) -> Paused {
         let pid = Pid::from_raw(pid).expect("a process id is positive");
-        assert!(self.processes().contains(&pid), "{pid:?} is no process of this server");
+        assert!(self.processes().contains(&pid), "{pid:?} is not a process of this server");
         send(pid, Signal::STOP);
         Paused(vec![pid])
     }
@@ -287,43 +284,43 @@ impl Cluster {
     async fn create(&self, template: &str) -> String {
         let name = format!("test_{}_{}", process::id(), DATABASES.fetch_add(1, Ordering::Relaxed));
         let sql = format!("CREATE DATABASE {name} TEMPLATE {template}");
-        // A session of the template that was just closed may still be leaving: 55006.
+        // SQLSTATE 55006: a session on the template that was just closed may still be exiting.
         let create = async || match self.try_psql("postgres", &sql).await {
             Ok(_) => Some(()),
             Err(sqlx::Error::Database(e)) if e.code().as_deref() == Some("55006") => None,
             Err(e) => panic!("{sql}: {e}"),
         };
-        eventually_some_async(format!("nobody uses database {template}"), PATIENCE, create).await;
+        eventually_some_async(format!("database {template} is not in use"), PATIENCE, create).await;
         self.url(&name)
     }
 
-    /// Starts the server and waits until it is ready. A port that somebody else took is changed
-    /// for another only while nobody knows it.
-    fn boot(&mut self, may_move: bool) {
+    /// Starts the server and waits until it is ready. If another process took the port, a new one is chosen only on the
+    /// first start, before any client knows it.
+    fn boot(&mut self, may_change_port: bool) {
         let what = format!("PostgreSQL is ready, see {}", self.folder().join("log").display());
-        eventually(what, START, || {
+        eventually(what, START_TIMEOUT, || {
             let log_before = self.log().len();
             let mut child = self.spawn();
             if self.wait_until_ready(&mut child) {
                 self.postmaster = Some(Postmaster(child));
                 return true;
             }
-            let said = self.log().split_off(log_before);
-            if may_move && said.contains("could not bind") {
+            let output = self.log().split_off(log_before);
+            if may_change_port && output.contains("could not bind") {
                 self.port = Port::reserve();
                 return false;
             }
-            // After kill -9 the old shared memory may be in use for a moment; a port that is
-            // ours may be in use by a connection that is leaving.
-            let passing = ["pre-existing shared memory", "could not bind", "postmaster.pid"];
-            assert!(passing.iter().any(|text| said.contains(text)), "PostgreSQL does not start:\n{said}");
+            // After kill -9 the old shared memory may briefly remain in use, and a closing connection may still hold
+            // the reserved port.
+            let transient = ["pre-existing shared memory", "could not bind", "postmaster.pid"];
+            assert!(transient.iter().any(|text| output.contains(text)), "PostgreSQL does not start:\n{output}");
             false
         });
     }
 
     fn spawn(&self) -> Child {
         let log = fs::File::options().create(true).append(true).open(self.folder().join("log"));
-        let log = log.expect("the folder is our own");
+        let log = log.expect("the test directory is writable");
         let mut command = self.installation.command("postgres", &self.setup.env);
         command.arg("-D").arg(self.data());
         let own = [
@@ -335,7 +332,7 @@ impl Cluster {
             ("logging_collector", "off"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        // Commits still reach the kernel before they are answered, so that killing the server loses none.
+        // Commits still reach the kernel before they are acknowledged, so killing the server loses none.
         let fast = [("fsync", "off"), ("full_page_writes", "off")];
         let fast =
             fast.into_iter().filter(|_| !self.setup.durable).map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -343,22 +340,22 @@ impl Cluster {
             command.arg("-c").arg(format!("{name}={value}"));
         }
         let mut command = super::daemon::in_own_session(&command);
-        command.stdin(Stdio::null()).stderr(log.try_clone().expect("a file can be shared")).stdout(log);
-        // The guard finds the server by its working directory, from its first instant on.
-        command.current_dir(self.data()).spawn().expect("PostgreSQL can be started")
+        command.stdin(Stdio::null()).stderr(log.try_clone().expect("clone the log file")).stdout(log);
+        // The guard finds the server by its working directory, so set it before the server starts.
+        command.current_dir(self.data()).spawn().expect("start PostgreSQL")
     }
 
-    /// Whether it came up; false when it ended instead.
+    /// Returns false if the server exited instead of becoming ready.
     fn wait_until_ready(&self, child: &mut Child) -> bool {
         let pid_file = self.data().join("postmaster.pid");
         let id = child.id().to_string();
-        eventually_some("PostgreSQL starts or ends", START, || {
-            if child.try_wait().expect("it is our child").is_some() {
+        eventually_some("PostgreSQL starts or exits", START_TIMEOUT, || {
+            if child.try_wait().expect("the process is a child of the test").is_some() {
                 return Some(false);
             }
             let text = fs::read_to_string(&pid_file).unwrap_or_default();
             let mut lines = text.lines();
-            // A file that a killed server left says "ready" too: its first line is another process.
+            // A killed server's stale file also says "ready", so check the process ID on the first line.
             (lines.next() == Some(&id) && lines.nth(6).is_some_and(|state| state.trim() == "ready")).then_some(true)
         })
     }
@@ -372,10 +369,10 @@ impl Cluster {
         self.postmaster.as_ref().map(Postmaster::pid)
     }
 
-    /// All processes of the server: those that work in its data folder.
+    /// Returns the server's processes, identified by their working directory.
     fn processes(&self) -> Vec<Pid> {
         let data = self.data();
-        let entries = fs::read_dir("/proc").expect("/proc is there").filter_map(Result::ok);
+        let entries = fs::read_dir("/proc").expect("/proc is mounted").filter_map(Result::ok);
         entries
             .filter(|entry| fs::read_link(entry.path().join("cwd")).is_ok_and(|cwd| cwd == data))
             .filter_map(|entry| entry.file_name().to_str()?.parse().ok().and_then(Pid::from_raw))
@@ -395,20 +392,20 @@ impl Postmaster {
 
 impl Drop for Postmaster {
     fn drop(&mut self) {
-        // An error means that it has been waited for.
+        // An error means that the process was already reaped.
         self.0.wait().ok();
     }
 }
 
 impl Paused {
-    /// Lets them go on; the same as a drop, with a name.
+    /// Resumes the processes. This is an explicit form of dropping the value.
     pub fn resume(self) {}
 }
 
 impl Drop for Paused {
     fn drop(&mut self) {
         for pid in &self.0 {
-            // One that has been killed meanwhile is no fault of the test.
+            // The process may have been killed in the meantime.
             kill_process(*pid, Signal::CONT).ok();
         }
     }
@@ -418,16 +415,16 @@ fn send(pid: Pid, signal: Signal) {
     kill_process(pid, signal).unwrap_or_else(|e| panic!("can't send {signal:?} to {pid:?}: {e}"));
 }
 
-/// The database in one of our URLs.
+/// Extracts the database name from a URL built by this module.
 fn database_of(url: &str) -> &str {
-    let path = url.split('?').next().expect("a text has a first part");
-    path.rsplit('/').next().expect("a text has a last part")
+    let path = url.split('?').next().expect("split yields at least one part");
+    path.rsplit('/').next().expect("rsplit yields at least one part")
 }
 
-fn printed(row: &PgRow) -> String {
+fn format_row(row: &PgRow) -> String {
     let column = |at| {
-        let value = row.try_get_raw(at).expect("the column is there");
-        if value.is_null() { String::new() } else { value.as_str().expect("simple queries answer in text").to_owned() }
+        let value = row.try_get_raw(at).expect("the column exists");
+        if value.is_null() { String::new() } else { value.as_str().expect("simple queries return text").to_owned() }
     };
     (0..row.len()).map(column).collect::<Vec<_>>().join("|")
 }

@@ -1,4 +1,4 @@
-//! A TCP proxy with faults, between a client and a real server.
+//! A TCP proxy that injects faults between a client and a real server.
 
 use std::net::{SocketAddr, TcpListener as StdListener};
 use std::ops::Deref;
@@ -16,27 +16,27 @@ use tokio::sync::oneshot;
 pub struct Proxy {
     address: SocketAddr,
     proxy: proxy::Proxy,
-    /// Dropped to end the thread.
+    /// Dropping this stops the thread.
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Proxy {
-    /// Listens on a port of its own on 127.0.0.1 and forwards to `server`.
+    /// Listens on a free port of 127.0.0.1 and forwards to `server`.
     ///
-    /// It runs on a thread with a runtime of its own, so that a test that blocks does not stop it.
+    /// The proxy has its own thread and runtime, so a blocking test does not stall it.
     pub fn to(server: SocketAddr) -> Self {
-        let listener = StdListener::bind(("127.0.0.1", 0)).expect("a free port is there");
-        let address = listener.local_addr().expect("it is bound");
-        listener.set_nonblocking(true).expect("a socket can be made non-blocking");
+        let listener = StdListener::bind(("127.0.0.1", 0)).expect("bind a free port");
+        let address = listener.local_addr().expect("the listener is bound");
+        listener.set_nonblocking(true).expect("make the socket non-blocking");
         let proxy = proxy::Proxy::to(Server::Tcp(server.ip().to_string(), server.port()));
         let (stop, stopped) = oneshot::channel::<()>();
         let served = proxy.clone();
         let thread = thread::spawn(move || {
             let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime can be made");
+                tokio::runtime::Builder::new_current_thread().enable_all().build().expect("build a runtime");
             runtime.block_on(async {
-                let listener = TcpListener::from_std(listener).expect("the runtime takes a listener");
+                let listener = TcpListener::from_std(listener).expect("register the listener with the runtime");
                 tokio::select! {
                     ended = served.serve(&listener) => panic!("the proxy can't accept: {ended:?}"),
                     _ = stopped => {}
@@ -51,12 +51,12 @@ impl Proxy {
         Self::to(SocketAddr::from(([127, 0, 0, 1], port)))
     }
 
-    /// Where it listens.
+    /// The listening address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The URL of a server on 127.0.0.1, changed to lead through the proxy.
+    /// Rewrites the URL of a server on 127.0.0.1 to connect through the proxy.
     pub fn url(&self, url: &str) -> String {
         let (before, after) = url.split_once("127.0.0.1:").expect("the URL names 127.0.0.1 and a port");
         let rest = after.trim_start_matches(|c: char| c.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! The text of a configuration, from the few keys that a test is about.
+//! Builds a configuration file from the few keys that a test cares about.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,10 +18,9 @@ pub const NEVER: &str = "0 0 0 1 1 * 2099";
 /// estimate of the database clock. A pause or reload within this time comes too late for the trigger.
 pub const CLAIM_LEAD: TimeDelta = TimeDelta::milliseconds(250);
 
-/// A configuration that all hosts of a fleet share, but for the host's name.
+/// A configuration shared by all hosts of a fleet, except for the host name.
 ///
-/// Its timing is short, and still long enough for a busy machine: a renewal may take 300 ms, and an
-/// outage of five seconds stops no job.
+/// The timing is short but tolerates a busy machine: a renewal may take 300 ms, and a five-second outage stops no job.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     url: String,
@@ -35,7 +34,8 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// No job yet. Jobs start in the fleet's folder, so that they end with it, and as whoever runs the tests.
+    /// Creates a configuration without jobs. Jobs run as the current user and in the fleet's directory, so that they
+    /// are killed with the fleet.
     pub fn new(fleet: &Fleet, database: &Database) -> Self {
         Self {
             url: database.url().to_owned(),
@@ -49,7 +49,7 @@ impl Schedule {
         }
     }
 
-    /// Another way to the same database.
+    /// Overrides the database URL, for example to connect through a proxy.
     pub fn url(mut self, url: impl Into<String>) -> Self {
         self.url = url.into();
         self
@@ -61,38 +61,38 @@ impl Schedule {
         self
     }
 
-    /// How long jobs may go on after the first SIGTERM.
+    /// Sets how long jobs may keep running after the first SIGTERM.
     pub fn drain(mut self, drain: Duration) -> Self {
         self.drain = drain;
         self
     }
 
-    /// What the daemons log, down to the expected.
+    /// Sets the log level to `debug`.
     pub fn log_all(mut self) -> Self {
         self.level = "debug";
         self
     }
 
-    /// A job that is a line for the shell; `keys` are more lines of its table.
+    /// Adds a shell job. `keys` are additional lines of its TOML table.
     pub fn job(self, name: &str, schedule: &str, shell: &str, keys: &[&str]) -> Self {
         let shell = format!("shell = {shell:?}");
         let keys: Vec<_> = std::iter::once(shell.as_str()).chain(keys.iter().copied()).collect();
         self.table(name, schedule, &keys)
     }
 
-    /// A job of which `keys` say what it runs, too.
+    /// Adds a job whose `keys` include the command.
     pub fn table(mut self, name: &str, schedule: &str, keys: &[&str]) -> Self {
         self.jobs.push_str(&format!("\n[jobs.{name}]\nschedule = {schedule:?}\n{}\n", keys.join("\n")));
         self
     }
 
-    /// A job that has no `schedule`; `keys` say when it ticks.
+    /// Adds a job without `schedule`. `keys` define when it runs.
     pub fn bare(mut self, name: &str, shell: &str, keys: &[&str]) -> Self {
         self.jobs.push_str(&format!("\n[jobs.{name}]\nshell = {shell:?}\n{}\n", keys.join("\n")));
         self
     }
 
-    /// The text for one host that has labels.
+    /// Renders the configuration for a host with labels.
     pub fn on_labelled(&self, host: &str, labels: &[&str]) -> String {
         self.on(host).replacen("[daemon]\n", &format!("[daemon]\nlabels = {labels:?}\n"), 1)
     }
@@ -112,7 +112,7 @@ impl Schedule {
         self.kill_grace
     }
 
-    /// The text for one host.
+    /// Renders the configuration for a host.
     pub fn on(&self, host: &str) -> String {
         let ms = |duration: Duration| format!("{}ms", duration.as_millis());
         format!(
@@ -131,10 +131,10 @@ impl Schedule {
     }
 }
 
-/// A schedule with one instant only: a full second that is at least `ahead` from now. It is some seconds later, for a
-/// daemon to start in: no job runs for an instant from before it was known.
+/// Returns a cron expression and its single scheduled time, a whole second at least `ahead` from now. A few seconds are
+/// added for the daemon to start, because a job never runs for a time before it was registered.
 pub fn once_in(ahead: Duration) -> (String, DateTime<Utc>) {
-    let ahead = TimeDelta::from_std(ahead + Duration::from_secs(5)).expect("a short time");
+    let ahead = TimeDelta::from_std(ahead + Duration::from_secs(5)).expect("the duration is in range");
     let at = (Utc::now() + ahead + TimeDelta::seconds(1)).trunc_subsecs(0);
     (at.format("%-S %-M %-H %-d %-m *").to_string(), at)
 }

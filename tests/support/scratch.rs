@@ -1,9 +1,9 @@
-//! Folders and processes that are gone when the test process is, however it ended.
+//! Directories and processes that are cleaned up however the test process exits.
 //!
-//! A destructor does not run for statics, on abort or on SIGKILL. So each [`Scratch`] has a guard:
-//! a small shell outside the test's process group that reads from a pipe whose other end only the
-//! test process holds. At end-of-file it ends every process whose working directory lies in the
-//! folder, then removes the folder. What shall be cleaned up so is started *in* the folder.
+//! Destructors do not run for statics, on abort or on SIGKILL. Each [`Scratch`] therefore has a guard: a shell outside
+//! the test's process group that reads from a pipe held open only by the test process. At end-of-file it kills every
+//! process whose working directory is inside the directory, then removes the directory. Start a process *in* the
+//! directory to have it cleaned up.
 
 use std::io::PipeWriter;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -13,11 +13,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{env, fs, io, process};
 
-/// Says that folders stay for a look at them; their processes end all the same.
+/// If set, directories are kept for inspection. Their processes are still killed.
 const KEEP: &str = "CRONLATCH_TEST_KEEP";
 
-/// `$1` the folder, `$2` the first signal, `$3` not empty: the folder stays. The signal goes to
-/// stopped processes too (CONT); what is still there after two seconds is killed.
+/// `$1` is the directory and `$2` the first signal. A non-empty `$3` keeps the directory. SIGCONT lets stopped
+/// processes handle the signal, and any process left after two seconds is killed.
 const GUARD: &str = r#"
 read -r _ || :
 signal=$2 rounds=0
@@ -32,29 +32,29 @@ done
 [ -n "$3" ] || rm -rf -- "$1"
 "#;
 
-/// How the guard ends the processes of a folder.
+/// How the guard stops the processes in a directory.
 #[derive(Clone, Copy, Debug)]
 pub enum Farewell {
     /// SIGKILL at once.
     Kill,
-    /// SIGQUIT first: PostgreSQL's immediate shutdown, which gives its shared memory back.
+    /// SIGQUIT first: PostgreSQL's immediate shutdown, which frees its shared memory.
     Quit,
 }
 
-/// A folder of its own for one test or one server, with a guard.
+/// A guarded temporary directory for one test or server.
 #[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
-    /// The test's end of the guard's pipe; `None` once let go.
-    lifeline: Option<PipeWriter>,
+    /// The write end of the guard's pipe, or `None` once closed.
+    guard_pipe: Option<PipeWriter>,
     guard: Child,
 }
 
 impl Scratch {
-    /// Makes an empty folder, readable by all, whose name begins with `prefix`.
+    /// Creates an empty, world-readable directory whose name starts with `prefix`.
     pub fn new(prefix: &str, farewell: Farewell) -> Self {
-        let path = fresh_folder(prefix);
-        let (reader, lifeline) = io::pipe().expect("a pipe can be made");
+        let path = create_unique_dir(prefix);
+        let (reader, guard_pipe) = io::pipe().expect("create a pipe");
         let signal = match farewell {
             Farewell::Kill => "KILL",
             Farewell::Quit => "QUIT",
@@ -69,11 +69,10 @@ impl Scratch {
             .current_dir("/")
             .process_group(0)
             .spawn()
-            .expect("/bin/sh can be started");
-        Self { path, lifeline: Some(lifeline), guard }
+            .expect("start /bin/sh");
+        Self { path, guard_pipe: Some(guard_pipe), guard }
     }
 
-    /// The folder.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -81,9 +80,9 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        drop(self.lifeline.take());
-        let gone = self.guard.wait();
-        assert!(gone.is_ok() || std::thread::panicking(), "the guard of {} is lost", self.path.display());
+        drop(self.guard_pipe.take());
+        let status = self.guard.wait();
+        assert!(status.is_ok() || std::thread::panicking(), "cannot wait for the guard of {}", self.path.display());
     }
 }
 
@@ -98,18 +97,18 @@ pub fn base() -> PathBuf {
     if let Err(e) = fs::create_dir(&base) {
         assert!(e.kind() == io::ErrorKind::AlreadyExists, "can't make {}: {e}", base.display());
     }
-    let found = fs::symlink_metadata(&base).expect("the folder is there");
-    assert!(found.is_dir() && found.uid() == uid, "{} belongs to somebody else: remove it", base.display());
+    let found = fs::symlink_metadata(&base).expect("the directory exists");
+    assert!(found.is_dir() && found.uid() == uid, "{} belongs to another user: remove it", base.display());
     open_to_readers(&base);
     base
 }
 
 /// Lets every user read and enter `folder`, whatever the umask is.
 pub fn open_to_readers(folder: &Path) {
-    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("the folder is our own");
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("the test directory is writable");
 }
 
-fn fresh_folder(prefix: &str) -> PathBuf {
+fn create_unique_dir(prefix: &str) -> PathBuf {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let base = base();
     loop {
@@ -119,7 +118,7 @@ fn fresh_folder(prefix: &str) -> PathBuf {
                 open_to_readers(&path);
                 return path;
             }
-            // Left by a process of the same id whose guard was killed too.
+            // Left behind by an earlier process with the same ID whose guard was also killed.
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
             Err(e) => panic!("can't make {}: {e}", path.display()),
         }

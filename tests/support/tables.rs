@@ -1,4 +1,4 @@
-//! The shared tables as a test reads them: by SQL of its own, whatever the store's code says.
+//! Reads the database with the tests' own SQL, independently of the store.
 
 use std::fs;
 use std::path::Path;
@@ -16,17 +16,17 @@ use super::machine::is_stopped;
 use super::postgres::Cluster;
 use super::wait::{PATIENCE, eventually, eventually_some};
 
-/// A database, and a connection to look into it. It blocks, and is not for async tests.
+/// A database and a connection for inspecting it. Calls block, so do not use it in async tests.
 #[derive(Debug)]
 pub struct Database {
     url: String,
     runtime: Runtime,
-    /// `None` until it is needed, and after the server was restarted.
-    connection: Mutex<Option<Link>>,
+    /// `None` before the first use and after a failed query.
+    connection: Mutex<Option<DbConnection>>,
 }
 
 #[derive(Debug)]
-enum Link {
+enum DbConnection {
     Postgres(PgConnection),
     Sqlite(SqliteConnection),
 }
@@ -36,102 +36,88 @@ enum Link {
 pub struct Run {
     /// The whole row, by column.
     pub row: Value,
-    /// Its name.
     pub id: String,
-    /// Of which job.
     pub job: String,
-    /// The nominal instant.
     pub scheduled_at: DateTime<Utc>,
-    /// Which attempt.
     pub attempt: i64,
-    /// For whom: empty, or a host.
+    /// The target host, or empty for the whole fleet.
     pub target: String,
-    /// What made it.
+    /// The kind of trigger.
     pub trigger: String,
-    /// Where it is in its life.
     pub state: String,
-    /// Why.
     pub reason: Option<String>,
-    /// Whose it is.
+    /// The host that owns the run.
     pub host: Option<String>,
-    /// Its lock's token.
+    /// The fencing token.
     pub token: Option<i64>,
-    /// When it had its lock.
+    /// When the lock was granted.
     pub claimed_at: Option<DateTime<Utc>>,
-    /// When it was over.
     pub finished_at: Option<DateTime<Utc>>,
-    /// `started_at`.
     pub started_at: Option<DateTime<Utc>>,
-    /// How its process ended.
     pub exit_code: Option<i64>,
-    /// By which signal its process ended.
+    /// The signal that terminated the process.
     pub signal: Option<i64>,
-    /// The run that held it off.
+    /// The run that held the lock and blocked this one.
     pub blocked_by: Option<String>,
 }
 
 /// A row of `distributed_locks`.
 #[derive(Clone, Debug)]
 pub struct LockRow {
-    /// Of this ownership.
+    /// The fencing token.
     pub token: i64,
-    /// Since when.
     pub acquired_at: DateTime<Utc>,
-    /// Last time.
     pub renewed_at: DateTime<Utc>,
-    /// Until when unless renewed.
     pub expires_at: DateTime<Utc>,
-    /// Whether it was given back.
     pub is_released: bool,
 }
 
 /// A row of `trigger_ranges`.
 #[derive(Clone, Debug)]
 pub struct MissedRange {
-    /// For whom: empty, or a host.
+    /// The target host, or empty for the whole fleet.
     pub target: String,
-    /// What took them: `missed`, `paused` or `blackout`.
+    /// `missed`, `paused` or `blackout`.
     pub kind: String,
-    /// The first instant.
+    /// The first scheduled time.
     pub from: DateTime<Utc>,
-    /// The last.
+    /// The last scheduled time.
     pub to: DateTime<Utc>,
-    /// How many between them had no row.
+    /// The number of triggers in the range that have no run.
     pub count: i64,
-    /// Why.
     pub reason: String,
 }
 
 impl Database {
-    /// An empty one in the shared cluster.
+    /// Creates an empty database in the shared cluster.
     pub fn postgres() -> Self {
         Self::postgres_in(Cluster::shared())
     }
 
-    /// An empty one in a cluster of one's own.
+    /// Creates an empty database in `cluster`.
     pub fn postgres_in(cluster: &Cluster) -> Self {
         let runtime = runtime();
         let url = runtime.block_on(cluster.create_database());
         Self { url, runtime, connection: Mutex::default() }
     }
 
-    /// One that is there already.
+    /// Uses an existing database.
     pub fn at(url: String) -> Self {
         Self { url, runtime: runtime(), connection: Mutex::default() }
     }
 
-    /// A file in a folder; the first daemon makes it.
+    /// Uses a SQLite file in `folder`. The first daemon creates it.
     pub fn sqlite_in(folder: &Path) -> Self {
         let url = format!("sqlite://{}", folder.join("cronlatch.db").display());
         Self { url, runtime: runtime(), connection: Mutex::default() }
     }
 
-    /// What the configuration says.
+    /// The URL to use in a configuration.
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// All rows of a table, as objects; none before the first daemon has made the tables.
+    /// Returns all rows of a table as objects, or none if the schema does not exist yet.
     pub fn rows(&self, table: &str) -> Vec<Value> {
         if !self.has_tables() {
             return Vec::new();
@@ -147,10 +133,10 @@ impl Database {
         self.query(&query).iter().map(parse).collect()
     }
 
-    /// The one value of each row of a statement, as text.
+    /// Runs a query with one text column and returns its values.
     pub fn query(&self, sql: &str) -> Vec<String> {
         let mut connection = self.connection.lock().unwrap_or_else(PoisonError::into_inner);
-        // A second try, because the server may have been restarted since the last look.
+        // Retry once, because the server may have restarted since the last query.
         let answer = self.try_query(&mut connection, sql).or_else(|_| self.try_query(&mut connection, sql));
         answer.unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
@@ -160,21 +146,21 @@ impl Database {
         let script = sqlx::raw_sql(AssertSqlSafe(script.to_owned()));
         let result = self.runtime.block_on(async {
             match self.connect().await? {
-                Link::Postgres(mut connection) => script.execute(&mut connection).await.map(drop),
-                Link::Sqlite(mut connection) => script.execute(&mut connection).await.map(drop),
+                DbConnection::Postgres(mut connection) => script.execute(&mut connection).await.map(drop),
+                DbConnection::Sqlite(mut connection) => script.execute(&mut connection).await.map(drop),
             }
         });
         result.expect("the script succeeds");
     }
 
-    /// Every run so far, in the order in which they were made.
+    /// Returns all runs in creation order.
     pub fn runs(&self) -> Vec<Run> {
         let mut runs: Vec<_> = self.rows("runs").into_iter().map(Run::of).collect();
         runs.sort_by(|a, b| a.id.cmp(&b.id));
         runs
     }
 
-    /// The runs of one job, by instant and attempt.
+    /// Returns a job's runs, ordered by scheduled time and attempt.
     pub fn runs_of(&self, job: &str) -> Vec<Run> {
         let mut runs: Vec<_> = self.runs().into_iter().filter(|run| run.job == job).collect();
         runs.sort_by_key(|run| (run.scheduled_at, run.attempt));
@@ -185,7 +171,7 @@ impl Database {
     #[track_caller]
     pub fn wait_for_run(&self, job: &str, what: &str, pred: impl Fn(&Run) -> bool) -> Run {
         let found = || self.runs_of(job).into_iter().find(&pred);
-        eventually_some(format!("a run of {job} {what}; {}", self.explained()), PATIENCE, found)
+        eventually_some(format!("a run of {job} {what}; {}", self.inspection_hint()), PATIENCE, found)
     }
 
     /// The row of a lock.
@@ -200,13 +186,13 @@ impl Database {
         })
     }
 
-    /// The locks that nobody gave back.
+    /// Returns the locks that have not been released.
     pub fn held_locks(&self) -> Vec<String> {
         let held = self.rows("distributed_locks").into_iter().filter(|row| row["released_at"].is_null());
         held.map(|row| row["resource"].to_string()).collect()
     }
 
-    /// The triggers of a job that are over without a row each.
+    /// Returns the ranges of a job's triggers that were recorded without individual runs.
     pub fn missed_ranges(&self, job: &str) -> Vec<MissedRange> {
         let rows = self.rows("trigger_ranges").into_iter().filter(|row| row["job"] == job);
         let range = |row: Value| MissedRange {
@@ -220,28 +206,29 @@ impl Database {
         rows.map(range).collect()
     }
 
-    /// Stops a process by SIGSTOP, and on SQLite when it has no write under way: all others would wait for it.
+    /// Sends SIGSTOP to a process. On SQLite, first waits for any write to finish, because a stopped writer would block
+    /// all others.
     #[track_caller]
     pub fn stop_between_writes(&self, pid: i32) {
         let gate = self.hold_writers();
-        kill_process(Pid::from_raw(pid).expect("not zero"), Signal::STOP).expect("it is our child");
-        eventually("it stands still", PATIENCE, || is_stopped(pid));
+        kill_process(Pid::from_raw(pid).expect("not zero"), Signal::STOP).expect("the process is a child of the test");
+        eventually("the process is stopped", PATIENCE, || is_stopped(pid));
         drop(gate);
     }
 
-    /// Lets nobody write until the answer is dropped, on SQLite; whoever wants to waits, as long as it may.
+    /// On SQLite, blocks all writers until the returned file is dropped. They wait up to their timeout.
     pub fn hold_writers(&self) -> Option<fs::File> {
         let path = self.url.strip_prefix("sqlite://")?;
         let mut options = fs::OpenOptions::new();
         let gate = options.create(true).truncate(false).write(true).open(format!("{path}-gate"));
-        let gate = gate.expect("the folder is our own");
-        flock(&gate, FlockOperation::LockExclusive).expect("nobody holds it for ever");
+        let gate = gate.expect("the test directory is writable");
+        flock(&gate, FlockOperation::LockExclusive).expect("lock the SQLite gate file");
         Some(gate)
     }
 
     fn has_tables(&self) -> bool {
         match self.url.strip_prefix("sqlite://") {
-            // Made under another daemon's eyes: the file may be there before its tables are.
+            // A daemon may have created the file but not yet its tables.
             Some(path) => {
                 Path::new(path).exists() && !self.query("SELECT name FROM pragma_table_info('runs')").is_empty()
             }
@@ -254,12 +241,12 @@ impl Database {
         self.url.starts_with("postgres")
     }
 
-    /// How to see more, if the folders are kept.
-    fn explained(&self) -> String {
+    /// A hint for inspecting the database, if the test directories are kept.
+    fn inspection_hint(&self) -> String {
         format!("see {}", self.url)
     }
 
-    fn try_query(&self, connection: &mut Option<Link>, sql: &str) -> Result<Vec<String>, sqlx::Error> {
+    fn try_query(&self, connection: &mut Option<DbConnection>, sql: &str) -> Result<Vec<String>, sqlx::Error> {
         let answer = self.runtime.block_on(async {
             let link = match connection.take() {
                 Some(link) => link,
@@ -272,15 +259,15 @@ impl Database {
         Ok(answer)
     }
 
-    async fn connect(&self) -> Result<Link, sqlx::Error> {
+    async fn connect(&self) -> Result<DbConnection, sqlx::Error> {
         match self.url.strip_prefix("sqlite://") {
-            Some(path) => Ok(Link::Sqlite(SqliteConnectOptions::new().filename(path).connect().await?)),
-            None => Ok(Link::Postgres(PgConnection::connect(&self.url).await?)),
+            Some(path) => Ok(DbConnection::Sqlite(SqliteConnectOptions::new().filename(path).connect().await?)),
+            None => Ok(DbConnection::Postgres(PgConnection::connect(&self.url).await?)),
         }
     }
 }
 
-impl Link {
+impl DbConnection {
     async fn query(self, sql: &str) -> Result<(Self, Vec<String>), sqlx::Error> {
         let sql = AssertSqlSafe(sql.to_owned()).into_sql_str();
         match self {
@@ -297,17 +284,18 @@ impl Link {
 }
 
 impl Run {
-    /// Whether its story is over.
+    /// Whether the run is in a final state.
     pub fn is_final(&self) -> bool {
         !["waiting", "claimed", "running"].contains(&self.state.as_str())
     }
 
-    /// Whether it had its turn, and is over: a trigger that was skipped had none.
+    /// Whether the run is in a final state other than skipped.
     pub fn has_run(&self) -> bool {
         self.is_final() && self.state != "skipped"
     }
 
-    /// Held off by a run of its own job: the machine stood still over several instants.
+    /// Whether the run was skipped because of another run of the same job, which happens when the machine stalls across
+    /// several scheduled times.
     pub fn is_behind_itself(&self, all: &[Run]) -> bool {
         let is_holder = |run: &Run| Some(&run.id) == self.blocked_by.as_ref() && run.job == self.job;
         self.state == "skipped" && all.iter().any(is_holder)
@@ -315,15 +303,15 @@ impl Run {
 
     fn of(row: Value) -> Self {
         let text = |name: &str| row[name].as_str().map(str::to_owned);
-        let word = |name: &str| text(name).unwrap_or_else(|| panic!("{name} of {row}"));
+        let required = |name: &str| text(name).unwrap_or_else(|| panic!("{name} of {row}"));
         Self {
-            id: word("id"),
-            job: word("job"),
+            id: required("id"),
+            job: required("job"),
             scheduled_at: instant(&row["scheduled_at"]).expect("not null"),
             attempt: row["attempt"].as_i64().expect("not null"),
-            target: word("target"),
-            trigger: word("trigger"),
-            state: word("state"),
+            target: required("target"),
+            trigger: required("trigger"),
+            state: required("state"),
             reason: text("reason"),
             host: text("host"),
             token: row["token"].as_i64(),
@@ -338,7 +326,7 @@ impl Run {
     }
 }
 
-/// An instant as either database, or an event, writes it.
+/// Parses a timestamp from either database or from a log event.
 pub fn instant(value: &Value) -> Option<DateTime<Utc>> {
     let text = value.as_str()?;
     let at = DateTime::parse_from_rfc3339(text).unwrap_or_else(|error| panic!("{text}: {error}"));
@@ -346,5 +334,5 @@ pub fn instant(value: &Value) -> Option<DateTime<Utc>> {
 }
 
 fn runtime() -> Runtime {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime can be made")
+    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("build a runtime")
 }

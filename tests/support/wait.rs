@@ -1,48 +1,47 @@
-//! Waiting for a state, with a bound and a name for what did not come.
+//! Waits for a named condition, with a timeout.
 //!
-//! Tests never sleep to let something happen; they name the state that they wait for. The pauses
-//! between two looks are the only sleeps of the suite.
+//! Tests wait for a condition instead of sleeping. The pauses between polls are the only sleeps in the suite.
 
 use std::fmt::Display;
 use std::future::Future;
 use std::panic::Location;
 use std::time::{Duration, Instant};
 
-/// Long enough for a loaded two-core machine; a wait that takes this long has failed.
+/// The default timeout, long enough for a loaded two-core machine.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The shortest and longest pause between two polls.
 const PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 
-/// Waits until `holds` says true.
+/// Waits until `holds` returns true.
 ///
-/// Panics with `what` when `within` is over.
+/// Panics with `what` after `within`.
 #[track_caller]
 pub fn eventually(what: impl Display, within: Duration, mut holds: impl FnMut() -> bool) {
     eventually_some(what, within, || holds().then_some(()));
 }
 
-/// Waits until `probe` has a value, and returns it.
+/// Waits until `probe` returns a value.
 ///
-/// Panics with `what` when `within` is over.
+/// Panics with `what` after `within`.
 #[track_caller]
 pub fn eventually_some<T>(what: impl Display, within: Duration, mut probe: impl FnMut() -> Option<T>) -> T {
     let until = Instant::now() + within;
     loop {
         let polled_at = Instant::now();
-        // Looked at before the clock: a state that is there counts, however late we come.
+        // Probe before checking the deadline, so that a late poll can still succeed.
         if let Some(value) = probe() {
             return value;
         }
-        assert!(Instant::now() < until, "waited {within:?} in vain: {what}");
+        assert!(Instant::now() < until, "timed out after {within:?}: {what}");
         pause(polled_at.elapsed());
     }
 }
 
-/// Waits until the async `holds` says true. One look must end by itself.
+/// Waits until the async `holds` returns true. The timeout does not interrupt a call.
 ///
-/// Panics with `what` when `within` is over.
+/// Panics with `what` after `within`.
 #[track_caller]
 pub fn eventually_async(
     what: impl Display,
@@ -52,9 +51,9 @@ pub fn eventually_async(
     eventually_some_async(what, within, async move || holds().await.then_some(()))
 }
 
-/// Waits until the async `probe` has a value, and returns it. One look must end by itself.
+/// Waits until the async `probe` returns a value. The timeout does not interrupt a call.
 ///
-/// Panics with `what` when `within` is over.
+/// Panics with `what` after `within`.
 #[track_caller]
 pub fn eventually_some_async<T>(
     what: impl Display,
@@ -68,19 +67,19 @@ pub fn eventually_some_async<T>(
             if let Some(value) = probe().await {
                 return value;
             }
-            assert!(Instant::now() < until, "waited {within:?} in vain at {caller}: {what}");
+            assert!(Instant::now() < until, "timed out after {within:?} at {caller}: {what}");
             tokio::time::sleep(PAUSE).await;
         }
     }
 }
 
-/// Watches for all of `span` that `holds` stays true: for what must *not* happen.
+/// Asserts that `holds` stays true for all of `span`. Use it to check that something does *not* happen.
 #[track_caller]
 pub fn stays(what: impl Display, span: Duration, mut holds: impl FnMut() -> bool) {
     let until = Instant::now() + span;
     while Instant::now() < until {
         let polled_at = Instant::now();
-        assert!(holds(), "did not stay so for {span:?}: {what}");
+        assert!(holds(), "did not stay true for {span:?}: {what}");
         pause(polled_at.elapsed());
     }
 }

@@ -1,3 +1,5 @@
+//! Tests of the `Daemon` and `Fleet` helpers.
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 use std::time::Duration;
@@ -9,16 +11,16 @@ use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A daemon played by a shell.
-fn played(script: &str) -> Daemon {
+/// Starts a shell script in place of a daemon.
+fn fake_daemon(script: &str) -> Daemon {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", script]);
     Daemon::from_command("web-1", &command)
 }
 
 #[test]
-fn events_are_found_by_name_and_fields_whenever_they_were_said() {
-    let mut daemon = played(
+fn logged_events_are_found_by_name_and_fields() {
+    let mut daemon = fake_daemon(
         r#"echo '{"event":"run.started","job":"a"}'; echo '{"event":"run.started","job":"b","run":7}' >&2; echo oops"#,
     );
     let found = daemon.wait_for_event("run.started", |event| event["job"] == "b");
@@ -30,25 +32,25 @@ fn events_are_found_by_name_and_fields_whenever_they_were_said() {
 }
 
 #[test]
-fn a_daemon_takes_signals_and_tells_how_it_ended() {
-    let mut daemon = played(r#"trap 'exit 5' HUP; echo '{"event":"daemon.started"}'; while :; do sleep 0.01; done"#);
+fn a_daemon_receives_signals_and_reports_its_exit_status() {
+    let mut daemon = fake_daemon(r#"trap 'exit 5' HUP; echo '{"event":"daemon.started"}'; while :; do sleep 0.01; done"#);
     daemon.wait_for_event("daemon.started", |_| true);
     daemon.signal(Signal::HUP);
     assert_eq!(daemon.wait_exit(PATIENCE).code(), Some(5));
 }
 
 #[test]
-fn a_wait_in_vain_shows_what_the_daemon_said() {
-    let mut daemon = played("echo '{\"event\":\"daemon.stopped\"}'; exec sleep 600");
+fn a_timeout_shows_the_daemon_log() {
+    let mut daemon = fake_daemon("echo '{\"event\":\"daemon.stopped\"}'; exec sleep 600");
     daemon.wait_for_event("daemon.stopped", |_| true);
     let wait = || daemon.wait_exit(Duration::from_millis(50));
-    let said = catch_unwind(AssertUnwindSafe(wait)).unwrap_err().downcast::<String>().unwrap();
-    assert!(said.contains("web-1") && said.contains("daemon.stopped"), "{said}");
+    let message = catch_unwind(AssertUnwindSafe(wait)).unwrap_err().downcast::<String>().unwrap();
+    assert!(message.contains("web-1") && message.contains("daemon.stopped"), "{message}");
 }
 
 #[test]
-fn a_dropped_daemon_is_dead() {
-    let daemon = played("exec sleep 600");
+fn dropping_a_daemon_kills_it() {
+    let daemon = fake_daemon("exec sleep 600");
     let proc = format!("/proc/{}", daemon.pid());
     assert!(std::path::Path::new(&proc).exists());
     drop(daemon);
@@ -68,9 +70,9 @@ fn a_fleet_writes_a_configuration_for_each_host_and_runs_the_real_binary() {
 }
 
 #[test]
-fn what_a_fleet_left_running_in_its_folder_ends_with_it() {
+fn dropping_a_fleet_kills_the_processes_in_its_directory() {
     let fleet = Fleet::new();
     let mut left = Command::new("sleep").arg("600").current_dir(fleet.folder()).spawn().unwrap();
     drop(fleet);
-    eventually("it has ended", PATIENCE, || left.try_wait().unwrap().is_some());
+    eventually("the process exits", PATIENCE, || left.try_wait().unwrap().is_some());
 }

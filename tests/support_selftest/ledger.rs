@@ -1,3 +1,5 @@
+//! Tests of the ledger and its checks.
+
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
@@ -7,7 +9,7 @@ use crate::support::ledger::{Entries, Ledger, Mark};
 use crate::support::scratch::{Farewell, Scratch};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A ledger of lines `MARK RUN TOKEN`, all under one lock, each run a trigger of its own.
+/// Builds a ledger from `MARK RUN TOKEN` lines. All runs share one lock, and each has its own trigger.
 fn entries(lines: &[&str]) -> Entries {
     let line = |line: &&str| {
         let [mark, run, token] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
@@ -31,7 +33,7 @@ fn run(ledger: &Ledger, shell: &str, run: &str) -> Child {
 }
 
 #[test]
-fn runs_one_after_another_are_no_overlap() {
+fn sequential_runs_do_not_overlap() {
     let good = entries(&["start x 1", "beat x 1", "end x 1", "start y 2", "beat y 2", "start z 3", "end z 3"]);
     good.assert_locks_held();
     good.assert_each_trigger_ran_once();
@@ -39,7 +41,7 @@ fn runs_one_after_another_are_no_overlap() {
 }
 
 #[test]
-fn a_run_that_lives_on_after_the_next_grant_is_an_overlap() {
+fn a_run_that_continues_after_the_next_grant_is_an_overlap() {
     let bad = entries(&["start x 1", "start y 2", "beat x 1", "beat x 1", "end y 2"]);
     assert_eq!(bad.overlaps_per_lock().get("job:a").map(Vec::len), Some(1));
 }
@@ -60,7 +62,7 @@ fn runs_under_different_locks_may_overlap() {
 }
 
 #[test]
-fn a_token_that_falls_or_repeats_is_found() {
+fn a_decreasing_or_repeated_token_is_detected() {
     assert!(!entries(&["start x 2", "end x 2", "start y 1"]).tokens_rise_in_order_of_start());
     assert!(!entries(&["start x 2", "end x 2", "start y 2"]).tokens_rise_in_order_of_start());
     assert!(entries(&["start x 2", "end x 2", "start y 9"]).tokens_rise_in_order_of_start());
@@ -80,7 +82,7 @@ fn a_trigger_that_ran_twice_is_counted() {
 }
 
 #[test]
-fn a_job_writes_what_its_environment_says() {
+fn a_job_records_the_values_from_its_environment() {
     let scratch = Scratch::new("ledger", Farewell::Kill);
     let ledger = Ledger::new(scratch.path());
     let status = run(&ledger, &ledger.job_then(Duration::from_millis(60), "exit 3"), "r-1").wait().unwrap();
@@ -94,7 +96,7 @@ fn a_job_writes_what_its_environment_says() {
 }
 
 #[test]
-fn concurrent_jobs_never_break_one_anothers_lines() {
+fn concurrent_jobs_do_not_corrupt_entries() {
     let scratch = Scratch::new("ledger", Farewell::Kill);
     let ledger = Ledger::new(scratch.path());
     let jobs: Vec<_> = (0..8).map(|n| run(&ledger, &ledger.job(Duration::from_millis(200)), &n.to_string())).collect();
@@ -106,16 +108,16 @@ fn concurrent_jobs_never_break_one_anothers_lines() {
 }
 
 #[test]
-fn an_entry_that_is_cut_where_a_page_ends_did_not_happen() {
+fn an_entry_truncated_at_a_page_boundary_is_ignored() {
     let whole = "beat\tl\t5\ta\tat\t1\tr1\th\t1.00\t77\t\n";
     let count = |text: &str| text.parse::<Entries>().map(|entries| entries.iter().count());
     for length in 1..whole.len() - "\t\n".len() {
         let cut = &whole[..length];
         let first = whole.replace("r1", &"r".repeat(4096 - length - whole.len() + "r1".len()));
-        let to_the_page = format!("{first}{cut}");
-        assert_eq!(to_the_page.len(), 4096);
-        assert_eq!(count(&to_the_page), Ok(1), "somebody is writing it");
-        assert_eq!(count(&format!("{to_the_page}\n{whole}")), Ok(2), "who wrote it was killed");
+        let full_page = format!("{first}{cut}");
+        assert_eq!(full_page.len(), 4096);
+        assert_eq!(count(&full_page), Ok(1), "the entry is still being written");
+        assert_eq!(count(&format!("{full_page}\n{whole}")), Ok(2), "the writer was killed");
         count(&format!("{whole}{cut}")).unwrap_err();
     }
 }
@@ -125,10 +127,10 @@ fn a_ledger_can_be_read_at_any_moment() {
     let scratch = Scratch::new("ledger", Farewell::Kill);
     let ledger = Ledger::new(scratch.path());
     let line = format!("{}; while :; do mark beat; done", ledger.prelude());
-    // Entries of one length could all end where a page does.
+    // Vary the entry length. Otherwise every entry could end exactly on a page boundary.
     let jobs = ["r-1", "r-22", "r-333"].map(|name| run(&ledger, &line, name));
     for _ in 0..300 {
-        // A short one is read often.
+        // Keep the ledger short, so that it is read more often.
         fs::write(ledger.path(), "").unwrap();
         while ledger.read().iter().count() < 200 {}
     }
@@ -139,23 +141,23 @@ fn a_ledger_can_be_read_at_any_moment() {
 }
 
 #[test]
-fn a_stubborn_job_and_its_child_outlive_sigterm_but_not_the_scratch_folder() {
+fn scratch_cleanup_kills_a_job_and_child_that_ignore_sigterm() {
     let scratch = Scratch::new("ledger", Farewell::Kill);
     let folder = scratch.path().to_owned();
     let ledger = Ledger::new(&folder);
     let mut job = run(&ledger, &ledger.stubborn_job(), "r-1");
     let pids = || ledger.read().marked(Mark::Beat).map(|entry| entry.pid).collect::<std::collections::BTreeSet<_>>();
-    eventually("job and child beat", PATIENCE, || pids().len() == 2);
+    eventually("the job and its child write heartbeats", PATIENCE, || pids().len() == 2);
     let own = rustix::process::Pid::from_child(&job);
     rustix::process::kill_process(own, rustix::process::Signal::TERM).unwrap();
-    eventually("the job notes it", PATIENCE, || ledger.read().marked(Mark::Term).next().is_some());
+    eventually("the job records SIGTERM", PATIENCE, || ledger.read().marked(Mark::Term).next().is_some());
     let beats = ledger.read().marked(Mark::Beat).count();
-    eventually("both go on", PATIENCE, || ledger.read().marked(Mark::Beat).count() > beats + 4);
+    eventually("both keep running", PATIENCE, || ledger.read().marked(Mark::Beat).count() > beats + 4);
     let pids = pids();
     drop(scratch);
     assert!(!folder.exists());
     job.wait().unwrap();
     for pid in pids {
-        assert!(!std::path::Path::new(&format!("/proc/{pid}/cwd")).exists(), "{pid} lives");
+        assert!(!std::path::Path::new(&format!("/proc/{pid}/cwd")).exists(), "{pid} is still running");
     }
 }

@@ -1,4 +1,4 @@
-//! The support code of the tests, tested: a fault that is not injected proves nothing.
+//! Tests of the support code. Fault tests prove nothing unless their faults are really injected.
 
 mod daemon;
 mod ledger;

@@ -1,3 +1,5 @@
+//! Tests of the temporary PostgreSQL cluster and its faults.
+
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -26,7 +28,7 @@ async fn the_shared_cluster_gives_each_test_a_database_of_its_own() {
 }
 
 #[tokio::test]
-async fn a_database_made_from_another_has_its_tables() {
+async fn a_copied_database_has_the_tables_of_its_template() {
     let cluster = Cluster::shared();
     let template = cluster.create_database().await;
     let mut connection = PgConnection::connect(&template).await.unwrap();
@@ -45,7 +47,7 @@ async fn psql_prints_the_rows_of_all_statements() {
 }
 
 #[tokio::test]
-async fn the_unix_socket_leads_to_the_same_server() {
+async fn the_unix_socket_connects_to_the_same_server() {
     let cluster = Cluster::shared();
     let mut connection = PgConnection::connect(&cluster.socket_url("postgres")).await.unwrap();
     let port: String = query_scalar("SHOW port").fetch_one(&mut connection).await.unwrap();
@@ -53,16 +55,16 @@ async fn the_unix_socket_leads_to_the_same_server() {
 }
 
 #[tokio::test]
-async fn errors_of_the_server_are_found_in_its_log() {
+async fn server_errors_are_found_in_the_log() {
     let cluster = Cluster::start();
     assert_eq!(cluster.errors_in_log(), Vec::<String>::new());
     cluster.try_psql("postgres", "SELECT 1/0").await.unwrap_err();
     let errors = || cluster.errors_in_log();
-    eventually("the log says so", PATIENCE, || errors().iter().any(|line| line.contains("division by zero")));
+    eventually("the error is logged", PATIENCE, || errors().iter().any(|line| line.contains("division by zero")));
 }
 
 #[tokio::test]
-async fn settings_of_the_caller_win() {
+async fn custom_settings_override_the_defaults() {
     let setting = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     let settings = vec![setting("shared_buffers", "1MB"), setting("log_statement", "all")];
     let cluster = Cluster::start_with(Setup { durable: true, settings, ..Setup::default() });
@@ -108,7 +110,7 @@ async fn a_paused_backend_hangs_its_connection_and_no_other() {
     {
         let hanging = query_scalar::<_, i32>("SELECT 1").fetch_one(&mut connection);
         tokio::pin!(hanging);
-        assert!(timeout(SHORT, &mut hanging).await.is_err(), "it answered");
+        assert!(timeout(SHORT, &mut hanging).await.is_err(), "the paused backend responded");
         assert_eq!(cluster.psql("postgres", "SELECT 2").await, "2");
         paused.resume();
         assert_eq!(timeout(PATIENCE, hanging).await.unwrap().unwrap(), 1);
@@ -127,7 +129,7 @@ async fn a_paused_server_hangs_old_connections_and_new_ones() {
 }
 
 #[tokio::test]
-async fn a_paused_server_is_gone_with_its_cluster_all_the_same() {
+async fn dropping_a_cluster_kills_a_paused_server() {
     let mut cluster = Cluster::start();
     let folder = cluster.folder().to_owned();
     let _paused = cluster.pause_all();
@@ -136,7 +138,7 @@ async fn a_paused_server_is_gone_with_its_cluster_all_the_same() {
 }
 
 #[tokio::test]
-async fn a_server_is_reached_through_the_proxy_until_that_stalls() {
+async fn a_server_is_reachable_through_the_proxy_until_it_stalls() {
     let cluster = Cluster::shared();
     let proxy = Proxy::to_port(cluster.port());
     let mut connection = PgConnection::connect(&proxy.url(&cluster.url("postgres"))).await.unwrap();
@@ -145,7 +147,7 @@ async fn a_server_is_reached_through_the_proxy_until_that_stalls() {
     assert!(timeout(SHORT, connection.ping()).await.is_err());
 }
 
-/// The test starts itself again as the process to be killed; that one takes the first branch.
+/// The test runs itself as a subprocess, which takes the first branch and is then killed.
 #[test]
 fn a_cluster_is_gone_after_its_test_process_was_killed() {
     if env::var_os(CHILD).is_some() {
@@ -163,8 +165,8 @@ fn a_cluster_is_gone_after_its_test_process_was_killed() {
         .spawn()
         .unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let said = lines.filter_map(|line| line.strip_prefix(CHILD).map(|rest| PathBuf::from(rest.trim()))).next();
-    let folder = said.expect("the child tells its folder");
+    let reported = lines.filter_map(|line| line.strip_prefix(CHILD).map(|rest| PathBuf::from(rest.trim()))).next();
+    let folder = reported.expect("the child prints its directory");
     assert!(folder.join("data/postmaster.pid").exists());
     child.kill().unwrap();
     child.wait().unwrap();
@@ -173,11 +175,11 @@ fn a_cluster_is_gone_after_its_test_process_was_killed() {
 }
 
 fn assert_gone(folder: &Path) {
-    assert!(!folder.exists(), "{} is there", folder.display());
-    let works_there =
+    assert!(!folder.exists(), "{} still exists", folder.display());
+    let runs_in_folder =
         |entry: &fs::DirEntry| fs::read_link(entry.path().join("cwd")).is_ok_and(|cwd| cwd.starts_with(folder));
-    let left: Vec<_> = fs::read_dir("/proc").unwrap().filter_map(Result::ok).filter(works_there).collect();
-    assert!(left.is_empty(), "{left:?} live");
+    let left: Vec<_> = fs::read_dir("/proc").unwrap().filter_map(Result::ok).filter(runs_in_folder).collect();
+    assert!(left.is_empty(), "{left:?} are still running");
 }
 
 fn println_now(line: &str) {

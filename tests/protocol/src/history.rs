@@ -1,4 +1,4 @@
-//! What can happen next, and what an observer from outside must never have seen.
+//! The model's transitions and the properties that every history must satisfy.
 
 use stateright::{Model, Property};
 
@@ -15,32 +15,32 @@ const ATTEMPTS: usize = 2;
 pub struct State {
     tables: Tables,
     hosts: [Host; HOSTS],
-    /// A statement that nobody waits for any more, and that arrives all the same.
-    adrift: Option<(u8, Statement)>,
+    /// A statement whose sender has stopped waiting, but which can still arrive.
+    abandoned: Option<(u8, Statement)>,
     faults_left: u8,
     /// How often each attempt was executed.
     executed: [[u8; ATTEMPTS]; TRIGGERS],
     last_started: u8,
-    has_token_fallen: bool,
+    has_token_decreased: bool,
     has_clock_stepped: bool,
-    has_gone_on: bool,
+    ran_after_lock_lost: bool,
 }
 
-/// One thing that happens. Hosts are numbered anew after each: those that are alike are one.
+/// A transition. Hosts are renumbered after each one, so that symmetric states are merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Time passes, but for a host whose clock is slow.
+    /// Time advances, except on a host whose clock is slow.
     Time {
         but_on: Option<u8>,
     },
     Claim(u8, Attempt),
     Renew(u8),
     Finish(u8),
-    /// It is written, and once more later, for the answer was lost.
+    /// The result is recorded, and sent again later because the response was lost.
     FinishTwice(u8),
     Arrive(u8),
     Hear(u8),
-    /// A host has waited long enough.
+    /// A host times out and repeats its request.
     AskAgain(u8),
     ArriveAdrift,
     ProcessEnds(u8),
@@ -82,11 +82,11 @@ impl State {
         Some(statement)
     }
 
-    /// Nobody waits for the request of this host any more; if it has not arrived, it still may.
+    /// Stops waiting for this host's request. If the request has not arrived yet, it still may.
     fn abandon(&mut self, host: u8) -> Option<Request> {
         let request = self.host(host).request.take()?;
         if request.answer.is_none() {
-            self.adrift = Some((host, request.statement));
+            self.abandoned = Some((host, request.statement));
         }
         Some(request)
     }
@@ -112,7 +112,7 @@ impl State {
                 self.host(host).request = Some(Request::new(Statement::Renew { token }));
             }
             Step::Finish(host) => drop(self.finish(rules, host)?),
-            Step::FinishTwice(host) => self.adrift = Some((host, self.finish(rules, host)?)),
+            Step::FinishTwice(host) => self.abandoned = Some((host, self.finish(rules, host)?)),
             Step::Arrive(host) => {
                 let statement = self.host(host).request?.statement;
                 let of = self.tables.holder();
@@ -129,17 +129,17 @@ impl State {
                 let is_foreign = self.host(host).request?.is_foreign;
                 if let Some(started) = self.host(host).hear(rules) {
                     self.executed[usize::from(started.of.trigger)][usize::from(started.of.number)] += 1;
-                    self.has_token_fallen |= started.token <= self.last_started;
+                    self.has_token_decreased |= started.token <= self.last_started;
                     self.last_started = self.last_started.max(started.token);
                 }
-                self.has_gone_on |= is_foreign && self.host(host).running().is_some();
+                self.ran_after_lock_lost |= is_foreign && self.host(host).running().is_some();
             }
             Step::AskAgain(host) => {
                 let statement = self.abandon(host)?.statement;
                 self.host(host).request = Some(Request::new(statement));
             }
             Step::ArriveAdrift => {
-                let (host, statement) = self.adrift.take()?;
+                let (host, statement) = self.abandoned.take()?;
                 self.arrive(rules, host, statement);
             }
             Step::ProcessEnds(host) => self.host(host).process.as_mut()?.end(),
@@ -155,11 +155,11 @@ impl State {
         Some(())
     }
 
-    /// The one state that stands for all that differ in the numbers of their hosts alone.
+    /// Returns the representative of all states that differ only in how their hosts are numbered.
     fn canonical(mut self) -> Self {
         self.hosts.iter_mut().for_each(Host::forget);
         let mut order: Vec<_> = (0..).zip(self.hosts).collect();
-        order.sort_by_key(|(number, host)| (*host, self.mentions(*number)));
+        order.sort_by_key(|(number, host)| (*host, self.references_to(*number)));
         let new =
             |old: &mut u8| *old = (0..).zip(&order).find(|(_, (number, _))| number == old).map_or(*old, |(new, _)| new);
         self.tables.lock.of.iter_mut().for_each(|of| new(&mut of.host));
@@ -168,16 +168,16 @@ impl State {
                 new(&mut by.host);
             }
         }
-        self.adrift.iter_mut().for_each(|(host, _)| new(host));
+        self.abandoned.iter_mut().for_each(|(host, _)| new(host));
         self.hosts.iter_mut().zip(&order).for_each(|(host, (_, now))| *host = *now);
         self
     }
 
-    /// Where a host is named.
-    fn mentions(&self, host: u8) -> (bool, [bool; TRIGGERS], bool) {
+    /// Returns the parts of the state that refer to a host.
+    fn references_to(&self, host: u8) -> (bool, [bool; TRIGGERS], bool) {
         let is_claimed = |row: &Row| matches!(row, Row::Claimed { by, .. } if by.host == host);
         let has_lock = self.tables.lock.of.is_some_and(|of| of.host == host);
-        (has_lock, self.tables.rows.each_ref().map(is_claimed), self.adrift.is_some_and(|(of, _)| of == host))
+        (has_lock, self.tables.rows.each_ref().map(is_claimed), self.abandoned.is_some_and(|(of, _)| of == host))
     }
 }
 
@@ -197,7 +197,7 @@ impl Protocol {
         if may_fail && is_busy {
             steps.push(Step::DaemonDies(number));
         }
-        let may_repeat = may_fail && state.adrift.is_none();
+        let may_repeat = may_fail && state.abandoned.is_none();
         match (host.request, host.process) {
             (Some(request), _) => {
                 steps.push(if request.answer.is_none() { Step::Arrive(number) } else { Step::Hear(number) });
@@ -209,7 +209,7 @@ impl Protocol {
                 steps.extend(may_repeat.then_some(Step::FinishTwice(number)));
             }
             (None, None) => {
-                // A claim that is sent later than these changes nothing.
+                // Claims for any other attempt would change nothing.
                 let number_of = |row: &Row| match row {
                     Row::None => Some(0),
                     Row::Lost { number: 0 } => Some(1),
@@ -238,7 +238,7 @@ impl Model for Protocol {
         for (number, host) in (0..).zip(&state.hosts) {
             self.steps_of(state, number, host, steps);
         }
-        steps.extend(state.adrift.map(|_| Step::ArriveAdrift));
+        steps.extend(state.abandoned.map(|_| Step::ArriveAdrift));
         steps.extend((0..).zip(&state.tables.rows).map(|(trigger, _)| Step::Recover(trigger)));
         if state.faults_left > 0 && state.tables.holder().is_some() {
             steps.push(if self.clock_steps { Step::DatabaseClockSteps } else { Step::ForceRelease });
@@ -263,9 +263,9 @@ impl Model for Protocol {
                 state.executed.iter().flatten().all(|times| *times <= 1)
             }),
             Property::always("tokens rise in the order of starts", |_, state: &State| {
-                state.has_clock_stepped || !state.has_token_fallen
+                state.has_clock_stepped || !state.has_token_decreased
             }),
-            Property::always("who has lost its lock stops at the next answer", |_, state: &State| !state.has_gone_on),
+            Property::always("who has lost its lock stops at the next answer", |_, state: &State| !state.ran_after_lock_lost),
             Property::sometimes("a lost run is run again", |_, state: &State| state.executed.contains(&[1, 1])),
             Property::sometimes("all triggers are done", |_, state: &State| state.tables.rows == [Row::Done; TRIGGERS]),
         ]

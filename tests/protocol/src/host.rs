@@ -1,22 +1,22 @@
-//! A host: its daemon, the one request that it waits for, and the process of its run.
+//! A model of a host: its daemon, its one outstanding request and the process of its run.
 
 use crate::tables::{Answer, Attempt, Statement, TTL};
 use crate::{Mutant, Protocol};
 
-/// Steps by which a deadline comes before the expiry, for a clock that is slow.
+/// The number of steps between the deadline and the expiry, which allows for a slow clock.
 const SLACK: u8 = 1;
 
-/// The age from which on a request is too old for anything to be done by its answer.
+/// The age at which a request is too old for its response to be useful.
 const TOO_OLD: u8 = TTL - SLACK;
 
-/// A request that is waited for.
+/// An outstanding request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Request {
     pub(crate) statement: Statement,
     /// Steps since it was sent, by the host's clock.
     age: u8,
     pub(crate) answer: Option<Answer>,
-    /// Whether the lock was not the asker's when it was answered.
+    /// Whether the sender did not hold the lock when the request was executed.
     pub(crate) is_foreign: bool,
 }
 
@@ -31,7 +31,7 @@ impl Request {
 pub(crate) struct Process {
     pub(crate) of: Attempt,
     pub(crate) token: u8,
-    /// Steps until its deadline, by the host's clock; none once it is dead.
+    /// Steps until its deadline, by the host's clock. Zero once it has exited.
     left: u8,
 }
 
@@ -51,19 +51,19 @@ pub(crate) struct Host {
     pub(crate) is_dead: bool,
     /// Whether its clock is a step ahead of the database's.
     pub(crate) is_ahead: bool,
-    /// Whether its clock has been slow by a step since it sent the claim of its run: the slack is for one.
+    /// Whether its clock has lost a step since it sent the claim for its run. The margin covers only one.
     pub(crate) was_slow: bool,
     pub(crate) request: Option<Request>,
     pub(crate) process: Option<Process>,
 }
 
 impl Host {
-    /// The process that lives, if one does.
+    /// Returns the process if it is alive.
     pub(crate) fn running(&self) -> Option<Process> {
         self.process.filter(Process::is_alive)
     }
 
-    /// A step of its clock.
+    /// Advances the host's clock by one step.
     pub(crate) fn step(&mut self) {
         if let Some(request) = &mut self.request {
             request.age = (request.age + 1).min(TOO_OLD);
@@ -73,13 +73,13 @@ impl Host {
         }
     }
 
-    /// Takes the answer to its request in; the process that it starts, if it starts one.
+    /// Handles the response to the outstanding request. Returns the process that it starts, if any.
     pub(crate) fn hear(&mut self, rules: &Protocol) -> Option<Process> {
         let Request { statement, age, answer, .. } = self.request.take()?;
         match (statement, answer?) {
             (Statement::Claim(of), Answer::Granted { token, left }) => {
                 let started = Process { of, token, left: deadline(rules, left, age) };
-                // With too little time nothing is started, and the run is found as lost.
+                // If too little time is left, nothing starts and the run is later recovered as lost.
                 self.process = Some(started).filter(Process::is_alive);
                 return self.process;
             }
@@ -94,7 +94,7 @@ impl Host {
         None
     }
 
-    /// Forgets what nothing depends on any more.
+    /// Clears state that can no longer affect any transition.
     pub(crate) fn forget(&mut self) {
         if self.is_dead {
             self.process = self.running();
@@ -103,7 +103,7 @@ impl Host {
     }
 }
 
-/// Steps until the deadline of what was granted for `left` steps to a request of this age.
+/// Returns the steps until the deadline, for a grant of `left` steps to a request of the given age.
 fn deadline(rules: &Protocol, left: u8, age: u8) -> u8 {
     match rules.mutant {
         Some(Mutant::DeadlineFromReceipt) => left.saturating_sub(SLACK),

@@ -1,17 +1,17 @@
-//! The protocol of claims, leases and takeovers as a machine of few states, so that all its histories can be looked at:
-//! three hosts, one lock, two triggers of its job with a rerun each, and time in steps.
+//! A model of claims, leases and takeovers that is small enough to explore exhaustively: three hosts, one lock, two
+//! triggers with one rerun each, and discrete time.
 //!
-//! | here | in the house |
+//! | Module | Models |
 //! |---|---|
-//! | `tables` | `store`: a statement is done whole or not at all |
-//! | `host` | `daemon`, `lease` and `shim`: one request under way at a time; the tree dead at its deadline, whatever becomes of the daemon |
-//! | `history` | what can happen next, and what must never have happened |
+//! | `tables` | `store`: every statement is atomic |
+//! | `host` | `daemon`, `lease` and `shim`: one request at a time, and the job dies at its deadline even without the daemon |
+//! | `history` | the transitions and the properties to check |
 //!
-//! A request may take any time to arrive, and its answer any time to come back: a daemon that is stopped is one that does
-//! nothing for a while. What goes wrong besides is counted: daemons that are killed, answers that are lost, statements
-//! that arrive though nobody waits for them any more, clocks that are slow, forced releases.
+//! Requests and responses can be delayed arbitrarily, which also models a stopped daemon. Other faults count against a
+//! limit: killed daemons, lost responses, statements that arrive after their sender has stopped waiting, slow clocks
+//! and forced releases.
 //!
-//! What it leaves out: how processes are killed in time, and a database that forgets.
+//! The model does not cover how processes are killed in time, or a database that loses commits.
 
 mod history;
 mod host;
@@ -19,50 +19,50 @@ mod tables;
 
 use stateright::{Checker, HasDiscoveries, Model};
 
-/// A rule of the protocol that is broken on purpose.
+/// A deliberate violation of one protocol rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// A renewal prolongs the lock whoever has it.
+    /// A renewal extends the lock regardless of its owner.
     RenewWithoutOwner,
-    /// The end of a run frees what its host holds, under whichever token.
+    /// Finishing a run releases its host's lock regardless of the token.
     ReleaseWithoutToken,
     /// After a forced release, anyone who knows the token can free the lock.
     ForcedReleaseWithoutOwner,
-    /// A deadline counts from the answer on, not from the request.
+    /// A deadline counts from the response instead of the request.
     DeadlineFromReceipt,
-    /// A deadline leaves nothing for a clock that is slow.
+    /// A deadline has no margin for a slow clock.
     DeadlineWithoutSlack,
-    /// Whether a lock has expired is judged by the clock of the host that wants it.
+    /// The claiming host's clock decides whether a lock has expired.
     HostClockForExpiry,
-    /// A claim only looks at the lock, not at the trigger's row.
+    /// A claim checks only the lock, not the trigger's row.
     LockOnlyClaim,
 }
 
-/// What is looked at.
+/// The parameters of the model.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Protocol {
-    /// The rule that is broken, if one is.
+    /// The rule to violate, if any.
     pub mutant: Option<Mutant>,
-    /// How many things go wrong in one history at most.
+    /// The maximum number of faults in one history.
     pub faults: u8,
-    /// Whether what goes wrong is the database's clock, which steps ahead, and nothing else. Then two processes may run at
-    /// once, for as long as the first one has heard nothing of it.
+    /// Whether the only fault is a forward jump of the database's clock. Two processes may then run at once, until the
+    /// first one's host receives its next response.
     pub clock_steps: bool,
 }
 
-/// What all histories have shown.
+/// The result of a model check.
 #[derive(Clone, Debug)]
 pub struct Findings {
-    /// How many different states there are.
+    /// The number of distinct states.
     pub states: usize,
-    /// The promise that was broken first, and by which steps.
+    /// The first guarantee that was violated, and the steps that led to it.
     pub broken: Option<(&'static str, String)>,
-    /// What could be reached, of what must be possible.
+    /// The reachability properties that were satisfied.
     pub reached: Vec<&'static str>,
 }
 
 impl Protocol {
-    /// Looks at all histories, or at those up to the first that breaks a promise.
+    /// Explores all histories, stopping at the first that violates a guarantee.
     pub fn check(self) -> Findings {
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         let checker = self.checker().threads(threads).finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();

@@ -1,4 +1,4 @@
-//! The shared tables: one lock, and a row for the newest attempt at each trigger.
+//! A model of the database: one lock, and a row for the newest attempt of each trigger.
 
 use crate::{Mutant, Protocol};
 
@@ -14,7 +14,7 @@ pub struct Attempt {
     pub(crate) number: u8,
 }
 
-/// Who has the lock, and under which token.
+/// A lock's holder and fencing token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Ownership {
     pub(crate) host: u8,
@@ -23,7 +23,7 @@ pub(crate) struct Ownership {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Lock {
-    /// Whose it is or was; `None` once it is released.
+    /// The current or expired holder, or `None` once released.
     pub(crate) of: Option<Ownership>,
     /// Steps until it expires, by the database's clock.
     pub(crate) left: u8,
@@ -53,7 +53,7 @@ pub(crate) struct Tables {
     last_token: u8,
 }
 
-/// What the tables are asked for.
+/// A statement sent to the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Statement {
     Claim(Attempt),
@@ -71,7 +71,7 @@ pub(crate) enum Answer {
 }
 
 impl Tables {
-    /// Whose the lock is now.
+    /// Returns the current holder of the lock.
     pub(crate) fn holder(&self) -> Option<Ownership> {
         self.lock.of.filter(|_| self.lock.left > 0 && !self.lock.forced)
     }
@@ -83,7 +83,7 @@ impl Tables {
         }
     }
 
-    /// Does what a host asks for; `is_ahead` if its clock is.
+    /// Executes a host's statement. `is_ahead` is whether that host's clock is ahead.
     pub(crate) fn answer(&mut self, rules: &Protocol, host: u8, is_ahead: bool, statement: Statement) -> Answer {
         match statement {
             Statement::Claim(attempt) => self.claim(rules, host, is_ahead, attempt),
@@ -95,7 +95,7 @@ impl Tables {
     fn claim(&mut self, rules: &Protocol, host: u8, is_ahead: bool, attempt: Attempt) -> Answer {
         let row = &mut self.rows[usize::from(attempt.trigger)];
         let is_free = match *row {
-            // It asks again, for it has heard nothing.
+            // The host is repeating a claim whose response was lost.
             Row::Claimed { number, by } if number == attempt.number && by.host == host => {
                 let is_held = self.holder() == Some(by);
                 return if is_held {
@@ -133,7 +133,7 @@ impl Tables {
 
     fn finish(&mut self, rules: &Protocol, of: Attempt, by: Ownership) -> Answer {
         let row = &mut self.rows[usize::from(of.trigger)];
-        // A result may come late: after its run was taken for lost.
+        // A result may arrive after its run was marked as lost.
         if *row == (Row::Claimed { number: of.number, by }) || *row == (Row::Lost { number: of.number }) {
             *row = Row::Done;
         }
@@ -147,7 +147,7 @@ impl Tables {
         Answer::Finished
     }
 
-    /// Marks a run lost whose lock is not its own any more; whether it is one.
+    /// Marks a run as lost if it no longer holds its lock. Returns whether it did so.
     pub(crate) fn recover(&mut self, trigger: u8) -> bool {
         let row = &mut self.rows[usize::from(trigger)];
         let Row::Claimed { number, by } = *row else { return false };
