@@ -1,4 +1,4 @@
-//! `cronlatch check`.
+//! Tests of `cronlatch check`.
 
 use serde_json::Value;
 
@@ -6,22 +6,22 @@ use crate::cli::ask;
 use crate::support::fleet::Fleet;
 
 #[test]
-fn check_tells_programs_where_each_problem_and_each_warning_is() {
+fn check_json_gives_the_location_of_each_problem_and_warning() {
     let fleet = Fleet::new();
     let head = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[jobs.a]\nschedule = \"@daily\"\n";
     fleet.configure("a", &format!("{head}command = [\"/no/such/program\"]\nuser = \"root\"\n"));
     let config = fleet.config_path("a");
-    let said = ask(&config, &["check"]);
-    assert_eq!(said.code, 0, "{said:?}");
-    assert!(said.stdout.starts_with(&format!("warning: {}:5:1: jobs.a.command", config.display())), "{said:?}");
-    assert!(said.stdout.contains(": 1 job, no problems, 1 warning\n"), "{said:?}");
-    let said = ask(&config, &["check", "--json"]);
-    assert_eq!((said.code, said.objects().len(), &said.objects()[0]["severity"]), (0, 2, &"warning".into()));
+    let output = ask(&config, &["check"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(output.stdout.starts_with(&format!("warning: {}:5:1: jobs.a.command", config.display())), "{output:?}");
+    assert!(output.stdout.contains(": 1 job, no problems, 1 warning\n"), "{output:?}");
+    let output = ask(&config, &["check", "--json"]);
+    assert_eq!((output.code, output.objects().len(), &output.objects()[0]["severity"]), (0, 2, &"warning".into()));
 
     fleet.configure("a", &format!("{head}command = [\"true\"]\noverlap = \"always\"\n"));
-    let said = ask(&config, &["check", "--json"]);
-    assert_eq!((said.code, said.stderr.as_str()), (78, "cronlatch: found 1 problem in the configuration\n"));
-    let problem = &said.objects()[0];
+    let output = ask(&config, &["check", "--json"]);
+    assert_eq!((output.code, output.stderr.as_str()), (78, "cronlatch: found 1 problem in the configuration\n"));
+    let problem = &output.objects()[0];
     let expected = [
         ("severity", "error".into()),
         ("file", config.to_str().unwrap().into()),
@@ -44,15 +44,15 @@ const JOBS: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n\
                     [jobs.extract]\nschedule = \"15 2 * * MON-FRI\"\nshell = \"true\"\nrun_on = \"every\"\n";
 
 #[test]
-fn check_says_in_words_what_each_job_does_between_the_warnings_and_the_summary() {
+fn check_describes_each_job_between_the_warnings_and_the_summary() {
     let fleet = Fleet::new();
     fleet.configure("a", &format!("{JOBS}[jobs.x]\nshell = \"true\"\n[defaults]\nuser = \"root\"\n"));
     let config = fleet.config_path("a");
-    let said = ask(&config, &["check"]);
-    let lines: Vec<&str> = said.stdout.lines().collect();
+    let output = ask(&config, &["check"]);
+    let lines: Vec<&str> = output.stdout.lines().collect();
     assert!(
         lines[0].starts_with(&format!("warning: {}:11:7: jobs.x: The job has no `schedule`,", config.display())),
-        "{said:?}"
+        "{output:?}"
     );
     assert_eq!(
         lines[1..4],
@@ -66,19 +66,19 @@ fn check_says_in_words_what_each_job_does_between_the_warnings_and_the_summary()
 }
 
 #[test]
-fn beside_problems_check_says_no_words_to_people_but_to_programs() {
+fn with_problems_check_describes_jobs_only_in_json() {
     let fleet = Fleet::new();
     fleet.configure("a", &format!("{JOBS}[defaults]\nuser = \"root\"\n"));
     let config = fleet.config_path("a");
     let bad = config.with_file_name("jobs.d").join("bad.toml");
     std::fs::create_dir_all(bad.parent().unwrap()).unwrap();
     std::fs::write(&bad, "[jobs.bad]\nschedule = \"@daily\"\nsplay = 3\nshell = \"true\"\n").unwrap();
-    let said = ask(&config, &["check"]);
-    assert_eq!((said.code, said.stdout.lines().count()), (78, 1), "{said:?}");
+    let output = ask(&config, &["check"]);
+    assert_eq!((output.code, output.stdout.lines().count()), (78, 1), "{output:?}");
 
-    let said = ask(&config, &["check", "--json"]);
-    assert_eq!(said.code, 78);
-    let objects = said.objects();
+    let output = ask(&config, &["check", "--json"]);
+    assert_eq!(output.code, 78);
+    let objects = output.objects();
     let severities: Vec<&Value> = objects.iter().map(|object| &object["severity"]).collect();
     assert_eq!(severities, ["error", "info", "info"]);
     let expected: [(&str, Value); 8] = [
@@ -113,6 +113,6 @@ fn the_outage_tolerance_is_that_of_the_most_sensitive_job() {
         job("unstoppable", "12s", "on_lease_lost = \"continue\""),
     ];
     fleet.configure("a", &format!("[database]\nurl = \"sqlite:///tmp/never-made.db\"\n{}", jobs.concat()));
-    let said = ask(&fleet.config_path("a"), &["check"]);
-    assert!(said.stdout.ends_with("survive a database outage of up to 17s (limited by tight).\n"), "{said:?}");
+    let output = ask(&fleet.config_path("a"), &["check"]);
+    assert!(output.stdout.ends_with("survive a database outage of up to 17s (limited by tight).\n"), "{output:?}");
 }

@@ -1,5 +1,4 @@
-//! What the commands say when they are called as scripts and people call them: the real binary, with
-//! one daemon on a SQLite file where a history is needed.
+//! Command-line tests that run the real binary. Tests that need a run history start one daemon on a SQLite file.
 
 mod check;
 mod next;
@@ -22,7 +21,7 @@ use crate::support::wait::PATIENCE;
 const LONG_NAME: &str = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
 
 #[test]
-fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
+fn piped_tables_have_one_line_per_row_and_runs_show_prints_details() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let fails = "echo first; printf 'last\\033[2J'; exit 3";
@@ -34,7 +33,7 @@ fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
     );
     fleet.start(&["a"], |host| schedule.on(host));
     let ended = database.wait_for_run(LONG_NAME, "ends", |run| run.state == "failed");
-    let held_off = database.wait_for_run("slow", "is held off", |run| run.state == "skipped");
+    let blocked = database.wait_for_run("slow", "is blocked", |run| run.state == "skipped");
     let config = fleet.config_path("a");
 
     let runs = ask(&config, &["runs", "-n", "1000"]);
@@ -53,27 +52,27 @@ fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
     for part in [&ended.id, LONG_NAME, &at, "failed", "exit code 3", "job:", "first\nlast\\u{1b}[2J\n"] {
         assert!(shown.contains(part), "{part} is missing in:\n{shown}");
     }
-    let shown = ask(&config, &["runs", "show", &held_off.id]).stdout;
-    let blocker = held_off.blocked_by.as_deref().unwrap();
+    let shown = ask(&config, &["runs", "show", &blocked.id]).stdout;
+    let blocker = blocked.blocked_by.as_deref().unwrap();
     assert!(shown.contains(&format!("blocked by   {blocker} (slow on a, ")), "{shown}");
-    let whole = ask(&config, &["runs", "show", &ended.id, "--json"]).objects();
-    assert_eq!((whole.len(), &whole[0]["id"], &whole[0]["exit_code"]), (1, &ended.id.as_str().into(), &3.into()));
-    let under_way = database.wait_for_run("slow", "is under way", |run| run.state == "running");
+    let details = ask(&config, &["runs", "show", &ended.id, "--json"]).objects();
+    assert_eq!((details.len(), &details[0]["id"], &details[0]["exit_code"]), (1, &ended.id.as_str().into(), &3.into()));
+    let running = database.wait_for_run("slow", "is running", |run| run.state == "running");
     let status = ask(&config, &["status"]).stdout;
-    let end = &under_way.id[28..];
-    assert!(status.lines().any(|line| line.starts_with("slow ") && line.contains(&format!("  {end}  "))), "{status}");
-    // A job's name shows the run under way, not a newer one that was held off.
-    for word in ["slow", end, &under_way.id[24..], &under_way.id.to_uppercase()] {
-        assert_eq!(ask(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], under_way.id.as_str(), "{word}");
+    let suffix = &running.id[28..];
+    assert!(status.lines().any(|line| line.starts_with("slow ") && line.contains(&format!("  {suffix}  "))), "{status}");
+    // A job name selects the active run, not a newer blocked one.
+    for word in ["slow", suffix, &running.id[24..], &running.id.to_uppercase()] {
+        assert_eq!(ask(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], running.id.as_str(), "{word}");
     }
-    let many = ask(&config, &["runs", "show", &under_way.id[..6]]);
-    assert!(many.code == 64 && many.stderr.contains("matches several runs"), "{many:?}");
-    let few = ask(&config, &["runs", "show", &under_way.id[31..]]);
-    assert!(few.code == 64 && few.stderr.contains("no run or job"), "{few:?}");
+    let ambiguous = ask(&config, &["runs", "show", &running.id[..6]]);
+    assert!(ambiguous.code == 64 && ambiguous.stderr.contains("matches several runs"), "{ambiguous:?}");
+    let too_short = ask(&config, &["runs", "show", &running.id[31..]]);
+    assert!(too_short.code == 64 && too_short.stderr.contains("no run or job"), "{too_short:?}");
     let none = ask(&config, &["runs", "show", "00000000-0000-7000-8000-000000000000"]);
     assert_eq!((none.code, none.stdout.as_str()), (64, ""), "{none:?}");
 
-    // Of the schedule, of the history alone, and of neither.
+    // Query jobs that exist only in the configuration, only in the history, and in neither.
     let other = schedule.clone().on("a").replace(LONG_NAME, "new");
     fleet.configure("other", &other);
     let other = fleet.config_path("other");
@@ -86,17 +85,17 @@ fn piped_tables_have_one_line_a_row_and_one_run_is_shown_whole() {
 }
 
 #[test]
-fn commands_that_ask_make_no_file_of_sqlite() {
+fn read_only_commands_do_not_create_the_sqlite_file() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     let config = fleet.config_path("a");
     let file = fleet.folder().join("cronlatch.db");
     for arguments in [&["runs"][..], &["locks"], &["runs", "show", "tick"]] {
-        let said = ask(&config, arguments);
-        assert_eq!((said.code, said.stdout.as_str()), (69, ""), "{said:?}");
+        let output = ask(&config, arguments);
+        assert_eq!((output.code, output.stdout.as_str()), (69, ""), "{output:?}");
         let names = [file.to_str().unwrap(), "cronlatch migrate"];
-        assert!(names.iter().all(|name| said.stderr.contains(name)), "{said:?}");
+        assert!(names.iter().all(|name| output.stderr.contains(name)), "{output:?}");
         assert!(!file.exists());
     }
     assert_eq!(ask(&config, &["migrate"]).code, 0);
@@ -104,28 +103,28 @@ fn commands_that_ask_make_no_file_of_sqlite() {
 }
 
 #[test]
-fn output_that_cannot_be_written_is_exit_74() {
+fn unwritable_output_exits_with_74() {
     let fleet = Fleet::new();
     fleet.configure("a", "[jobs.a]\n");
     for arguments in [&["--version"][..], &["--help"], &["runs", "--help"], &["check"], &["next", "--expr", "@daily"]] {
         let mut command = command(&fleet.config_path("a"), arguments);
-        let said: Answer = command.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
-        assert_eq!(said.code, 74, "{arguments:?}: {said:?}");
-        assert!(said.stderr.contains("cannot write to standard output"), "{said:?}");
+        let output: Answer = command.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
+        assert_eq!(output.code, 74, "{arguments:?}: {output:?}");
+        assert!(output.stderr.contains("cannot write to standard output"), "{output:?}");
     }
 }
 
 #[test]
-fn an_empty_variable_names_no_file() {
-    let said = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "").output().unwrap();
-    let said = Answer::from(said);
-    assert!(said.stdout.starts_with("/etc/cronlatch/"), "{said:?}");
-    let said = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "/no/such/file").output().unwrap();
-    assert!(Answer::from(said).stdout.starts_with("/no/such/file: "));
+fn an_empty_config_variable_selects_the_default_file() {
+    let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "").output().unwrap();
+    let output = Answer::from(output);
+    assert!(output.stdout.starts_with("/etc/cronlatch/"), "{output:?}");
+    let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "/no/such/file").output().unwrap();
+    assert!(Answer::from(output).stdout.starts_with("/no/such/file: "));
 }
 
 #[test]
-fn a_reload_with_a_bad_job_file_keeps_all_and_one_with_new_settings_says_what_it_did_not_take() {
+fn reload_rejects_an_invalid_job_file_and_logs_ignored_settings() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
@@ -152,11 +151,11 @@ fn a_reload_with_a_bad_job_file_keeps_all_and_one_with_new_settings_says_what_it
     let ignored = fleet["a"].wait_for_event("daemon.reload_ignored", |_| true);
     assert_eq!((&ignored["sections"], &ignored["level"]), (&"[daemon], [history]".into(), &"WARN".into()), "{ignored}");
     fleet["a"].wait_for_event("daemon.reloaded", |event| event["jobs"] == 2);
-    database.wait_for_run("more", "by the new schedule", |run| run.is_final());
+    database.wait_for_run("more", "runs after the reload", |run| run.is_final());
 }
 
 #[test]
-fn many_reloads_are_few_and_hold_no_term_back() {
+fn repeated_reloads_are_coalesced_and_do_not_delay_sigterm() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let mut schedule = Schedule::new(&fleet, &database).job("tick", NEVER, "true", &[]);
@@ -166,18 +165,18 @@ fn many_reloads_are_few_and_hold_no_term_back() {
     fleet.start(&["a"], |host| schedule.on(host));
     let daemon = &mut fleet["a"];
     daemon.wait_for_event("daemon.started", |_| true);
-    const ASKED: usize = 200;
-    for _ in 0..ASKED {
+    const REQUESTED: usize = 200;
+    for _ in 0..REQUESTED {
         daemon.signal(Signal::HUP);
     }
     daemon.signal(Signal::TERM);
     assert!(daemon.wait_exit(PATIENCE).success());
     let reloads = daemon.log().events("daemon.reloaded").len();
-    assert!(reloads < ASKED / 4, "{reloads} of {ASKED} were done one by one");
+    assert!(reloads < REQUESTED / 4, "{REQUESTED} signals caused {reloads} reloads");
 }
 
 #[test]
-fn missed_triggers_stand_in_the_history_among_the_runs() {
+fn missed_triggers_are_listed_among_the_runs() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
@@ -190,8 +189,8 @@ fn missed_triggers_stand_in_the_history_among_the_runs() {
     insert(&file, missed);
 
     for arguments in [&["runs"][..], &["runs", "tick"], &["runs", "--state", "missed"]] {
-        let said = ask(&config, arguments).stdout;
-        let row = said.lines().nth(1).unwrap_or_else(|| panic!("{said}"));
+        let output = ask(&config, arguments).stdout;
+        let row = output.lines().nth(1).unwrap_or_else(|| panic!("{output}"));
         assert!(row.starts_with("tick  2026-12-01 09:59:59Z  "), "{row}");
         assert!(row.contains("  missed  "), "{row}");
         assert!(row.contains("  superseded (last of 7200 triggers since 2026-12-01 08:00:00Z)  "), "{row}");

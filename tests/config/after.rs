@@ -1,4 +1,4 @@
-//! Jobs that run after others: judged when all files have been read.
+//! Job dependencies (`after`), which are validated once all files have been read.
 
 use std::time::{Duration, Instant};
 
@@ -7,13 +7,13 @@ use cronlatch::job::JobName;
 
 use crate::config::fixtures::{GOOD, HEAD, bare, folder, good, lines, lines_of, load, names, warnings, write};
 
-/// Jobs with nothing but their name and these keys, each on four lines.
+/// Builds job tables from `(name, keys)` pairs. A job with one line of keys takes four lines.
 fn jobs(jobs: &[(&str, &str)]) -> String {
     jobs.iter().map(|(name, keys)| format!("[jobs.{name}]\nshell = \"true\"\n{keys}\n\n")).collect()
 }
 
 #[test]
-fn each_fault_of_a_list_of_jobs_is_told_with_its_place_and_its_remedy() {
+fn invalid_after_lists_are_reported_with_location_and_fix() {
     let cases: [(&str, &[&str]); 6] = [
         (
             "after = []",
@@ -58,7 +58,7 @@ fn each_fault_of_a_list_of_jobs_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn a_job_runs_after_jobs_of_any_file() {
+fn after_can_name_jobs_in_any_file() {
     let later = "[jobs.load]\nafter = [\"a\", \"extract\"]\nshell = \"true\"\n";
     let first = "[jobs.extract]\nafter = \"a\"\nshell = \"true\"\n";
     let folder = folder(&[("cronlatch.toml", GOOD), ("jobs.d/1.toml", later), ("jobs.d/2.toml", first)]);
@@ -71,7 +71,7 @@ fn a_job_runs_after_jobs_of_any_file() {
 }
 
 #[test]
-fn a_cycle_is_told_once_at_the_job_that_was_read_last() {
+fn a_cycle_is_reported_once_at_the_job_read_last() {
     let cycle = jobs(&[
         ("x", "after = \"z\""),
         ("y", "after = [\"a\", \"x\"]"),
@@ -97,23 +97,23 @@ fn a_cycle_is_told_once_at_the_job_that_was_read_last() {
             r#"jobs.d/2.toml:3:1: jobs.y.after = "x": These jobs form a dependency cycle: y after x after y. Remove one of these dependencies from `after`."#
         ]
     );
-    assert_eq!(names(&loaded), ["a", "x"], "a stray file disables itself");
+    assert_eq!(names(&loaded), ["a", "x"], "only the file that closes the cycle is rejected");
 }
 
 #[test]
-fn a_cycle_of_thousands_is_one_short_line() {
+fn a_very_long_cycle_is_reported_in_one_short_line() {
     let mut text = HEAD.to_owned();
     for n in 0..5_000 {
         text.push_str(&jobs(&[(&format!("j{n:04}"), &format!("after = \"j{:04}\"", (n + 4_999) % 5_000))]));
     }
-    let told = lines_of(&text);
-    assert_eq!(told.len(), 1);
-    assert!(told[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "), "{told:?}");
-    assert!(told[0].len() < 300, "{told:?}");
+    let messages = lines_of(&text);
+    assert_eq!(messages.len(), 1);
+    assert!(messages[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "), "{messages:?}");
+    assert!(messages[0].len() < 300, "{messages:?}");
 }
 
 #[test]
-fn jobs_of_a_file_that_is_refused_or_unreadable_count_as_known() {
+fn jobs_in_invalid_or_unreadable_files_count_as_known() {
     let main = format!("{GOOD}{}", jobs(&[("load", "after = \"extract\"")]));
     let refused = "[jobs.extract]\nschedule = \"@daily\"\nshel = \"true\"\n";
     for (text, problem) in [
@@ -126,7 +126,7 @@ fn jobs_of_a_file_that_is_refused_or_unreadable_count_as_known() {
         let folder = folder(&[("cronlatch.toml", &main), ("jobs.d/1.toml", text)]);
         let loaded = load(&folder);
         assert_eq!(lines(&folder, &loaded), [problem]);
-        assert_eq!(names(&loaded), ["a", "load"], "one fault gives one problem, and no other file suffers");
+        assert_eq!(names(&loaded), ["a", "load"], "an invalid file does not affect other files");
     }
     let folder = folder(&[("cronlatch.toml", &main)]);
     write(folder.path(), "jobs.d/1.toml", b"\xff");
@@ -137,7 +137,7 @@ fn jobs_of_a_file_that_is_refused_or_unreadable_count_as_known() {
 }
 
 #[test]
-fn both_jobs_run_on_one_host_or_both_on_every_host() {
+fn upstream_and_downstream_jobs_need_the_same_run_on() {
     let pair = |upstream: &str, own: &str| {
         lines_of(&format!("{GOOD}{}", jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])))
     };
@@ -156,22 +156,22 @@ fn both_jobs_run_on_one_host_or_both_on_every_host() {
             r#"cronlatch.toml:12:1: jobs.load.after = "extract": Job extract (line 6) runs on one host, but job load runs on every host. Give both jobs the same `run_on`."#
         ]
     );
-    let told = pair("run_on = \"all\"", EVERY);
-    assert_eq!(told.len(), 1, "what was refused is compared with nothing: {told:?}");
+    let messages = pair("run_on = \"all\"", EVERY);
+    assert_eq!(messages.len(), 1, "an invalid `run_on` is not compared: {messages:?}");
 }
 
 #[test]
-fn a_job_after_one_that_is_disabled_is_warned_about() {
+fn check_warns_about_a_disabled_upstream_job() {
     let disabled = jobs(&[("extract", "enabled = false"), ("load", "after = [\"a\", \"extract\"]")]);
-    let told = warnings(&format!("{GOOD}{disabled}"));
+    let messages = warnings(&format!("{GOOD}{disabled}"));
     let expected = r#"cronlatch.toml:12:15: jobs.load.after[1] = "extract": Job extract (line 6) is disabled, so job load never runs automatically. Enable the upstream job, or disable this job too."#;
-    assert!(told.iter().any(|line| line == expected), "{told:?}");
+    assert!(messages.iter().any(|line| line == expected), "{messages:?}");
     let both = disabled.replace("after = [", "enabled = false\nafter = [");
     assert!(!warnings(&format!("{GOOD}{both}")).concat().contains("never runs"));
 }
 
 #[test]
-fn an_after_of_all_jobs_is_judged_for_each() {
+fn a_default_after_is_validated_for_each_job() {
     let main = bare("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
     assert_eq!(
         lines_of(&main),
@@ -179,15 +179,15 @@ fn an_after_of_all_jobs_is_judged_for_each() {
             r#"cronlatch.toml:9:15: defaults.after[1] = "bb": No job has this name. Define the job, or correct the name."#
         ]
     );
-    let by_hand = bare("[defaults]\nafter = \"a\"");
+    let manual = bare("[defaults]\nafter = \"a\"");
     assert_eq!(
-        lines_of(&by_hand),
+        lines_of(&manual),
         [r#"cronlatch.toml:6:1: defaults.after = "a": Job a cannot run after itself. Remove it from `after`."#]
     );
 }
 
 #[test]
-fn thousands_of_unknown_names_are_told_in_little_time() {
+fn thousands_of_unknown_names_are_reported_quickly() {
     let mut text = HEAD.to_owned();
     for n in 0..3_000 {
         text.push_str(&jobs(&[(&format!("job-{n}"), &format!("after = \"unknown-{n}\""))]));

@@ -1,20 +1,20 @@
-//! What becomes of triggers that nobody could take.
+//! Handling of missed triggers: `catch_up` and its related keys.
 
 use cronlatch::job::CatchUp;
 
 use crate::config::fixtures::{bare, good, lines_of, secs};
 
 #[test]
-fn each_fault_of_the_keys_of_catch_up_is_told_with_its_place_and_its_remedy() {
-    const TICKING: &str =
+fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
+    const NEEDS_SCHEDULE: &str =
         "This key has no effect without `schedule`, `every` or `at`. Set `schedule`, `every` or `at`, or remove";
-    const ALL: &str = r#"This key has no effect without `catch_up = "all"`. Set `catch_up = "all"`, or remove"#;
+    const NEEDS_ALL: &str = r#"This key has no effect without `catch_up = "all"`. Set `catch_up = "all"`, or remove"#;
     let cases: [(&str, Vec<String>); 6] = [
         (
             "schedule = \"@hourly\"\ncatch_up_max_runs = 3\ncatch_up_spacing = \"1m\"",
             vec![
-                format!("6:1: jobs.a.catch_up_max_runs = 3: {ALL} `catch_up_max_runs`."),
-                format!(r#"7:1: jobs.a.catch_up_spacing = "1m": {ALL} `catch_up_spacing`."#),
+                format!("6:1: jobs.a.catch_up_max_runs = 3: {NEEDS_ALL} `catch_up_max_runs`."),
+                format!(r#"7:1: jobs.a.catch_up_spacing = "1m": {NEEDS_ALL} `catch_up_spacing`."#),
             ],
         ),
         (
@@ -43,13 +43,13 @@ fn each_fault_of_the_keys_of_catch_up_is_told_with_its_place_and_its_remedy() {
         (
             "after = \"b\"\ncatch_up = \"all\"\ncatch_up_max_age = \"1h\"\ncatch_up_max_runs = 2\ncatch_up_spacing = \"1m\"",
             vec![
-                format!(r#"6:1: jobs.a.catch_up = "all": {TICKING} `catch_up`."#),
-                format!(r#"7:1: jobs.a.catch_up_max_age = "1h": {TICKING} `catch_up_max_age`."#),
-                format!("8:1: jobs.a.catch_up_max_runs = 2: {TICKING} `catch_up_max_runs`."),
-                format!(r#"9:1: jobs.a.catch_up_spacing = "1m": {TICKING} `catch_up_spacing`."#),
+                format!(r#"6:1: jobs.a.catch_up = "all": {NEEDS_SCHEDULE} `catch_up`."#),
+                format!(r#"7:1: jobs.a.catch_up_max_age = "1h": {NEEDS_SCHEDULE} `catch_up_max_age`."#),
+                format!("8:1: jobs.a.catch_up_max_runs = 2: {NEEDS_SCHEDULE} `catch_up_max_runs`."),
+                format!(r#"9:1: jobs.a.catch_up_spacing = "1m": {NEEDS_SCHEDULE} `catch_up_spacing`."#),
             ],
         ),
-        ("catch_up = \"none\"", vec![format!(r#"5:1: jobs.a.catch_up = "none": {TICKING} `catch_up`."#)]),
+        ("catch_up = \"none\"", vec![format!(r#"5:1: jobs.a.catch_up = "none": {NEEDS_SCHEDULE} `catch_up`."#)]),
     ];
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();
@@ -59,7 +59,7 @@ fn each_fault_of_the_keys_of_catch_up_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn all_takes_how_many_and_how_far_apart() {
+fn catch_up_all_accepts_max_runs_and_spacing() {
     let catch_up = |keys: &str| good(&bare(&format!("schedule = \"@hourly\"\n{keys}"))).jobs[0].catch_up;
     assert_eq!(catch_up(""), CatchUp::Latest);
     assert_eq!(catch_up("catch_up = \"none\""), CatchUp::None);
@@ -74,14 +74,14 @@ fn all_takes_how_many_and_how_far_apart() {
 }
 
 #[test]
-fn all_goes_a_day_back_and_the_others_half_a_period() {
+fn max_age_defaults_to_a_day_for_all_and_otherwise_to_half_a_period() {
     let age = |keys: &str| good(&bare(keys)).jobs[0].catch_up_max_age;
     assert_eq!(age("every = \"1h\""), secs(1_800));
     assert_eq!(age("every = \"1h\"\ncatch_up = \"none\""), secs(1_800));
     assert_eq!(
         age("every = \"1h\"\ncatch_up = \"all\""),
         secs(86_400),
-        "with half a period it would never be more than one"
+        "half a period would cover at most one trigger"
     );
     assert_eq!(age("every = \"1s\""), secs(300));
     assert_eq!(age("at = \"2030-01-01\""), secs(86_400));

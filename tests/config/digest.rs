@@ -1,4 +1,4 @@
-//! What hosts with different files are noticed by.
+//! Job digests, which detect hosts whose configurations differ.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use cronlatch::job::JobName;
 use crate::config::fixtures::{HEAD, bare, good, job};
 
 #[test]
-fn a_digest_tells_what_a_job_does_and_not_how_it_is_written() {
+fn the_digest_depends_on_behaviour_and_not_on_formatting() {
     let digest = |keys: &str| good(&job(keys)).schedule_digest();
     let plain = digest("");
     assert_eq!(plain, digest("description = \"words\"\nenabled = true\nttl = \"180s\""));
@@ -18,8 +18,8 @@ fn a_digest_tells_what_a_job_does_and_not_how_it_is_written() {
         assert_ne!(plain, digest(keys), "{keys}");
     }
     let loaded = good(&job("[jobs.b]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]"));
-    let of = |n: usize| loaded.digest_of(&loaded.jobs[n].name);
-    assert!(of(0).is_some() && of(0) != of(1));
+    let digest_at = |n: usize| loaded.digest_of(&loaded.jobs[n].name);
+    assert!(digest_at(0).is_some() && digest_at(0) != digest_at(1));
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn linger_changes_the_digest_only_when_it_differs_from_the_default() {
 }
 
 #[test]
-fn a_plain_jobs_digest_stays_the_same_in_every_version() {
+fn the_digest_of_a_plain_job_is_stable_across_versions() {
     let main = format!(
         "{HEAD}[defaults]\ntimezone = \"Europe/Berlin\"\ncommand = [\"true\"]\n\
          [jobs.a]\nschedule = \"0 3 * * *\"\n\
@@ -45,7 +45,7 @@ fn a_plain_jobs_digest_stays_the_same_in_every_version() {
 }
 
 #[test]
-fn each_key_about_when_and_where_a_job_runs_changes_its_digest() {
+fn each_scheduling_and_placement_key_changes_the_digest() {
     let digest = |keys: &str| {
         let others = "[jobs.x]\nshell = \"true\"\n[jobs.y]\nshell = \"true\"";
         good(&bare(&format!("{keys}\n{others}"))).digest_of(&JobName::new("a").unwrap()).unwrap()
@@ -83,7 +83,7 @@ fn each_key_about_when_and_where_a_job_runs_changes_its_digest() {
     )
     .collect();
     let digests: BTreeSet<String> = jobs.iter().map(|keys| digest(keys).to_string()).collect();
-    assert_eq!(digests.len(), jobs.len(), "no two are alike");
+    assert_eq!(digests.len(), jobs.len(), "all digests are distinct");
 
     assert_eq!(digest("after = [\"y\", \"x\"]"), digest("after = [\"x\", \"y\"]"));
     let with = |keys: &str| digest(&format!("{plain}\n{keys}"));
@@ -97,10 +97,10 @@ fn each_key_about_when_and_where_a_job_runs_changes_its_digest() {
 }
 
 #[test]
-fn each_key_about_what_a_run_does_changes_the_digest_and_defaults_that_are_written_out_do_not() {
+fn each_execution_key_changes_the_digest_unless_set_to_its_default() {
     let digest = |keys: &str| good(&job(keys)).schedule_digest().to_string();
     let files = "output = \"/a/{job}\"\n";
-    let told = "on_failure = \"true\"\n";
+    let on_failure = "on_failure = \"true\"\n";
     let jobs: Vec<String> = [
         "",
         "overlap = \"replace\"",
@@ -136,10 +136,10 @@ fn each_key_about_what_a_run_does_changes_the_digest_and_defaults_that_are_writt
         ["", "output_keep = { size = \"1M\" }", "output_keep = { files = 1 }", "output_keep = { age = \"1h\" }"]
             .map(|keys| format!("{files}{keys}")),
     )
-    .chain(["", "failures_before_notice = 2"].map(|keys| format!("{told}{keys}")))
+    .chain(["", "failures_before_notice = 2"].map(|keys| format!("{on_failure}{keys}")))
     .collect();
     let digests: BTreeSet<String> = jobs.iter().map(|keys| digest(keys)).collect();
-    assert_eq!(digests.len(), jobs.len(), "no two are alike");
+    assert_eq!(digests.len(), jobs.len(), "all digests are distinct");
 
     let defaults = "overlap = \"skip\"\nretries = 0\nsuccess_codes = [0]\non_lease_lost = \"kill\"\nuser = \"@daemon\"\n\
                     umask = \"0022\"\nstdin = \"\"\nnice = 0\nlimits = {}\noutput = \"log\"\non_failure = []\n";

@@ -1,11 +1,11 @@
-//! What a check-up warns about and what it says about each job.
+//! The warnings and job summaries of `config::check`.
 
 use cronlatch::config;
 
 use crate::config::fixtures::{HEAD, bare, folder, warnings};
 
 #[test]
-fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {
+fn schedule_warnings_include_location_and_fix() {
     let cases: [(&str, &[&str]); 14] = [
         (
             "",
@@ -76,31 +76,31 @@ fn what_may_surprise_is_warned_about_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn what_surprises_in_an_expression_is_told_at_its_own_place() {
-    let told = warnings(&bare("schedule = [\"@daily\", \"*/7 * * * *\", \"0 0 31 * *\"]"));
-    assert_eq!(told.len(), 2, "{told:?}");
+fn expression_warnings_point_at_the_list_item() {
+    let messages = warnings(&bare("schedule = [\"@daily\", \"*/7 * * * *\", \"0 0 31 * *\"]"));
+    assert_eq!(messages.len(), 2, "{messages:?}");
     assert!(
-        told[0].starts_with("cronlatch.toml:5:23: jobs.a.schedule[1] = \"*/7 * * * *\": The minute step `*/7` "),
-        "{told:?}"
+        messages[0].starts_with("cronlatch.toml:5:23: jobs.a.schedule[1] = \"*/7 * * * *\": The minute step `*/7` "),
+        "{messages:?}"
     );
-    assert!(told[1].starts_with("cronlatch.toml:5:38: jobs.a.schedule[2] = \"0 0 31 * *\": "), "{told:?}");
+    assert!(messages[1].starts_with("cronlatch.toml:5:38: jobs.a.schedule[2] = \"0 0 31 * *\": "), "{messages:?}");
 }
 
 #[test]
-fn hosts_and_labels_that_this_host_does_not_meet_are_no_warning() {
+fn hosts_and_labels_that_exclude_this_host_cause_no_warning() {
     assert_eq!(warnings(&bare("schedule = \"@daily\"\nhosts = \"no-such-host\"\nlabels = \"no-such-label\"")), [""; 0]);
 }
 
 #[test]
-fn a_surprise_of_all_jobs_is_told_once_where_it_stands() {
+fn a_warning_about_a_default_is_reported_once_at_its_location() {
     let main = bare("[jobs.b]\nshell = \"true\"\n[defaults]\nevery = \"7h\"");
-    let told = warnings(&main);
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:8:1: defaults.every"), "{told:?}");
+    let messages = warnings(&main);
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(messages[0].starts_with("cronlatch.toml:8:1: defaults.every"), "{messages:?}");
 }
 
 #[test]
-fn a_check_up_says_in_words_what_each_job_does_and_where_that_stands() {
+fn check_summarizes_each_job_with_its_location() {
     let main = format!(
         "{HEAD}[jobs.a]\nschedule = \"15 2 * * MON-FRI\"\ntimezone = \"Europe/Berlin\"\nshell = \"true\"\nsplay = \"10m\"\n\
          [jobs.b]\nafter = [\"a\", \"c\", \"d\"]\nshell = \"true\"\nhosts = [\"web-*\", \"db-1\"]\nlabels = \"gpu\"\n\
@@ -113,13 +113,13 @@ fn a_check_up_says_in_words_what_each_job_does_and_where_that_stands() {
     ];
     let folder = folder(&files);
     let checked = config::check(&folder.path().join("cronlatch.toml"));
-    let told: Vec<(&str, &str, usize, &str)> = checked
+    let summaries: Vec<(&str, &str, usize, &str)> = checked
         .words
         .iter()
-        .map(|said| (said.job.as_str(), said.key.as_str(), said.position.unwrap().line, said.words.as_str()))
+        .map(|summary| (summary.job.as_str(), summary.key.as_str(), summary.position.unwrap().line, summary.words.as_str()))
         .collect();
     assert_eq!(
-        told,
+        summaries,
         [
             (
                 "a",
@@ -131,7 +131,7 @@ fn a_check_up_says_in_words_what_each_job_does_and_where_that_stands() {
             ("c", "defaults.at", 20, "once, at 2090-01-01 02:00 +00:00; disabled"),
             ("d", "defaults.at", 20, "once, at 2090-01-01 02:00 +00:00"),
         ],
-        "the jobs of a file with a problem are not in use"
+        "jobs in an invalid file are not summarized"
     );
     assert_eq!(checked.words[0].value.as_deref(), Some("\"15 2 * * MON-FRI\""));
     assert_eq!(checked.words[0].file, folder.path().join("cronlatch.toml"));

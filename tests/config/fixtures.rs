@@ -1,4 +1,4 @@
-//! Folders with schedule files, and what is said about them.
+//! Fixtures that create configuration directories and collect their problems and warnings.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,14 +10,14 @@ use cronlatch::config::{self, Loaded, Problem};
 use cronlatch::job::Job;
 use tempfile::TempDir;
 
-/// A main file without a fault.
+/// A valid main file.
 pub const GOOD: &str =
     "[database]\nurl = \"sqlite:///tmp/a.db\"\n[jobs.a]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]\n";
 
-/// The head of a main file whose jobs follow.
+/// The start of a main file, to which tests append jobs.
 pub const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/a.db\"\n";
 
-/// A folder with these files.
+/// Creates a temporary directory with these files.
 pub fn folder(files: &[(&str, &str)]) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
@@ -26,7 +26,7 @@ pub fn folder(files: &[(&str, &str)]) -> TempDir {
     folder
 }
 
-/// Modes are set, so that the tests don't hang on whoever runs them.
+/// Writes a file with explicit modes, so that the tests do not depend on the caller's umask.
 pub fn write(folder: &Path, name: &str, bytes: &[u8]) {
     let path = folder.join(name);
     let parent = path.parent().unwrap();
@@ -36,41 +36,41 @@ pub fn write(folder: &Path, name: &str, bytes: &[u8]) {
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
 }
 
-/// Loads the main file of a folder.
+/// Loads the `cronlatch.toml` in `folder`.
 pub fn load(folder: &TempDir) -> Loaded {
     config::load(&folder.path().join("cronlatch.toml"))
 }
 
-/// The messages, without the name of the folder.
+/// Returns the problem messages with the directory prefix removed.
 pub fn lines(folder: &TempDir, loaded: &Loaded) -> Vec<String> {
     let prefix = format!("{}/", folder.path().display());
     loaded.problems.iter().map(|problem| problem.to_string().replace(&prefix, "")).collect()
 }
 
-/// The messages about a main file.
+/// Returns the problem messages for a main file.
 pub fn lines_of(main: &str) -> Vec<String> {
     let folder = folder(&[("cronlatch.toml", main)]);
     lines(&folder, &load(&folder))
 }
 
-/// A main file with one job that has a schedule, a command and these keys, from line 6 on.
+/// A main file with one job that has a schedule, a command and `keys`, which start on line 6.
 pub fn job(keys: &str) -> String {
     format!("{HEAD}[jobs.a]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]\n{keys}\n")
 }
 
-/// A main file with one job that has a command and these keys, from line 5 on.
+/// A main file with one job that has a command and `keys`, which start on line 5.
 pub fn bare(keys: &str) -> String {
     format!("{HEAD}[jobs.a]\ncommand = [\"true\"]\n{keys}\n")
 }
 
-/// The warnings of a check-up of a main file without a fault, without the name of the folder. That a job has
-/// no `user` is left out: hardly one of those in these tests has.
+/// Returns the `config::check` warnings for a valid main file, with the directory prefix removed. Omits the warning
+/// about a missing `user`, because few test jobs set one.
 #[track_caller]
 pub fn warnings(main: &str) -> Vec<String> {
     let folder = folder(&[("cronlatch.toml", main)]);
     let checked = config::check(&folder.path().join("cronlatch.toml"));
     assert_eq!(lines(&folder, &checked), Vec::<String>::new(), "{main}");
-    assert!(load(&folder).warnings.is_empty() && load(&folder).words.is_empty(), "only a check-up looks for them");
+    assert!(load(&folder).warnings.is_empty() && load(&folder).words.is_empty(), "only `check` collects warnings and summaries");
     let prefix = format!("{}/", folder.path().display());
     let has_no_user = |warning: &&Problem| {
         warning.key.as_ref().is_some_and(|key| key.ends_with(".user"))
@@ -84,7 +84,7 @@ pub fn warnings(main: &str) -> Vec<String> {
         .collect()
 }
 
-/// The next instants of a job after the start of a day in UTC.
+/// Returns the job's next `number` scheduled times after midnight UTC on the date `from`.
 pub fn instants(job: &Job, from: &str, number: usize) -> Vec<String> {
     let mut at = format!("{from}T00:00:00Z").parse().unwrap();
     let next = || {
@@ -94,17 +94,17 @@ pub fn instants(job: &Job, from: &str, number: usize) -> Vec<String> {
     std::iter::from_fn(next).take(number).collect()
 }
 
-/// So many seconds.
+/// Shorthand for `Duration::from_secs`.
 pub const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
 }
 
-/// The names of the jobs.
+/// Returns the names of the loaded jobs.
 pub fn names(loaded: &Loaded) -> Vec<&str> {
     loaded.jobs.iter().map(|job| job.name.as_str()).collect()
 }
 
-/// Loads a main file that must be without a fault.
+/// Loads a main file and asserts that it is valid.
 #[track_caller]
 pub fn good(main: &str) -> Loaded {
     let folder = folder(&[("cronlatch.toml", main)]);

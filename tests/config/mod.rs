@@ -1,5 +1,4 @@
-//! The schedule files: what is told about bad ones, what a bad job file puts out of use, and that the
-//! files in `config/` are in step with the code.
+//! Configuration loading: error messages, the effect of an invalid job file, and the samples in `config/`.
 
 mod account;
 mod after;
@@ -29,7 +28,7 @@ use rustix::time::{ClockId, clock_gettime};
 use fixtures::{GOOD, HEAD, folder, good, job, lines, lines_of, load, names, secs, warnings, write};
 
 #[test]
-fn each_fault_of_a_job_is_told_with_its_place_and_its_remedy() {
+fn invalid_job_keys_are_reported_with_location_and_fix() {
     let cases = [
         (r#"overlap = "always""#, r#"jobs.a.overlap = "always": Unknown value. Use "skip", "wait" or "replace"."#),
         ("overlap = 1", r#"jobs.a.overlap = 1: Expected a string, found an integer. Use "skip", "wait" or "replace"."#),
@@ -88,7 +87,7 @@ fn each_fault_of_a_job_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn a_timing_without_room_is_told_at_the_key_that_set_it_with_the_origin_of_all_three() {
+fn a_too_short_ttl_is_reported_with_the_source_of_each_setting() {
     let main = format!("{GOOD}heartbeat = \"2m\"\n[lock]\nttl = \"5m\"\n");
     assert_eq!(
         lines_of(&main),
@@ -99,17 +98,17 @@ fn a_timing_without_room_is_told_at_the_key_that_set_it_with_the_origin_of_all_t
 }
 
 #[test]
-fn a_bad_timing_of_all_jobs_is_told_once_and_not_for_each_job() {
+fn invalid_shared_lease_timing_is_reported_once() {
     let more = "[jobs.b]\nschedule = \"0 3 * * *\"\nshell = \"true\"\n";
     for table in ["lock", "defaults"] {
-        let told = lines_of(&format!("{GOOD}{more}[{table}]\nttl = \"1m\"\n"));
-        assert_eq!(told.len(), 1, "{told:?}");
-        assert!(told[0].starts_with(&format!("cronlatch.toml:10:1: {table}.ttl = \"1m\": ")), "{told:?}");
+        let messages = lines_of(&format!("{GOOD}{more}[{table}]\nttl = \"1m\"\n"));
+        assert_eq!(messages.len(), 1, "{messages:?}");
+        assert!(messages[0].starts_with(&format!("cronlatch.toml:10:1: {table}.ttl = \"1m\": ")), "{messages:?}");
     }
 }
 
 #[test]
-fn all_problems_of_all_files_are_told_at_once_in_their_order() {
+fn all_problems_in_all_files_are_reported_in_order() {
     let main = r#"
 [database]
 url = "mysql://u:hunter2@h/d"
@@ -167,18 +166,18 @@ command = [""]
 }
 
 #[test]
-fn a_blank_expression_is_refused() {
+fn a_blank_expression_is_rejected() {
     let main = format!("{HEAD}[jobs.a]\nschedule = [\"0 3 * * *\", \"\"]\ncommand = [\"true\"]\n");
-    let told = lines_of(&main);
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:4:26: jobs.a.schedule[1] = \"\": "), "{told:?}");
+    let messages = lines_of(&main);
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(messages[0].starts_with("cronlatch.toml:4:26: jobs.a.schedule[1] = \"\": "), "{messages:?}");
 }
 
 #[test]
-fn variables_are_checked_and_their_values_are_never_shown() {
-    let told = lines_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
+fn environment_variables_are_validated_without_showing_values() {
+    let messages = lines_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
     assert_eq!(
-        told,
+        messages,
         [
             r#"cronlatch.toml:6:9: jobs.a.env."A=B": A variable name cannot contain '=' or NUL. Rename the variable."#,
             "cronlatch.toml:6:28: jobs.a.env.CRONLATCH_JOB: Names that start with `CRONLATCH_` are reserved. Rename \
@@ -190,7 +189,7 @@ fn variables_are_checked_and_their_values_are_never_shown() {
 }
 
 #[test]
-fn no_password_is_shown_wherever_it_was_typed() {
+fn passwords_never_appear_in_messages() {
     for main in [
         "database = \"postgres://u:hunter2@h/d\"",
         "[database]\nurl = [\"postgres://u:hunter2@h/d\"]",
@@ -200,8 +199,8 @@ fn no_password_is_shown_wherever_it_was_typed() {
         "[database]\nurl = \"postgres://u:hunter2@h/d",
         "[database]\nurl = postgres://u:hunter2@h/d",
     ] {
-        let told = lines_of(main);
-        assert!(!told.is_empty() && !told.concat().contains("hunter2"), "{told:?}");
+        let messages = lines_of(main);
+        assert!(!messages.is_empty() && !messages.concat().contains("hunter2"), "{messages:?}");
     }
     let folder = folder(&[("cronlatch.toml", &GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d"))]);
     let loaded = load(&folder);
@@ -210,7 +209,7 @@ fn no_password_is_shown_wherever_it_was_typed() {
 }
 
 #[test]
-fn what_is_not_toml_is_told_by_line_and_hides_no_fault_before_it() {
+fn syntax_errors_are_reported_by_line_and_do_not_hide_earlier_problems() {
     let main = "[database]\nurl = \"sqlite:///a.db\"\nmigrate = \"never\"\n[lock]\nttl = 3m\nheartbeat = \"a\"\n[jobs.a\nschedule = 1\n";
     assert_eq!(
         lines_of(main),
@@ -227,20 +226,20 @@ fn what_is_not_toml_is_told_by_line_and_hides_no_fault_before_it() {
     );
 }
 
-/// Looked at from its start for each error, such a line takes the square of its length.
+/// Rescanning the line from its start for each error would take quadratic time.
 #[test]
-fn a_long_line_full_of_errors_is_one_problem_and_soon_told() {
+fn a_long_line_of_syntax_errors_is_reported_once_and_quickly() {
     let main = format!("a = [{}\n", "2 = ".repeat(80_000));
     let before = clock_gettime(ClockId::ThreadCPUTime);
-    let told = lines_of(&main);
+    let messages = lines_of(&main);
     let took = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime) - before).unwrap();
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:1:8: Invalid TOML: "), "{told:?}");
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(messages[0].starts_with("cronlatch.toml:1:8: Invalid TOML: "), "{messages:?}");
     assert!(took < Duration::from_secs(5), "it took {took:?}");
 }
 
 #[test]
-fn a_file_that_is_no_text_is_told() {
+fn non_utf8_and_non_regular_job_files_are_reported() {
     let folder = folder(&[("cronlatch.toml", GOOD)]);
     write(folder.path(), "jobs.d/b.toml", b"[jobs.b]\n# \xc3\xbc \xff\n");
     write(folder.path(), "jobs.d/c.toml", b"");
@@ -257,7 +256,7 @@ fn a_file_that_is_no_text_is_told() {
 }
 
 #[test]
-fn a_missing_main_file_is_told_alone() {
+fn a_missing_main_file_is_the_only_problem_reported() {
     let folder = folder(&[("jobs.d/b.toml", "[jobs.b]\n")]);
     let loaded = load(&folder);
     assert_eq!(
@@ -269,11 +268,11 @@ fn a_missing_main_file_is_told_alone() {
 }
 
 #[test]
-fn an_empty_main_file_lacks_a_database_and_a_job() {
+fn an_empty_main_file_reports_the_missing_database_and_jobs() {
     let folder = folder(&[("cronlatch.toml", "")]);
-    let told: Vec<String> = lines(&folder, &load(&folder));
+    let messages: Vec<String> = lines(&folder, &load(&folder));
     assert_eq!(
-        told,
+        messages,
         [
             "cronlatch.toml: database.url: This key is required. Set `url = \"postgres://USER@HOST/DATABASE\"` in \
              [database]. All hosts must use the same database.",
@@ -284,7 +283,7 @@ fn an_empty_main_file_lacks_a_database_and_a_job() {
 }
 
 #[test]
-fn one_bad_file_of_fifty_takes_away_its_own_jobs_only() {
+fn an_invalid_job_file_disables_only_its_own_jobs() {
     let folder = folder(&[("cronlatch.toml", GOOD)]);
     for n in 0..50 {
         let text = format!(
@@ -301,22 +300,22 @@ fn one_bad_file_of_fifty_takes_away_its_own_jobs_only() {
     assert_eq!(lines(&folder, &loaded), ["jobs.d/07.toml:6:1: jobs.k7.shel: Unknown key. Did you mean `shell`?"]);
     assert_eq!(loaded.problems[0].scope, Scope::JobFile(folder.path().join("jobs.d/07.toml")));
     assert_eq!(loaded.jobs.len(), 99);
-    assert!(!names(&loaded).contains(&"j7"), "a bad file's good jobs are left out with it");
+    assert!(!names(&loaded).contains(&"j7"), "valid jobs in an invalid file are not loaded");
     assert!(loaded.is_usable());
 }
 
 #[test]
-fn a_name_in_two_files_is_told_with_both_places_and_the_first_stays() {
+fn a_duplicate_job_name_reports_both_locations_and_keeps_the_first() {
     let second =
         "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n\n[jobs.a]\nschedule = \"@daily\"\nshell = \"true\"\n";
     let third = "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n";
     let folder = folder(&[("cronlatch.toml", GOOD), ("jobs.d/2.toml", second), ("jobs.d/3.toml", third)]);
     let loaded = load(&folder);
     let main = folder.path().join("cronlatch.toml");
-    let told: Vec<String> = loaded.problems.iter().map(|problem| problem.wrong.clone()).collect();
-    assert_eq!(told[0], format!("A job with this name is already defined at `{}:3`.", main.display()));
+    let messages: Vec<String> = loaded.problems.iter().map(|problem| problem.wrong.clone()).collect();
+    assert_eq!(messages[0], format!("A job with this name is already defined at `{}:3`.", main.display()));
     assert_eq!(
-        told[1],
+        messages[1],
         format!("A job with this name is already defined at `{}:1`.", folder.path().join("jobs.d/2.toml").display())
     );
     assert!(
@@ -327,10 +326,10 @@ fn a_name_in_two_files_is_told_with_both_places_and_the_first_stays() {
 }
 
 #[test]
-fn nothing_is_usable_when_every_job_is_in_a_bad_file() {
+fn the_configuration_is_unusable_if_all_jobs_are_in_invalid_files() {
     let folder = folder(&[("cronlatch.toml", HEAD), ("jobs.d/a.toml", "[jobs.a]\n")]);
     let loaded = load(&folder);
-    assert!(loaded.settings.is_some(), "commands that need the database alone go on working");
+    assert!(loaded.settings.is_some(), "commands that need only the database still work");
     assert!(loaded.problems.iter().all(|problem| problem.scope != Scope::Settings));
     assert!(!loaded.is_usable());
 }
@@ -381,20 +380,20 @@ fn as_root_files_of_another_owner_are_refused() {
 }
 
 #[test]
-fn a_named_pipe_as_the_main_file_is_refused_without_waiting_for_a_writer() {
+fn a_named_pipe_as_main_file_is_rejected_without_blocking() {
     let folder = folder(&[]);
     let pipe = folder.path().join("cronlatch.toml");
     mkfifoat(CWD, &pipe, Mode::from_raw_mode(0o600)).unwrap();
-    let told = lines(&folder, &load(&folder));
+    let messages = lines(&folder, &load(&folder));
     assert_eq!(
-        told,
+        messages,
         ["cronlatch.toml: Cannot read the file: not a regular file. Specify a configuration file with `--config \
              FILE`."]
     );
 }
 
 #[test]
-fn parameters_of_the_url_that_would_be_ignored_are_told_without_their_values() {
+fn invalid_database_urls_are_reported_without_secrets() {
     let main = GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d?ssl_mode=verify-full&x=hunter2");
     assert_eq!(
         lines_of(&main),
@@ -402,14 +401,14 @@ fn parameters_of_the_url_that_would_be_ignored_are_told_without_their_values() {
             r#"cronlatch.toml:2:1: database.url = "postgres://u:***@h/d?ssl_mode=***&x=***": Unknown URL parameter `ssl_mode`. Did you mean `sslmode`?"#
         ]
     );
-    let told = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hun@ter2@h/d")).concat();
-    assert!(told.contains("Percent-encode @ as %40") && !told.contains("ter2"), "{told}");
-    let told = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "sqlite://a.db")).concat();
-    assert!(told.contains("The database path must be absolute. Use three slashes"), "{told}");
+    let messages = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hun@ter2@h/d")).concat();
+    assert!(messages.contains("Percent-encode @ as %40") && !messages.contains("ter2"), "{messages}");
+    let messages = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "sqlite://a.db")).concat();
+    assert!(messages.contains("The database path must be absolute. Use three slashes"), "{messages}");
 }
 
 #[test]
-fn a_password_file_that_is_not_fit_is_found_by_a_check() {
+fn check_reports_an_unusable_password_file() {
     let folder = folder(&[("db-password", "hunter2\n")]);
     let password = folder.path().join("db-password");
     let url = format!("postgres://u@h/d\"\npassword_file = \"{}", password.display());
@@ -427,11 +426,11 @@ fn a_password_file_that_is_not_fit_is_found_by_a_check() {
     assert_eq!(wrong().unwrap().0, "The first line of the file is empty.");
     fs::remove_file(&password).unwrap();
     assert!(wrong().unwrap().0.starts_with("Cannot read the file: No such file"));
-    assert!(load(&folder).is_usable(), "only a check looks around");
+    assert!(load(&folder).is_usable(), "only `check` inspects the password file");
 }
 
 #[test]
-fn a_check_warns_about_what_is_not_on_this_host_and_about_unequal_locks() {
+fn check_warns_about_missing_host_resources_and_mismatched_lock_ttls() {
     let main = format!(
         "{HEAD}[defaults]\ndirectory = \"/no/such/folder\"\n\
          [jobs.a]\nschedule = \"@daily\"\ncommand = [\"/no/such/program\"]\nlock = \"x\"\n\
@@ -459,14 +458,14 @@ fn a_check_warns_about_what_is_not_on_this_host_and_about_unequal_locks() {
 }
 
 #[test]
-fn no_mutilated_file_brings_more_than_problems() {
+fn a_corrupted_file_is_usable_exactly_when_it_has_no_problems() {
     let folder = folder(&[]);
     let whole = include_str!("../../config/demo.toml");
     let ends = (0..whole.len()).filter(|end| whole.is_char_boundary(*end));
     let cut = ends.map(|end| whole[..end].to_owned());
-    let marks = ['[', ']', '"', '=', '.', '#', '\n'];
-    let without = marks.map(|mark| whole.replace(mark, " "));
-    let twice = marks.map(|mark| whole.replace(mark, &format!("{mark}{mark}")));
+    let delimiters = ['[', ']', '"', '=', '.', '#', '\n'];
+    let without = delimiters.map(|delimiter| whole.replace(delimiter, " "));
+    let twice = delimiters.map(|delimiter| whole.replace(delimiter, &format!("{delimiter}{delimiter}")));
     for text in cut.chain(without).chain(twice) {
         write(folder.path(), "cronlatch.toml", text.as_bytes());
         let loaded = load(&folder);
@@ -475,7 +474,7 @@ fn no_mutilated_file_brings_more_than_problems() {
 }
 
 #[test]
-fn a_jobs_own_keys_win_over_the_defaults_and_those_over_the_lock() {
+fn job_keys_override_defaults_which_override_the_lock_table() {
     let main = r#"
 [database]
 url = "sqlite:///a.db"
@@ -517,7 +516,7 @@ env = { B = "own" }
 }
 
 #[test]
-fn a_job_that_waits_or_replaces_does_so_as_long_as_it_may_be_late() {
+fn wait_for_defaults_to_the_start_deadline() {
     let loaded = good(&job("overlap = \"wait\"\nstart_deadline = \"7m\""));
     assert_eq!(loaded.jobs[0].overlap, Overlap::Wait(secs(420)));
     assert_eq!(good(&job("overlap = \"wait\"")).jobs[0].overlap, Overlap::Wait(secs(300)));
@@ -527,7 +526,7 @@ fn a_job_that_waits_or_replaces_does_so_as_long_as_it_may_be_late() {
 }
 
 #[test]
-fn the_longest_ttl_is_that_of_the_jobs() {
+fn longest_ttl_is_the_maximum_over_all_jobs() {
     let loaded = good(&job("ttl = \"10m\"\n[jobs.b]\nschedule = \"@daily\"\nshell = \"true\""));
     assert_eq!(loaded.longest_ttl().map(|ttl| ttl.get()), Some(secs(600)));
 }

@@ -1,32 +1,32 @@
-//! Who is told how a job fares: `on_failure`, `on_recovery`, `failures_before_notice`, `ping_url`.
+//! Notifications: `on_failure`, `on_recovery`, `failures_before_notice`, `ping_url`.
 
 use cronlatch::job::{Command, JobNotifications};
 
 use crate::config::fixtures::{good, job, lines_of, secs, warnings};
 
 #[track_caller]
-fn notices(keys: &str) -> Option<JobNotifications> {
+fn notifications(keys: &str) -> Option<JobNotifications> {
     good(&job(keys)).jobs[0].notices.as_deref().cloned()
 }
 
 #[test]
-fn a_notice_is_a_program_or_a_line_for_the_shell_and_a_job_may_have_none_of_the_defaults() {
-    assert_eq!(notices(""), None);
-    let told =
-        notices("on_failure = [\"tell\", \"-x\"]\non_recovery = \"tell | cat\"\nfailures_before_notice = 3").unwrap();
-    assert_eq!(told.on_failure, Some(Command::Argv(vec!["tell".to_owned(), "-x".to_owned()])));
-    assert_eq!(told.on_recovery, Some(Command::Shell("tell | cat".to_owned())));
-    assert_eq!((told.failures_before_notice, told.ping_url), (3, None));
+fn notification_commands_take_argv_or_shell_and_defaults_can_be_cleared() {
+    assert_eq!(notifications(""), None);
+    let parsed =
+        notifications("on_failure = [\"tell\", \"-x\"]\non_recovery = \"tell | cat\"\nfailures_before_notice = 3").unwrap();
+    assert_eq!(parsed.on_failure, Some(Command::Argv(vec!["tell".to_owned(), "-x".to_owned()])));
+    assert_eq!(parsed.on_recovery, Some(Command::Shell("tell | cat".to_owned())));
+    assert_eq!((parsed.failures_before_notice, parsed.ping_url), (3, None));
     let defaults = "[defaults]\non_failure = \"tell\"\nfailures_before_notice = 2\n";
-    assert_eq!(notices(defaults).unwrap().failures_before_notice, 2);
-    assert_eq!(notices(&format!("on_failure = []\n{defaults}")), None);
+    assert_eq!(notifications(defaults).unwrap().failures_before_notice, 2);
+    assert_eq!(notifications(&format!("on_failure = []\n{defaults}")), None);
 }
 
 #[test]
-fn a_ping_url_is_an_address_to_whose_path_more_can_be_put() {
+fn a_ping_url_is_normalized_so_that_a_path_can_be_appended() {
     let url = |url: &str| {
-        let told = notices(&format!("ping_url = \"{url}\"")).unwrap();
-        told.ping_url.unwrap().as_secret().to_owned()
+        let parsed = notifications(&format!("ping_url = \"{url}\"")).unwrap();
+        parsed.ping_url.unwrap().as_secret().to_owned()
     };
     assert_eq!(url("https://hc-ping.com/0f3e7a4e"), "https://hc-ping.com/0f3e7a4e");
     assert_eq!(url("http://[::1]:8000/ping/a/"), "http://[::1]:8000/ping/a");
@@ -45,65 +45,65 @@ fn a_ping_url_is_never_shown() {
         "\"https://h:hunter2/x\"",
         "[\"https://h/hunter2\"]",
     ] {
-        let told = lines_of(&job(&format!("ping_url = {url}")));
-        assert_eq!(told.len(), 1, "{told:?}");
-        assert!(told[0].starts_with("cronlatch.toml:6:1: jobs.a.ping_url: "), "{told:?}");
-        assert!(!told[0].contains("hunter2"), "{told:?}");
+        let messages = lines_of(&job(&format!("ping_url = {url}")));
+        assert_eq!(messages.len(), 1, "{messages:?}");
+        assert!(messages[0].starts_with("cronlatch.toml:6:1: jobs.a.ping_url: "), "{messages:?}");
+        assert!(!messages[0].contains("hunter2"), "{messages:?}");
     }
     let loaded = good(&job("ping_url = \"https://h/hunter2\""));
     assert!(!format!("{loaded:?}").contains("hunter2"));
 }
 
 #[test]
-fn a_job_may_have_to_succeed_from_time_to_time_and_need_not_tell_anybody_else() {
+fn alert_if_no_success_is_inherited_and_needs_no_notification_command() {
     let alert = |text: &str| good(&job(text)).jobs[0].alert_if_no_success;
     assert_eq!(alert(""), None);
     assert_eq!(alert("alert_if_no_success = \"26h\""), Some(secs(26 * 3_600)));
     let defaults = "[defaults]\nalert_if_no_success = \"2d\"\n";
     assert_eq!(alert(defaults), Some(secs(2 * 86_400)));
     assert_eq!(alert(&format!("alert_if_no_success = \"never\"\n{defaults}")), None);
-    assert_eq!(notices("alert_if_no_success = \"26h\""), None);
+    assert_eq!(notifications("alert_if_no_success = \"26h\""), None);
 }
 
 #[test]
-fn an_alert_that_comes_though_all_is_well_is_warned_about() {
+fn check_warns_about_an_alert_shorter_than_the_trigger_interval() {
     let job = |schedule: &str, alert: &str| {
         job(&format!("alert_if_no_success = {alert:?}")).replace("\"0 3 * * *\"", &format!("{schedule:?}"))
     };
     assert_eq!(warnings(&job("0 3 * * *", "26h")), Vec::<String>::new());
-    let told = warnings(&job("0 3 * * 1-5", "26h"));
+    let messages = warnings(&job("0 3 * * 1-5", "26h"));
     let expected = "Triggers can be 3d apart, so this alert fires even if every run succeeds. Make it longer than that \
          interval plus the longest run time.";
-    assert!(told.len() == 1 && told[0].contains("alert_if_no_success") && told[0].ends_with(expected), "{told:?}");
+    assert!(messages.len() == 1 && messages[0].contains("alert_if_no_success") && messages[0].ends_with(expected), "{messages:?}");
 }
 
 #[test]
-fn the_sign_of_life_of_the_daemon_is_as_secret_as_that_of_a_job() {
+fn the_daemon_ping_url_is_validated_and_never_shown() {
     let daemon = |keys: &str| format!("{}[daemon]\nhost = \"a\"\n{keys}\n", job(""));
     let settings = good(&daemon("ping_url = \"https://h/hunter2\"")).settings.unwrap();
     assert_eq!(settings.daemon.ping_url.as_ref().unwrap().as_secret(), "https://h/hunter2");
     assert_eq!(settings.daemon.ping_interval, secs(60));
     assert!(!format!("{settings:?}").contains("hunter2"));
-    let told = lines_of(&daemon("ping_url = \"hunter2\"\nping_interval = \"0s\""));
-    assert!(told.len() == 2 && !told.concat().contains("hunter2"), "{told:?}");
-    let told = lines_of(&daemon("ping_interval = \"5m\""));
-    assert!(told.len() == 1 && told[0].contains("This key has no effect without `ping_url`."), "{told:?}");
+    let messages = lines_of(&daemon("ping_url = \"hunter2\"\nping_interval = \"0s\""));
+    assert!(messages.len() == 2 && !messages.concat().contains("hunter2"), "{messages:?}");
+    let messages = lines_of(&daemon("ping_interval = \"5m\""));
+    assert!(messages.len() == 1 && messages[0].contains("This key has no effect without `ping_url`."), "{messages:?}");
 }
 
 #[test]
-fn a_cluster_has_a_name_that_can_be_shown() {
+fn cluster_names_are_validated() {
     let database = |keys: &str| job("").replacen("[database]\n", &format!("[database]\n{keys}\n"), 1);
     let cluster = |keys: &str| good(&database(keys)).settings.unwrap().database.cluster.map(|name| name.to_string());
     assert_eq!(cluster(""), None);
     assert_eq!(cluster("cluster = \"production\"").as_deref(), Some("production"));
-    for odd in ["", "a b", "a|b"] {
-        let told = lines_of(&database(&format!("cluster = {odd:?}")));
-        assert!(told.len() == 1 && told[0].contains("database.cluster"), "{told:?}");
+    for invalid in ["", "a b", "a|b"] {
+        let messages = lines_of(&database(&format!("cluster = {invalid:?}")));
+        assert!(messages.len() == 1 && messages[0].contains("database.cluster"), "{messages:?}");
     }
 }
 
 #[test]
-fn each_fault_of_a_notice_is_told_with_its_place_and_its_remedy() {
+fn invalid_notification_keys_are_reported_with_location_and_fix() {
     let cases = [
         (
             r#"on_failure = " ""#,

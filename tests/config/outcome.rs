@@ -1,4 +1,4 @@
-//! What becomes of a run: `retries` and their pauses, `success_codes`, `on_lease_lost`.
+//! Run outcomes: `retries` and their delays, `success_codes`, `on_lease_lost`.
 
 use cronlatch::job::{OnLeaseLost, Retries};
 
@@ -10,20 +10,20 @@ fn retries(keys: &str) -> Retries {
 }
 
 #[test]
-fn the_pauses_between_retries_never_contradict_one_another() {
-    let of = |most, delay, longest| Retries { most, delay: secs(delay), longest_delay: secs(longest) };
+fn retry_delay_never_exceeds_retry_max_delay() {
+    let policy = |most, delay, longest| Retries { most, delay: secs(delay), longest_delay: secs(longest) };
     assert_eq!(retries(""), Retries::default());
-    assert_eq!(retries("retries = 3"), of(3, 10, 600));
-    assert_eq!(retries("retries = 3\nretry_delay = \"20m\""), of(3, 1_200, 1_200));
-    assert_eq!(retries("retries = 3\nretry_max_delay = \"3s\""), of(3, 3, 3));
-    assert_eq!(retries("retries = 3\nretry_delay = \"0s\"\nretry_max_delay = \"1m\""), of(3, 0, 60));
+    assert_eq!(retries("retries = 3"), policy(3, 10, 600));
+    assert_eq!(retries("retries = 3\nretry_delay = \"20m\""), policy(3, 1_200, 1_200));
+    assert_eq!(retries("retries = 3\nretry_max_delay = \"3s\""), policy(3, 3, 3));
+    assert_eq!(retries("retries = 3\nretry_delay = \"0s\"\nretry_max_delay = \"1m\""), policy(3, 0, 60));
     let defaults = "[defaults]\nretry_delay = \"1m\"\nretry_max_delay = \"5m\"\n";
-    assert_eq!(retries(&format!("retries = 2\nretry_delay = \"2m\"\n{defaults}")), of(2, 120, 300));
-    assert_eq!(retries(defaults), of(0, 60, 300), "in the defaults they wait for jobs that have retries");
+    assert_eq!(retries(&format!("retries = 2\nretry_delay = \"2m\"\n{defaults}")), policy(2, 120, 300));
+    assert_eq!(retries(defaults), policy(0, 60, 300), "default delays are accepted without `retries`");
 }
 
 #[test]
-fn each_fault_of_an_outcome_is_told_with_its_place_and_its_remedy() {
+fn invalid_outcome_keys_are_reported_with_location_and_fix() {
     let cases = [
         ("retries = -1", "6:1: jobs.a.retries = -1: The value is out of range. Use an integer from 0 to 1000."),
         (
@@ -67,7 +67,7 @@ fn each_fault_of_an_outcome_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn success_codes_are_those_that_are_named_and_no_others() {
+fn only_the_listed_exit_codes_count_as_success() {
     let codes = |keys: &str| good(&job(keys)).jobs[0].success_codes.clone();
     assert_eq!(codes("").iter().collect::<Vec<_>>(), [0]);
     let codes = codes("success_codes = [24, 0, 24]");
@@ -75,7 +75,7 @@ fn success_codes_are_those_that_are_named_and_no_others() {
 }
 
 #[test]
-fn a_job_that_goes_on_without_its_lease_and_one_that_gives_the_old_run_no_time_are_warned_about() {
+fn check_warns_about_on_lease_lost_continue_and_a_short_replace_wait() {
     let keys = "on_lease_lost = \"continue\"";
     assert_eq!(good(&job(keys)).jobs[0].on_lease_lost, OnLeaseLost::Continue);
     assert_eq!(

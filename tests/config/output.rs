@@ -15,7 +15,7 @@ fn output(keys: &str) -> OutputTo {
 }
 
 #[test]
-fn output_goes_to_the_log_to_nowhere_or_to_files() {
+fn output_goes_to_the_log_or_to_files_or_is_discarded() {
     assert_eq!(output(""), OutputTo::Log);
     assert_eq!(output("output = \"log\""), OutputTo::Log);
     assert_eq!(output("output = \"discard\""), OutputTo::Discard);
@@ -30,11 +30,11 @@ fn output_goes_to_the_log_to_nowhere_or_to_files() {
         output(&format!("{keys}output_keep = {{ files = 3 }}\n{defaults}")),
         to(OutputRetention { size: 2 << 20, files: 3, age: None })
     );
-    assert_eq!(output(defaults), OutputTo::Log, "in the defaults it waits for jobs that have files");
+    assert_eq!(output(defaults), OutputTo::Log, "a default `output_keep` applies only to file output");
 }
 
 #[test]
-fn each_fault_of_an_output_is_told_with_its_place_and_its_remedy() {
+fn invalid_output_keys_are_reported_with_location_and_fix() {
     let known = "Supported placeholders: {job}, {host}, {run}, {date}, {time}.";
     let cases = [
         (
@@ -90,7 +90,7 @@ fn each_fault_of_an_output_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn two_jobs_that_write_to_the_same_files_are_warned_about() {
+fn check_warns_about_two_jobs_with_the_same_output_files() {
     let two = |pattern: &str| {
         job(&format!("[jobs.b]\nschedule = []\nshell = \"true\"\n[defaults]\noutput = \"{pattern}\"\n"))
     };
@@ -104,7 +104,7 @@ fn two_jobs_that_write_to_the_same_files_are_warned_about() {
 }
 
 #[test]
-fn a_check_warns_about_files_that_this_host_would_not_let_the_job_write() {
+fn check_warns_about_unwritable_output_paths() {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name).display().to_string();
     fs::write(at("file"), "").unwrap();
@@ -122,18 +122,18 @@ fn a_check_warns_about_files_that_this_host_would_not_let_the_job_write() {
         ("file/{job}.log", format!("On this host, {} is not a directory.", at("file"))),
         ("closed/{job}.log", closed.clone()),
         ("closed/new/{job}/{date}.log", closed),
-        // Its group may be one of theirs.
+        // The job's user may belong to the directory's group.
         ("shared/{job}.log", String::new()),
         ("open/new/{job}-{date}.log", String::new()),
     ];
-    for (pattern, wrong) in cases {
+    for (pattern, problem) in cases {
         let keys = format!("user = \"nobody\"\ndirectory = \"/\"\noutput = \"{}\"", at(pattern));
-        let said = warnings(&job(&keys));
+        let messages = warnings(&job(&keys));
         let expected: Vec<_> =
-            (!wrong.is_empty()).then(|| format!("= \"{}\": {wrong} ", at(pattern))).into_iter().collect();
-        assert_eq!(said.len(), expected.len(), "{pattern}: {said:?}");
-        assert!(expected.iter().all(|part| said[0].contains(part)), "{pattern}: {said:?}");
+            (!problem.is_empty()).then(|| format!("= \"{}\": {problem} ", at(pattern))).into_iter().collect();
+        assert_eq!(messages.len(), expected.len(), "{pattern}: {messages:?}");
+        assert!(expected.iter().all(|part| messages[0].contains(part)), "{pattern}: {messages:?}");
     }
     let own = warnings(&job(&format!("user = \"@daemon\"\noutput = \"{}\"", at("closed/{job}.log"))));
-    assert_eq!(own, [""; 0], "whoever checks may write there");
+    assert_eq!(own, [""; 0], "the user who runs the check can write there");
 }

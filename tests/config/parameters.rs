@@ -1,11 +1,11 @@
-//! What a job may be given when it is started by hand: `parameters`.
+//! Parameters of manual runs: `parameters`.
 
 use cronlatch::job::validate_parameters;
 
 use crate::config::fixtures::{good, job, lines_of};
 
 #[test]
-fn parameters_of_the_defaults_are_those_of_each_job_that_has_none() {
+fn jobs_without_parameters_inherit_the_defaults() {
     let defaults = "[defaults]\nparameters = { mode = { default = \"quick\" } }\n";
     let names = |keys: &str| {
         let loaded = good(&job(keys));
@@ -15,14 +15,14 @@ fn parameters_of_the_defaults_are_those_of_each_job_that_has_none() {
     let own = "parameters = { day = { default = \"1\", pattern = '\\d+' } }\n";
     assert_eq!(names(&format!("{own}{defaults}")), ["CRONLATCH_PARAM_DAY"]);
     let loaded = good(&job(own));
-    let judge =
+    let validate =
         |day: &str| validate_parameters(&loaded.jobs[0].parameters, &[("day".to_owned(), day.to_owned())].into());
-    assert_eq!(judge("12"), Ok(()));
-    assert!(judge("12; reboot").is_err());
+    assert_eq!(validate("12"), Ok(()));
+    assert!(validate("12; reboot").is_err());
 }
 
 #[test]
-fn each_fault_of_a_parameter_is_told_with_its_remedy() {
+fn invalid_parameters_are_reported_with_a_fix() {
     let cases = [
         (
             "parameters = { Day = { default = \"1\" } }",
@@ -39,14 +39,14 @@ fn each_fault_of_a_parameter_is_told_with_its_remedy() {
         ("parameters = { day = { default = \"1\", values = [\"2\"] } }", "Invalid default: \"1\" is not one of 2."),
         ("parameters = { day = { default = \"1\", values = [\"1\"], pattern = \"1\" } }", "Remove one of them."),
     ];
-    for (keys, said) in cases {
+    for (keys, expected) in cases {
         let lines = lines_of(&job(keys));
-        assert!(lines.len() == 1 && lines[0].contains(said), "{keys}: {lines:#?}");
+        assert!(lines.len() == 1 && lines[0].contains(expected), "{keys}: {lines:#?}");
     }
 }
 
 #[test]
-fn a_job_that_only_runs_by_hand_may_ask_for_a_value() {
+fn a_manual_job_may_require_a_parameter() {
     let text = job("parameters = { day = {} }").replace("\"0 3 * * *\"", "[]");
     assert_eq!(good(&text).jobs[0].parameters[0].default, None);
 }

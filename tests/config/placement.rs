@@ -8,7 +8,7 @@ use cronlatch::job::{OnLeaseLost, RunOn};
 use crate::config::fixtures::{HEAD, bare, good, lines_of};
 
 #[test]
-fn each_fault_of_the_keys_of_placement_is_told_with_its_place_and_its_remedy() {
+fn invalid_placement_keys_are_reported_with_location_and_fix() {
     let cases: [(&str, &[&str]); 5] = [
         (r#"run_on = "all""#, &[r#"5:1: jobs.a.run_on = "all": Unknown value. Use "one" or "every"."#]),
         (
@@ -45,7 +45,7 @@ fn each_fault_of_the_keys_of_placement_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn a_job_admits_the_hosts_that_its_keys_and_the_defaults_name() {
+fn placement_follows_job_keys_and_defaults() {
     let keys = "hosts = \"web-*\"\nlabels = [\"gpu\", \"eu\"]\nrun_on = \"every\"\n\
                 [jobs.b]\nhosts = [\"db-1\", \"db-2\"]\nshell = \"true\"\n\
                 [jobs.c]\nlabels = []\nrun_on = \"one\"\nshell = \"true\"\n\
@@ -60,42 +60,42 @@ fn a_job_admits_the_hosts_that_its_keys_and_the_defaults_name() {
     assert!(loaded.jobs[2].placement.admits_all());
     let run_on: Vec<RunOn> = loaded.jobs.iter().map(|job| job.placement.run_on).collect();
     assert_eq!(run_on, [RunOn::Every, RunOn::Every, RunOn::One]);
-    assert_eq!(loaded.jobs[0].resource.as_str(), "job:a", "the host is put behind it when the lock is taken");
+    assert_eq!(loaded.jobs[0].resource.as_str(), "job:a", "the host name is appended at acquisition");
     assert_eq!(good(&bare("")).jobs[0].placement, Default::default());
 }
 
 #[test]
-fn a_lock_of_every_host_leaves_room_for_the_hosts_name() {
+fn a_per_host_lock_name_must_leave_space_for_the_host_name() {
     let lock = |length: usize| bare(&format!("run_on = \"every\"\nlock = \"{}\"", "x".repeat(length)));
     good(&lock(190));
-    let told = lines_of(&lock(191));
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert!(told[0].starts_with("cronlatch.toml:6:1: jobs.a.lock = \"xxx"), "{told:?}");
+    let messages = lines_of(&lock(191));
+    assert_eq!(messages.len(), 1, "{messages:?}");
+    assert!(messages[0].starts_with("cronlatch.toml:6:1: jobs.a.lock = \"xxx"), "{messages:?}");
     assert!(
-        told[0].ends_with(
+        messages[0].ends_with(
             "...: The lock name has 191 characters, but the limit with `run_on = \"every\"` is 190 (255 minus \"@\" \
              and 64 for the host name). Set `lock` to a shorter name."
         ),
-        "{told:?}"
+        "{messages:?}"
     );
     good(&lock(191).replace("every", "one"));
 
-    // The lock of a job that names none is `job:NAME`.
+    // The default lock name is `job:NAME`.
     let named = |length: usize| format!("{HEAD}[jobs.{}]\nshell = \"true\"\nrun_on = \"every\"\n", "n".repeat(length));
     good(&named(186));
-    let told = lines_of(&named(187));
-    assert_eq!(told.len(), 1, "{told:?}");
+    let messages = lines_of(&named(187));
+    assert_eq!(messages.len(), 1, "{messages:?}");
     assert!(
-        told[0].starts_with("cronlatch.toml:3:7: jobs.nnn") && told[0].contains("nnn.lock: The lock name has"),
-        "{told:?}"
+        messages[0].starts_with("cronlatch.toml:3:7: jobs.nnn") && messages[0].contains("nnn.lock: The lock name has"),
+        "{messages:?}"
     );
 }
 
 #[test]
-fn only_jobs_of_every_host_run_without_the_database_and_all_that_share_their_lock() {
-    let alone = "when_unreachable = \"run\"\n";
+fn offline_runs_require_run_on_every_and_agreement_among_lock_sharers() {
+    let offline = "when_unreachable = \"run\"\n";
     assert_eq!(
-        lines_of(&bare(alone)),
+        lines_of(&bare(offline)),
         [
             r#"cronlatch.toml:5:1: jobs.a.when_unreachable = "run": A job that runs on one host needs the database to choose that host. Set `run_on = "every"`, or remove `when_unreachable`."#
         ]
@@ -103,13 +103,13 @@ fn only_jobs_of_every_host_run_without_the_database_and_all_that_share_their_loc
     let loaded = good(&bare(&format!(
         "run_on = \"every\"\nlock = \"disk\"\non_lease_lost = \"kill\"\n\
          [jobs.b]\nrun_on = \"every\"\nwhen_unreachable = \"wait\"\nshell = \"true\"\n\
-         [jobs.c]\nlock = \"disk\"\nshell = \"true\"\n[defaults]\n{alone}"
+         [jobs.c]\nlock = \"disk\"\nshell = \"true\"\n[defaults]\n{offline}"
     )));
     assert_eq!([0, 1, 2].map(|job: usize| loaded.jobs[job].may_run_offline()), [true, false, false]);
-    assert_eq!(loaded.jobs[0].on_lease_lost, OnLeaseLost::Continue, "it is its host's own lock that guards it");
+    assert_eq!(loaded.jobs[0].on_lease_lost, OnLeaseLost::Continue, "a host-local lock protects the job");
 
     let both = format!(
-        "run_on = \"every\"\nlock = \"disk\"\n{alone}[jobs.b]\nrun_on = \"every\"\nlock = \"disk\"\nshell = \"true\""
+        "run_on = \"every\"\nlock = \"disk\"\n{offline}[jobs.b]\nrun_on = \"every\"\nlock = \"disk\"\nshell = \"true\""
     );
     assert_eq!(
         lines_of(&bare(&both)),

@@ -6,14 +6,13 @@ use cronlatch::job::{Limits, ProcessSetup, Stdin, Umask};
 
 use crate::config::fixtures::{good, job, lines_of, secs};
 
-/// What a job with these keys says about its process.
 #[track_caller]
 fn process(keys: &str) -> ProcessSetup {
     good(&job(keys)).jobs[0].process.clone()
 }
 
 #[test]
-fn each_key_of_a_process_has_its_meaning() {
+fn all_process_keys_are_parsed() {
     let keys = "user = \"backup\"\ngroup = \"www-data\"\numask = \"0027\"\nenv_file = \"/etc/default/a\"\nnice = -5\n\
                 stdin = { file = \"/etc/motd\" }\n\
                 limits = { memory = \"512M\", cpu_time = \"10m\", open_files = 1024, processes = 64 }";
@@ -41,7 +40,7 @@ fn each_key_of_a_process_has_its_meaning() {
 }
 
 #[test]
-fn each_fault_of_a_process_is_told_with_its_place_and_its_remedy() {
+fn invalid_process_keys_are_reported_with_location_and_fix() {
     let cases = [
         (
             r#"user = "1000""#,
@@ -119,31 +118,31 @@ fn each_fault_of_a_process_is_told_with_its_place_and_its_remedy() {
 }
 
 #[test]
-fn what_a_job_reads_from_its_standard_input_is_never_shown() {
-    for (keys, wrong) in [
+fn stdin_values_are_never_shown() {
+    for (keys, expected) in [
         ("stdin = 12345", "6:1: jobs.a.stdin: Expected a string or a table."),
         ("stdin = [\"12345\"]", "6:1: jobs.a.stdin: Expected a string or a table."),
         ("stdin = {}", "6:1: jobs.a.stdin: The table has no `file` key."),
         ("stdin = { file = \"12345\" }", "6:11: jobs.a.stdin.file: The path must be absolute."),
         ("stdin = { text = \"12345\" }", "6:11: jobs.a.stdin.text: Unknown key."),
     ] {
-        let told = lines_of(&job(keys));
-        assert!(told[0].starts_with(&format!("cronlatch.toml:{wrong} ")), "{keys}: {told:?}");
-        assert!(!told.concat().contains("12345"), "{told:?}");
+        let messages = lines_of(&job(keys));
+        assert!(messages[0].starts_with(&format!("cronlatch.toml:{expected} ")), "{keys}: {messages:?}");
+        assert!(!messages.concat().contains("12345"), "{messages:?}");
     }
 }
 
 #[test]
-fn limits_are_laid_over_those_of_the_defaults_one_by_one() {
+fn job_limits_override_default_limits_individually() {
     let keys = "limits = { memory = \"1G\", processes = 8 }\n\
                 [jobs.b]\nschedule = []\nshell = \"true\"\n\
                 [defaults]\nlimits = { memory = \"64M\", open_files = 100 }\nuser = \"backup\"\numask = \"077\"\n";
     let loaded = good(&job(keys));
-    let of = |n: usize| {
+    let limits_of = |n: usize| {
         let limits = loaded.jobs[n].process.limits;
         (limits.memory, limits.open_files, limits.processes)
     };
-    assert_eq!(of(0), (Some(1 << 30), Some(100), Some(8)));
-    assert_eq!(of(1), (Some(64 << 20), Some(100), None));
+    assert_eq!(limits_of(0), (Some(1 << 30), Some(100), Some(8)));
+    assert_eq!(limits_of(1), (Some(64 << 20), Some(100), None));
     assert!(loaded.jobs.iter().all(|job| job.process.umask == Umask(0o077)));
 }

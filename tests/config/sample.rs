@@ -1,4 +1,4 @@
-//! The files in `config/` are in step with the code.
+//! Checks that the files in `config/` match the code.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,18 +11,18 @@ use crate::config::fixtures::{good, names, secs};
 
 const SAMPLE: &str = include_str!("../../config/cronlatch.toml");
 
-/// What a line of the sample file is; keys come with the whole of `key = value`.
+/// A line of the sample file. `Default` and `Example` hold the key and the full `key = value` text.
 enum Line<'a> {
     Table(&'a str),
     Set(&'a str),
-    /// Behind a `#`.
+    /// A default value, commented out with `#`.
     Default(&'a str, &'a str),
-    /// Behind `# example: `.
+    /// A line that starts with `# example: `.
     Example(&'a str, &'a str),
     Text,
 }
 
-fn line_of(line: &str) -> Line<'_> {
+fn parse_line(line: &str) -> Line<'_> {
     if let Some(table) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
         return Line::Table(table);
     }
@@ -30,7 +30,7 @@ fn line_of(line: &str) -> Line<'_> {
         return Line::Set(key);
     }
     if let Some(example) = line.strip_prefix("# example: ") {
-        return Line::Example(key_of(example).expect("an example is a key with a value"), example);
+        return Line::Example(key_of(example).expect("an example has the form `key = value`"), example);
     }
     match line.strip_prefix('#').and_then(|default| Some((key_of(default)?, default))) {
         Some((key, default)) => Line::Default(key, default),
@@ -43,22 +43,22 @@ fn key_of(line: &str) -> Option<&str> {
     key.chars().all(|c| c.is_ascii_lowercase() || c == '_').then_some(key)
 }
 
-/// Settings and jobs as text, to compare all of them at once.
-fn whole(loaded: &Loaded) -> String {
+/// Formats the settings and jobs so that one assertion compares all of them.
+fn dump(loaded: &Loaded) -> String {
     format!("{:#?}\n{:#?}", loaded.settings, loaded.jobs)
 }
 
 #[test]
-fn the_sample_shows_every_key_and_no_other() {
+fn the_sample_lists_exactly_the_known_keys() {
     let mut shown = BTreeSet::new();
     let mut table = "";
     for line in SAMPLE.lines() {
-        match line_of(line) {
+        match parse_line(line) {
             Line::Table(name) => {
                 table = if name.starts_with("jobs.") { "jobs.NAME" } else { name };
                 shown.insert(("", table.trim_end_matches(".NAME")));
             }
-            // [defaults] takes the keys of a job, which the jobs show.
+            // [defaults] accepts the same keys as a job.
             Line::Set(key) | Line::Default(key, _) | Line::Example(key, _) if table == "defaults" => {
                 shown.insert(("jobs.NAME", key));
             }
@@ -66,13 +66,13 @@ fn the_sample_shows_every_key_and_no_other() {
             | Line::Default(key @ "output_keep", inner) => {
                 shown.insert((table, key));
                 let mut inside = config::known_keys().map(|(path, _)| path);
-                let inside = inside.find(|path| path.strip_prefix("jobs.NAME.") == Some(key)).expect("it is a table");
+                let inside = inside.find(|path| path.strip_prefix("jobs.NAME.") == Some(key)).expect("the key is a table");
                 let keys = inner.split(['{', ',']).skip(1).filter_map(|part| key_of(part.trim_start()));
                 shown.extend(keys.map(|key| (inside, key)));
             }
             Line::Example("parameters", inner) => {
                 shown.insert((table, "parameters"));
-                // The names of the two that it shows are free.
+                // `day` and `mode` are parameter names chosen by the sample, not keys.
                 let keys = inner.split(['{', ',']).skip(1).filter_map(|part| key_of(part.trim_start()));
                 let keys = keys.filter(|key| !["day", "mode"].contains(key));
                 shown.extend(keys.map(|key| ("jobs.NAME.parameters.NAME", key)));
@@ -87,26 +87,26 @@ fn the_sample_shows_every_key_and_no_other() {
 }
 
 #[test]
-fn the_defaults_that_the_sample_shows_are_those_of_the_code() {
+fn the_sample_defaults_match_the_code() {
     let spelt_out: Vec<&str> = SAMPLE
         .lines()
-        .map(|line| match line_of(line) {
+        .map(|line| match parse_line(line) {
             Line::Default(_, text) => text,
             _ => line,
         })
         .collect();
     assert_ne!(spelt_out.join("\n"), SAMPLE.trim_end());
-    assert_eq!(whole(&good(&spelt_out.join("\n"))), whole(&good(SAMPLE)));
+    assert_eq!(dump(&good(&spelt_out.join("\n"))), dump(&good(SAMPLE)));
 }
 
 #[test]
-fn the_examples_of_the_sample_are_without_a_fault() {
+fn the_sample_examples_are_valid() {
     let mut lines: Vec<&str> = Vec::new();
     for line in SAMPLE.lines() {
-        if let Line::Example(key, text) = line_of(line) {
-            // An example beside a key that is set stands for another value of it.
-            let table = lines.iter().rposition(|line| matches!(line_of(line), Line::Table(_))).unwrap_or_default();
-            let same = |line: &&str| matches!(line_of(line), Line::Set(set) if set == key);
+        if let Line::Example(key, text) = parse_line(line) {
+            // An example replaces the value of a key that is already set in the same table.
+            let table = lines.iter().rposition(|line| matches!(parse_line(line), Line::Table(_))).unwrap_or_default();
+            let same = |line: &&str| matches!(parse_line(line), Line::Set(set) if set == key);
             if let Some(at) = lines[table..].iter().position(same) {
                 lines.remove(table + at);
             }
@@ -116,7 +116,7 @@ fn the_examples_of_the_sample_are_without_a_fault() {
         }
     }
     let loaded = good(&lines.join("\n"));
-    assert_ne!(whole(&loaded), whole(&good(SAMPLE)));
+    assert_ne!(dump(&loaded), dump(&good(SAMPLE)));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! When a job ticks: `schedule`, `every`, `at`, windows, blackouts, clock changes, splay.
+//! When a job is triggered: `schedule`, `every`, `at`, active periods, blackouts, clock changes and splay.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use cronlatch::job::start_delay;
 
 use crate::config::fixtures::{HEAD, bare, good, instants, lines_of, secs};
 
-/// Keys of a job, from line 5 on, and what is told about them.
-const FAULTS: [(&str, &[&str]); 39] = [
+/// Invalid job keys, which start on line 5, and the expected messages.
+const INVALID_KEYS: [(&str, &[&str]); 39] = [
     (
         r#"every = "0s""#,
         &[r#"5:1: jobs.a.every = "0s": The duration must be at least 1s. Use a value such as `every = "30s"`."#],
@@ -223,20 +223,20 @@ const FAULTS: [(&str, &[&str]); 39] = [
 ];
 
 #[test]
-fn each_fault_of_the_keys_of_ticking_is_told_with_its_place_and_its_remedy() {
+fn invalid_schedule_keys_are_reported_with_location_and_fix() {
     const SHAPE: &str = r#"Use list entries such as `{ from = "2027-12-24", until = "2027-12-26" }` or `{ schedule = "0 22 * * FRI", lasts = "58h" }`."#;
-    for (keys, expected) in FAULTS {
-        let mut told = lines_of(&bare(keys));
+    for (keys, expected) in INVALID_KEYS {
+        let mut messages = lines_of(&bare(keys));
         let mut expected: Vec<String> =
             expected.iter().map(|line| format!("cronlatch.toml:{}", line.replace("SHAPE", SHAPE))).collect();
-        told.sort();
+        messages.sort();
         expected.sort();
-        assert_eq!(told, expected, "{keys}");
+        assert_eq!(messages, expected, "{keys}");
     }
 }
 
 #[test]
-fn a_job_ticks_by_one_of_the_keys() {
+fn schedule_every_and_at_determine_the_scheduled_times() {
     let next = |keys: &str| instants(&good(&bare(keys)).jobs[0], "2027-06-01", 2);
     assert_eq!(next("schedule = \"15 2 * * *\""), ["2027-06-01T02:15:00Z", "2027-06-02T02:15:00Z"]);
     assert_eq!(
@@ -253,19 +253,19 @@ fn a_job_ticks_by_one_of_the_keys() {
     assert_eq!(next("at = 2027-06-03\ntimezone = \"Europe/Berlin\""), ["2027-06-02T22:00:00Z"]);
     assert_eq!(next("schedule = []"), [""; 0]);
     assert_eq!(next(""), [""; 0]);
-    assert_eq!(next("at = \"2020-01-01\""), [""; 0], "a daemon must be able to start after it");
+    assert_eq!(next("at = \"2020-01-01\""), [""; 0], "a past `at` must not prevent startup");
 }
 
 #[test]
-fn a_jobs_own_way_to_tick_replaces_whichever_the_defaults_have() {
-    const WAYS: [&str; 4] = ["schedule = \"@daily\"", "every = \"1m\"", "at = \"2028-01-01\"", "after = \"z\""];
-    for defaults in WAYS {
-        for own in WAYS {
+fn any_trigger_key_of_a_job_replaces_any_trigger_key_in_the_defaults() {
+    const TRIGGER_KEYS: [&str; 4] = ["schedule = \"@daily\"", "every = \"1m\"", "at = \"2028-01-01\"", "after = \"z\""];
+    for defaults in TRIGGER_KEYS {
+        for own in TRIGGER_KEYS {
             let keys = format!("{own}\n[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"\n[defaults]\n{defaults}");
-            assert_eq!(good(&bare(&keys)).jobs[0].schedule, good(&bare(&keys_alone(own))).jobs[0].schedule, "{keys}");
+            assert_eq!(good(&bare(&keys)).jobs[0].schedule, good(&bare(&without_defaults(own))).jobs[0].schedule, "{keys}");
         }
         let inherited = format!("[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"\n[defaults]\n{defaults}");
-        let (inherited, own) = (good(&bare(&inherited)), good(&bare(&keys_alone(defaults))));
+        let (inherited, own) = (good(&bare(&inherited)), good(&bare(&without_defaults(defaults))));
         assert_eq!(
             (&inherited.jobs[0].schedule, &inherited.jobs[0].after),
             (&own.jobs[0].schedule, &own.jobs[0].after)
@@ -280,12 +280,12 @@ fn a_jobs_own_way_to_tick_replaces_whichever_the_defaults_have() {
     );
 }
 
-fn keys_alone(way: &str) -> String {
-    format!("{way}\n[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"")
+fn without_defaults(trigger_key: &str) -> String {
+    format!("{trigger_key}\n[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"")
 }
 
 #[test]
-fn what_means_nothing_in_one_job_waits_in_the_defaults_for_another() {
+fn defaults_are_ignored_by_jobs_that_they_do_not_apply_to() {
     let defaults = "[defaults]\noffset = \"5s\"\ndst_gap = \"skip\"\ndst_fold = \"both\"\nsplay = \"10m\"\n\
                     active_from = \"2027-07-01\"\nblackouts = [{ from = \"2027-07-01\", until = \"2027-07-01\" }]\n";
     let jobs = "[jobs.b]\nevery = \"1h\"\nshell = \"true\"\n[jobs.c]\nafter = \"b\"\nshell = \"true\"\n";
@@ -295,7 +295,7 @@ fn what_means_nothing_in_one_job_waits_in_the_defaults_for_another() {
     assert_eq!(
         (a.start_delay, c.start_delay),
         (Duration::ZERO, Duration::ZERO),
-        "they have no instants to start after"
+        "splay needs scheduled times"
     );
     assert_eq!(instants(b, "2027-06-01", 1), ["2027-07-02T00:00:05Z"]);
     assert_eq!(b.start_delay, start_delay(&b.name, secs(600)));
@@ -311,7 +311,7 @@ fn what_means_nothing_in_one_job_waits_in_the_defaults_for_another() {
 }
 
 #[test]
-fn a_window_begins_with_its_first_instant_and_a_day_as_its_end_counts_whole() {
+fn an_active_period_includes_its_start_and_all_of_its_end_date() {
     let next = |keys: &str| {
         let job = &good(&bare(&format!("every = \"12h\"\ntimezone = \"Europe/Berlin\"\n{keys}"))).jobs[0].clone();
         instants(job, "2027-06-01", 9)
@@ -323,13 +323,13 @@ fn a_window_begins_with_its_first_instant_and_a_day_as_its_end_counts_whole() {
     assert_eq!(
         next("active_from = \"2027-06-10T14:00\"\nactive_until = \"2027-06-11T14:00\""),
         ["2027-06-10T12:00:00Z", "2027-06-11T00:00:00Z"],
-        "a time as its end is no part of it"
+        "an end time is exclusive"
     );
     assert_eq!(next("active_until = \"2027-06-01T12:00:01Z\""), ["2027-06-01T12:00:00Z"]);
 }
 
 #[test]
-fn a_job_does_not_tick_in_its_blackouts() {
+fn blackouts_suppress_scheduled_times() {
     let next = |blackouts: &str| {
         let keys = format!("schedule = \"0 23 * * *\"\ntimezone = \"Europe/Berlin\"\nblackouts = {blackouts}");
         instants(&good(&bare(&keys)).jobs[0], "2027-06-03", 3)
@@ -349,11 +349,11 @@ fn a_job_does_not_tick_in_its_blackouts() {
     );
     assert_eq!(instants(&good(&table).jobs[0], "2027-06-03", 1), ["2027-06-04T23:00:00Z"]);
     let own = "schedule = \"@daily\"\nblackouts = []\n[defaults]\nblackouts = [{ from = \"2027-06-03\", until = \"2027-06-09\" }]";
-    assert_eq!(instants(&good(&bare(own)).jobs[0], "2027-06-03", 1), ["2027-06-04T00:00:00Z"], "an own list replaces");
+    assert_eq!(instants(&good(&bare(own)).jobs[0], "2027-06-03", 1), ["2027-06-04T00:00:00Z"], "the job's list wins");
 }
 
 #[test]
-fn clock_changes_follow_the_rules_of_the_job() {
+fn clock_changes_follow_dst_gap_and_dst_fold() {
     let next = |keys: &str| {
         let keys = format!("schedule = \"30 2 28,31 3,10 *\"\ntimezone = \"Europe/Berlin\"\n{keys}");
         instants(&good(&bare(&keys)).jobs[0], "2027-03-27", 9)[..3].to_vec()
@@ -371,7 +371,7 @@ fn clock_changes_follow_the_rules_of_the_job() {
 }
 
 #[test]
-fn h_is_derived_from_the_jobs_name() {
+fn h_is_derived_from_the_job_name() {
     let more = "[jobs.b]\nschedule = \"H H * * *\"\nshell = \"true\"";
     let loaded = good(&bare(&format!("schedule = \"H H * * *\"\n{more}")));
     let again = good(&bare(&format!("schedule = \"H H * * *\"\n{more}")));

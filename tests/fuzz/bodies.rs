@@ -1,3 +1,5 @@
+//! Fuzzes the request bodies of the HTTP lock API.
+
 use cronlatch::http::validate_lock_body;
 
 use crate::trial::Subject;
@@ -34,7 +36,7 @@ const WORDS: [&str; 20] = [
 ];
 
 #[test]
-fn any_body_is_refused_or_asks_for_something() {
+fn any_request_body_is_parsed_or_rejected() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let seeds = SEEDS.map(|seed| seed.into()).to_vec();
     Subject { name: "bodies", inputs: 3_000_000, seeds, words: WORDS.to_vec() }

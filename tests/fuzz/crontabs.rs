@@ -1,3 +1,5 @@
+//! Fuzzes the crontab importer.
+
 use std::path::Path;
 
 use chrono_tz::Tz;
@@ -44,7 +46,7 @@ const WORDS: [&str; 36] = [
     "flock -n /a",
 ];
 
-/// The two files, and each of their lines.
+/// Returns the two sample crontabs and each of their lines.
 fn seeds() -> Vec<Vec<u8>> {
     let files = [include_str!("../data/crontabs/system.cron"), include_str!("../data/crontabs/user.cron")];
     let lines = files.iter().flat_map(|file| file.lines()).map(|line| format!("{line}\n").into());
@@ -52,8 +54,8 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn any_crontab_becomes_jobs_that_a_daemon_takes() {
-    // The clocks go forward in between.
+fn any_crontab_imports_as_valid_jobs() {
+    // The clocks go forward during this span.
     let span = "2027-03-28T00:00:00Z".parse().unwrap().."2027-03-28T02:00:00Z".parse().unwrap();
     Subject { name: "crontabs", inputs: 200_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let path = Path::new(if input.len() % 2 == 0 { "/etc/crontab" } else { "crontab" });

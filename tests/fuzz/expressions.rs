@@ -1,3 +1,5 @@
+//! Fuzzes cron expressions and time zone names.
+
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
@@ -48,7 +50,7 @@ const WORDS: [&str; 40] = [
     "Pacific/Apia",
 ];
 
-/// An expression, a tab and a zone.
+/// Each seed is an expression, a tab and a zone.
 fn seeds() -> Vec<Vec<u8>> {
     let tables = [include_str!("../data/cron_oracle.tsv"), include_str!("../data/cron_oracle_dst.tsv")];
     let columns = |line: &str| line.split('\t').take(2).collect::<Vec<_>>().join("\t").into();
@@ -56,15 +58,15 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn any_expression_is_refused_or_ticks_and_is_put_in_words() {
+fn any_expression_is_rejected_or_can_be_evaluated_and_described() {
     let now: DateTime<Utc> = "2027-03-10T00:00:00Z".parse().unwrap();
     let name = JobName::new("a").unwrap();
     Subject { name: "expressions", inputs: 1_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let text = String::from_utf8_lossy(input);
         let (expression, zone) = text.split_once('\t').unwrap_or((&text, "UTC"));
-        // Who is told what he may have meant waits a thousand times longer than who is right.
-        let is_looked_up = input.len() % 64 == 0;
-        let zone = if is_looked_up { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
+        // Suggesting a name for an unknown zone is about 1,000 times slower than a lookup, so do it rarely.
+        let with_suggestions = input.len() % 64 == 0;
+        let zone = if with_suggestions { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
         let schedule =
             match Schedule::parse_with([expression], &ParseOptions { job: Some(&name), ..ParseOptions::in_zone(zone) })
             {
@@ -74,9 +76,9 @@ fn any_expression_is_refused_or_ticks_and_is_put_in_words() {
         let next = schedule.next_after(now);
         assert!(next.is_none_or(|next| next > now), "{next:?}");
         assert_eq!(schedule.expired_expressions(now).is_empty(), next.is_some());
-        let passed = schedule.count_between(now - TimeDelta::days(366), now);
-        // They take longer than all else.
-        let cautions = if input.len() % 16 == 0 { schedule.warnings(now) } else { Vec::new() };
-        format!("{} {:?} {cautions:?}", schedule.describe(), passed.live.is_some())
+        let counts = schedule.count_between(now - TimeDelta::days(366), now);
+        // Warnings are the slowest step, so compute them for only some inputs.
+        let warnings = if input.len() % 16 == 0 { schedule.warnings(now) } else { Vec::new() };
+        format!("{} {:?} {warnings:?}", schedule.describe(), counts.live.is_some())
     });
 }

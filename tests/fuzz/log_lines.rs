@@ -1,3 +1,5 @@
+//! Fuzzes the log parser and the contention report.
+
 use cronlatch::contention::{LogLine, Tally, Window, parse_log_line};
 
 use crate::trial::Subject;
@@ -43,24 +45,24 @@ const WORDS: [&str; 36] = [
     "[",
 ];
 
-/// Each line, and all of them.
+/// Returns each sample line and the whole sample log.
 fn seeds() -> Vec<Vec<u8>> {
     LINES.lines().chain([LINES]).map(|line| line.into()).collect()
 }
 
 #[test]
-fn any_log_can_be_told_of() {
+fn any_log_produces_a_report() {
     assert!(LINES.lines().all(|line| parse_log_line(line) != LogLine::Broken));
     Subject { name: "log_lines", inputs: 2_500_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let mut tally = Tally::default();
-        let mut instants = Vec::new();
+        let mut times = Vec::new();
         for line in String::from_utf8_lossy(input).lines() {
             if let LogLine::Event { at, facts } = parse_log_line(line) {
-                instants.push(at);
+                times.push(at);
                 facts.into_iter().for_each(|fact| tally.add(fact));
             }
         }
-        let (Some(from), Some(to)) = (instants.iter().min(), instants.iter().max()) else { return String::new() };
+        let (Some(from), Some(to)) = (times.iter().min(), times.iter().max()) else { return String::new() };
         format!("{:?}", tally.reports(Window { from: *from, to: *to, parts: 24 }))
     });
 }

@@ -1,8 +1,8 @@
-//! What comes from outside, cut and twisted: schedule files, expressions, crontabs, bodies of requests, messages to shims, lines
-//! of logs. None may make its reader panic, take a second, or take memory beyond all measure.
+//! Mutation fuzzing of external input: configuration files, expressions, crontabs, request bodies, shim messages and
+//! log lines. No input may cause a panic, take a second of CPU time or use excessive memory.
 //!
-//! Some thousands in CI; ten million with `tests/run --long --nocapture fuzz/`, which says how many there were. The
-//! seed is another one in each long run, and told; `CRONLATCH_TEST_SEED` sets it.
+//! CI runs thousands of inputs. `tests/run --long --nocapture fuzz/` runs ten million and prints the counts. Each long
+//! run picks a new seed and prints it; set `CRONLATCH_TEST_SEED` to repeat a run.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
 mod bodies;

@@ -1,3 +1,5 @@
+//! Fuzzes the messages exchanged with shims.
+
 use std::time::Duration;
 
 use cronlatch::clock::BootInstant;
@@ -66,17 +68,17 @@ fn request(program: Program) -> Value {
 }
 
 fn seeds() -> Vec<Vec<u8>> {
-    let called = VerbatimCommand {
+    let verbatim = VerbatimCommand {
         argv: vec![b"a\xff".to_vec()],
         env: vec![b"A=b".to_vec()],
         ignored: vec![13],
         group: Some(7),
     };
-    let request_of_a_job = request(Program::Execute(vec!["/bin/true".to_owned(), "a".to_owned()]));
+    let job_request = request(Program::Execute(vec!["/bin/true".to_owned(), "a".to_owned()]));
     let survivors = json!({ "count": 2, "names": ["sleep", "sh"] });
     let messages = [
-        json!({ "Spawn": request_of_a_job }),
-        json!({ "Spawn": request(Program::AsCalled(Box::new(called))) }),
+        json!({ "Spawn": job_request }),
+        json!({ "Spawn": request(Program::AsCalled(Box::new(verbatim))) }),
         json!({ "Spawn": null }),
         json!({ "Order": { "Deadline": BootInstant::now() } }),
         json!({ "Order": { "Signal": 15 } }),
@@ -85,19 +87,19 @@ fn seeds() -> Vec<Vec<u8>> {
         json!({ "NotStarted": { "cause": "Job", "message": "no such file" } }),
         json!({ "LeftBehind": survivors }),
         json!({ "Ended": { "exit": { "Code": 0 }, "by_itself": "Deadline", "cpu": Duration::ZERO, "memory_peak_kib": 1 } }),
-        request_of_a_job,
+        job_request,
     ];
     let bytes = |message| json!({ "version": WIRE_VERSION, "message": message }).to_string().into_bytes();
     let seeds: Vec<_> = messages.into_iter().map(bytes).collect();
-    assert!(seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1), "each is one end's");
+    assert!(seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1), "each seed decodes for exactly one receiver");
     seeds
 }
 
 #[test]
-fn any_message_is_refused_or_means_the_same_when_it_is_written_again() {
+fn any_message_is_rejected_or_round_trips() {
     Subject { name: "messages", inputs: 3_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
-        let read = reencode_message(input);
-        for (end, message) in read.iter().enumerate() {
+        let reencoded = reencode_message(input);
+        for (end, message) in reencoded.iter().enumerate() {
             if let Some(message) = message {
                 assert_eq!(reencode_message(message)[end].as_ref(), Some(message));
             }
@@ -105,6 +107,6 @@ fn any_message_is_refused_or_means_the_same_when_it_is_written_again() {
         let shape = |message: &Option<Vec<u8>>| {
             message.as_deref().map(String::from_utf8_lossy).unwrap_or_default().replace('"', "")
         };
-        read.iter().map(shape).collect()
+        reencoded.iter().map(shape).collect()
     });
 }

@@ -1,3 +1,5 @@
+//! Fuzzes the configuration loader.
+
 use std::fs;
 use std::path::Path;
 
@@ -8,7 +10,7 @@ use crate::trial::Subject;
 const SAMPLE: &str = include_str!("../../config/cronlatch.toml");
 const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/a.db\"\n[jobs.a]\nschedule = \"@daily\"\nshell = \"true\"\n";
 
-/// Values and what is around them; the keys are added.
+/// TOML values and punctuation. The test adds the known keys.
 const WORDS: [&str; 36] = [
     "\"\"",
     "\"30s\"",
@@ -48,7 +50,7 @@ const WORDS: [&str; 36] = [
     ".",
 ];
 
-/// Each key of the sample in a small file of its own: what is small is read often.
+/// Puts each key of the sample in its own small file, because small inputs are faster to parse.
 fn seeds() -> Vec<Vec<u8>> {
     let mut seeds = vec![include_bytes!("../../config/demo.toml").to_vec()];
     let mut table = "";
@@ -65,18 +67,18 @@ fn seeds() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn any_schedule_file_is_refused_or_means_something() {
+fn any_configuration_file_loads_or_reports_a_problem() {
     let folder = tempfile::tempdir().unwrap();
     let main = folder.path().join("cronlatch.toml");
     let words = WORDS.into_iter().chain(config::known_keys().map(|(_, key)| key)).collect();
     Subject { name: "schedule_files", inputs: 300_000, seeds: seeds(), words }.run(|input| {
         let text = String::from_utf8_lossy(input);
         fs::write(&main, input).unwrap();
-        let of_jobs = config::load_jobs(Path::new("a.toml"), text.into_owned());
+        let job_file = config::load_jobs(Path::new("a.toml"), text.into_owned());
         let loaded = config::load(&main);
-        assert!(loaded.settings.is_some() || !loaded.problems.is_empty(), "it is refused, and nobody says why");
-        let said = of_jobs.problems.iter().chain(&loaded.problems).map(ToString::to_string);
-        let told: Vec<_> = loaded.jobs.iter().map(|job| job.schedule.describe()).collect();
-        format!("{} {told:?} {}", said.collect::<Vec<_>>().join("\n"), loaded.schedule_digest().to_string().len())
+        assert!(loaded.settings.is_some() || !loaded.problems.is_empty(), "rejected without a reported problem");
+        let messages = job_file.problems.iter().chain(&loaded.problems).map(ToString::to_string);
+        let descriptions: Vec<_> = loaded.jobs.iter().map(|job| job.schedule.describe()).collect();
+        format!("{} {descriptions:?} {}", messages.collect::<Vec<_>>().join("\n"), loaded.schedule_digest().to_string().len())
     });
 }

@@ -1,4 +1,4 @@
-//! What `check` says about schedules that are fine to read.
+//! Warnings that `check` reports for valid schedules.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use super::{instant, utc};
 
 const FROM: &str = "2027-01-01T00:00:00Z";
 
-fn texts(schedule: &Schedule) -> Vec<String> {
+fn warning_texts(schedule: &Schedule) -> Vec<String> {
     schedule.warnings(instant(FROM)).iter().map(ToString::to_string).collect()
 }
 
 fn check(expected: &[(&str, &[&str])]) {
-    for (expression, cautions) in expected {
-        assert_eq!(texts(&utc(expression)), *cautions, "{expression}");
+    for (expression, warnings) in expected {
+        assert_eq!(warning_texts(&utc(expression)), *warnings, "{expression}");
     }
 }
 
 #[test]
-fn a_step_that_does_not_divide_its_range_is_told_with_its_last_distance() {
+fn an_uneven_step_warns_with_its_last_interval() {
     check(&[
         (
             "*/7 * * * *",
@@ -86,7 +86,7 @@ fn a_step_that_does_not_divide_its_range_is_told_with_its_last_distance() {
 }
 
 #[test]
-fn steps_that_come_around_evenly_or_have_nothing_after_them_are_no_surprise() {
+fn even_steps_and_steps_that_do_not_wrap_cause_no_warning() {
     for expression in [
         "*/5 * * * *",
         "0-59/20 * * * *",
@@ -100,38 +100,38 @@ fn steps_that_come_around_evenly_or_have_nothing_after_them_are_no_surprise() {
         "0 0 1 */3 *",
         "0 0 * * */7",
         "0 0 */31 * *",
-        // Parts of a range end where they end.
+        // A step over part of the range is not expected to wrap around.
         "10-50/7 * * * *",
         "0 8-18/4 * * *",
         "0 0 * * 1-5/2",
         "0 0 1-15/2 * *",
         "5,*/10 * * * *",
-        // No hour, minute or day comes after the last.
+        // The next hour, minute or day does not match, so the step never wraps around.
         "*/7 3 * * *",
         "*/7 3,6,9 * * *",
         "*/7 0 * * * *",
         "0 */5 * * MON,WED",
         "0 */5 13 * *",
     ] {
-        assert_eq!(texts(&utc(expression)), [""; 0], "{expression}");
+        assert_eq!(warning_texts(&utc(expression)), [""; 0], "{expression}");
     }
 }
 
 #[test]
-fn steps_of_h_are_told_for_the_phase_that_was_drawn() {
+fn hashed_steps_warn_with_their_resolved_offset() {
     let job = JobName::new("nightly-backup").expect("a name");
-    let how = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
-    let read = |expression: &str| texts(&Schedule::parse_with([expression], &how).expect(expression));
+    let options = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
+    let warnings_for = |expression: &str| warning_texts(&Schedule::parse_with([expression], &options).expect(expression));
     let uneven = "The minute step `H/7` is uneven: :59 is 4 minutes before the next :03. For a constant interval, use `every \
          = \"7m\"`.";
-    assert_eq!(read("H/7 * * * *"), [uneven]);
-    assert_eq!(read("H/15 H * * *"), [""; 0]);
-    assert_eq!(read("0 0 H/14 * *"), [""; 0]);
-    assert_eq!(read("H(0-29)/7 * * * *"), [""; 0]);
+    assert_eq!(warnings_for("H/7 * * * *"), [uneven]);
+    assert_eq!(warnings_for("H/15 H * * *"), [""; 0]);
+    assert_eq!(warnings_for("0 0 H/14 * *"), [""; 0]);
+    assert_eq!(warnings_for("H(0-29)/7 * * * *"), [""; 0]);
 }
 
 #[test]
-fn a_day_that_some_month_lacks_is_told() {
+fn a_day_missing_from_some_months_causes_a_warning() {
     let remedy = "Use `L` for the last day of each month.";
     let short = "February, April, June, September and November have no day 31";
     let leap = "February has a day 29 only in leap years. Use `L` for the last day of the month.";
@@ -146,7 +146,7 @@ fn a_day_that_some_month_lacks_is_told() {
         ("0 0 29 2 *", leap.to_owned()),
         ("0 0 29-31 * *", leap.to_owned()),
     ] {
-        assert_eq!(texts(&utc(expression)), [expected], "{expression}");
+        assert_eq!(warning_texts(&utc(expression)), [expected], "{expression}");
     }
     for expression in [
         "0 0 31 1,3,5,7,8,10,12 *",
@@ -160,12 +160,12 @@ fn a_day_that_some_month_lacks_is_told() {
         "0 0 L-2 * *",
         "0 0 LW * *",
     ] {
-        assert_eq!(texts(&utc(expression)), [""; 0], "{expression}");
+        assert_eq!(warning_texts(&utc(expression)), [""; 0], "{expression}");
     }
 }
 
 #[test]
-fn a_week_of_days_beside_a_weekday_is_told_as_the_trap_that_it_is() {
+fn a_seven_day_range_with_a_weekday_warns_that_either_can_match() {
     let middle = "matches. To require both, use `*` as the day of month and";
     check(&[
         (
@@ -193,7 +193,7 @@ fn a_week_of_days_beside_a_weekday_is_told_as_the_trap_that_it_is() {
                 "The job runs when either day of month `25-31` or day of week `FRI` {middle} `FRIL` as the day of week."
             )],
         ),
-        // What is surely meant, and a step that is not.
+        // These are probably intentional and cause no warning.
         ("0 0 1-7 * *", &[]),
         ("0 0 1-7 * ?", &[]),
         ("0 0 1-7 * 0-6", &[]),
@@ -206,36 +206,36 @@ fn a_week_of_days_beside_a_weekday_is_told_as_the_trap_that_it_is() {
 }
 
 fn in_berlin(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Vec<String> {
-    let how = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
-    texts(&Schedule::parse_with([expression], &how).expect(expression))
+    let options = ParseOptions { gap, fold, ..ParseOptions::in_zone(Tz::Europe__Berlin) };
+    warning_texts(&Schedule::parse_with([expression], &options).expect(expression))
 }
 
 #[test]
-fn times_that_a_clock_change_skips_are_told_with_what_becomes_of_them() {
+fn times_skipped_by_a_clock_change_warn_with_the_outcome() {
     let gap = |expression, rule| {
         let mut all = in_berlin(expression, rule, None);
         all.retain(|text| text.contains("dst_gap"));
         all
     };
-    let no = |times: &str, then: &str| vec![format!("On 2027-03-28, the clocks in Europe/Berlin skip {times}. {then}")];
+    let skip_warning = |times: &str, then: &str| vec![format!("On 2027-03-28, the clocks in Europe/Berlin skip {times}. {then}")];
     let instead = "The job runs at 03:00 instead. Set `dst_gap = \"skip\"` to skip that run.";
-    assert_eq!(gap("30 2 * * *", None), no("02:30", instead));
-    assert_eq!(gap("30 2 * * SUN", None), no("02:30", instead));
-    assert_eq!(gap("30 1-3 28 3 *", None), no("02:30", instead));
+    assert_eq!(gap("30 2 * * *", None), skip_warning("02:30", instead));
+    assert_eq!(gap("30 2 * * SUN", None), skip_warning("02:30", instead));
+    assert_eq!(gap("30 1-3 28 3 *", None), skip_warning("02:30", instead));
     let once = "These 2 triggers become one run at 03:00. Set `dst_gap = \"skip\"` to skip them.";
-    assert_eq!(gap("0,45 2 * * *", None), no("02:00 to 02:45", once));
-    assert_eq!(gap("59,0 59 2 * * *", None), no("02:59 to 02:59:59", once));
-    let out = "That run is skipped. Set `dst_gap = \"run\"` to run it at 03:00.";
-    assert_eq!(gap("30 2 * * *", Some(GapRule::Skip)), no("02:30", out));
-    let all_out = "These 3 triggers are skipped. Set `dst_gap = \"run\"` to run the job once at 03:00.";
-    assert_eq!(gap("*/20 2 * * *", None), no("02:00 to 02:40", all_out));
+    assert_eq!(gap("0,45 2 * * *", None), skip_warning("02:00 to 02:45", once));
+    assert_eq!(gap("59,0 59 2 * * *", None), skip_warning("02:59 to 02:59:59", once));
+    let skipped = "That run is skipped. Set `dst_gap = \"run\"` to run it at 03:00.";
+    assert_eq!(gap("30 2 * * *", Some(GapRule::Skip)), skip_warning("02:30", skipped));
+    let all_skipped = "These 3 triggers are skipped. Set `dst_gap = \"run\"` to run the job once at 03:00.";
+    assert_eq!(gap("*/20 2 * * *", None), skip_warning("02:00 to 02:40", all_skipped));
     for expression in ["30 2 * * MON", "30 3 * * *", "59 59 1 * * *", "30 2 * 4-10 *", "30 * * * *", "*/5 * * * *"] {
         assert_eq!(gap(expression, None), [""; 0], "{expression}");
     }
 }
 
 #[test]
-fn times_that_a_clock_change_doubles_are_told_with_what_becomes_of_them() {
+fn times_repeated_by_a_clock_change_warn_with_the_outcome() {
     let fold = |expression, rule| {
         let mut all = in_berlin(expression, None, rule);
         all.retain(|text| text.contains("dst_fold"));
@@ -256,38 +256,38 @@ fn times_that_a_clock_change_doubles_are_told_with_what_becomes_of_them() {
 }
 
 #[test]
-fn clock_changes_of_other_kinds_are_told_too() {
-    let of = |expression, zone| texts(&Schedule::parse(expression, zone).expect("valid"));
-    assert_eq!(of("15 0-2 * * *", Tz::UTC), [""; 0]);
-    assert_eq!(of("15 0-2 * * *", Tz::Asia__Kolkata), [""; 0]);
+fn midnight_and_half_hour_clock_changes_cause_warnings() {
+    let warnings_in = |expression, zone| warning_texts(&Schedule::parse(expression, zone).expect("valid"));
+    assert_eq!(warnings_in("15 0-2 * * *", Tz::UTC), [""; 0]);
+    assert_eq!(warnings_in("15 0-2 * * *", Tz::Asia__Kolkata), [""; 0]);
     let gap = "Set `dst_gap = \"skip\"` to skip that run.";
     let fold = "The job runs only at the first occurrence. To change this, set `dst_fold` to \"second\" or \"both\".";
     // From midnight to 01:00, and from midnight back to 23:00.
     let santiago = "On 2027-09-05, the clocks in America/Santiago skip 00:15. The job runs at 01:00 instead.";
-    assert_eq!(of("15 0,2 * * *", Tz::America__Santiago), [format!("{santiago} {gap}")]);
+    assert_eq!(warnings_in("15 0,2 * * *", Tz::America__Santiago), [format!("{santiago} {gap}")]);
     let santiago = format!("On 2027-04-03, the clocks in America/Santiago repeat 23:15. {fold}");
-    assert_eq!(of("15 23 * * *", Tz::America__Santiago), [santiago]);
+    assert_eq!(warnings_in("15 23 * * *", Tz::America__Santiago), [santiago]);
     // From 02:00 to 02:30, and from 02:00 back to 01:30.
     let lord_howe = "On 2027-10-03, the clocks in Australia/Lord_Howe skip 02:15. The job runs at 02:30 instead.";
-    assert_eq!(of("15 1,2 * * *", Tz::Australia__Lord_Howe), [format!("{lord_howe} {gap}")]);
+    assert_eq!(warnings_in("15 1,2 * * *", Tz::Australia__Lord_Howe), [format!("{lord_howe} {gap}")]);
     let lord_howe = format!("On 2027-04-04, the clocks in Australia/Lord_Howe repeat 01:45. {fold}");
-    assert_eq!(of("45 1,2 * * *", Tz::Australia__Lord_Howe), [lord_howe]);
+    assert_eq!(warnings_in("45 1,2 * * *", Tz::Australia__Lord_Howe), [lord_howe]);
 }
 
 #[test]
-fn clock_changes_at_which_nothing_can_tick_are_no_surprise() {
+fn clock_changes_that_affect_no_trigger_cause_no_warning() {
     let daily = || Schedule::parse("30 2 * * *", Tz::Europe__Berlin).expect("valid");
-    assert_eq!(texts(&daily()).len(), 2);
+    assert_eq!(warning_texts(&daily()).len(), 2);
     let spring = daily().with_active_period(None, Some(instant("2027-03-28T01:00:00Z")));
-    assert_eq!(texts(&spring), [""; 0]);
+    assert_eq!(warning_texts(&spring), [""; 0]);
     let summer =
         daily().with_active_period(Some(instant("2027-04-01T00:00:00Z")), Some(instant("2027-10-01T00:00:00Z")));
-    assert_eq!(texts(&summer), [""; 0]);
+    assert_eq!(warning_texts(&summer), [""; 0]);
     let weekend = Blackout::recurring("0 0 * * SAT", Duration::from_secs(48 * 3_600), &ParseOptions::in_zone(Tz::UTC));
-    assert_eq!(texts(&daily().with_blackouts(vec![weekend.expect("valid")]).expect("workdays are left")), [""; 0]);
+    assert_eq!(warning_texts(&daily().with_blackouts(vec![weekend.expect("valid")]).expect("workdays are left")), [""; 0]);
     let late = daily().warnings(instant("2027-10-31T12:00:00Z"));
-    assert!(late.iter().all(|caution| caution.to_string().starts_with("On 2028-")), "{late:?}");
-    // The 28th of March is a Sunday of a clock change in 2027, not in 2026.
+    assert!(late.iter().all(|warning| warning.to_string().starts_with("On 2028-")), "{late:?}");
+    // The clocks change on 28 March in 2027, but not in 2026.
     let yearly = Schedule::parse("30 2 28 3 *", Tz::Europe__Berlin).expect("valid");
     assert_eq!(yearly.warnings(instant("2026-03-27T01:00:00Z")).len(), 1, "366 days later to the second");
     assert_eq!(yearly.warnings(instant("2026-03-27T00:59:59Z")).len(), 0);
@@ -295,10 +295,10 @@ fn clock_changes_at_which_nothing_can_tick_are_no_surprise() {
 }
 
 #[test]
-fn each_expression_has_its_own_cautions() {
+fn each_expression_has_its_own_warnings() {
     let all = ["30 2 * * *", "0 12 * * *", "*/7 * 31 * *"];
     let schedule = Schedule::parse_all(all, Tz::Europe__Berlin).expect("valid");
-    let places: Vec<_> = schedule.warnings(instant(FROM)).iter().map(|caution| caution.expression).collect();
-    assert_eq!(places, [0, 0, 2, 2]);
+    let indexes: Vec<_> = schedule.warnings(instant(FROM)).iter().map(|warning| warning.expression).collect();
+    assert_eq!(indexes, [0, 0, 2, 2]);
     assert!(Schedule::at(instant(FROM), Tz::UTC).warnings(instant(FROM)).is_empty());
 }

@@ -1,11 +1,11 @@
-//! The crate `croner` as a second opinion, on what lies beyond crontab above all.
+//! Compares schedules with the `croner` crate, mainly for syntax that crontab lacks.
 //!
-//! Left out, because it is known to read them differently:
-//! - `*/n` in a day field: only a lone `*` makes it join the day fields with AND;
-//! - near clock changes, lists and ranges of hours or minutes: to it, all but one single time a day
-//!   is a wildcard, which Debian's cron says of stars only;
-//! - gaps of three hours (Casey) and of a day (Apia), where its search ends without an answer;
-//! - `L-3`, which it doesn't know, and `L` beside another day with `W`, which it joins to `LW`.
+//! These known differences are excluded:
+//! - `*/n` in a day field: croner combines the day fields with AND only for a lone `*`.
+//! - Lists and ranges of hours or minutes near clock changes: croner treats everything except a single daily time as
+//!   a wildcard, whereas Debian's cron does so only for stars.
+//! - Gaps of three hours (Casey) and of a day (Apia), for which croner's search finds nothing.
+//! - `L-3`, which croner does not support, and `L` listed with a `W` day, which it reads as `LW`.
 
 use chrono::{DateTime, Datelike, Utc};
 use chrono_tz::Tz;
@@ -18,17 +18,17 @@ use proptest::sample::select;
 use super::grammar::{field, start_anywhere, start_near_a_change};
 use super::{firings, instant};
 
-fn read(expression: &str) -> Cron {
-    // `5/15` is what it calls sloppy; the defaults are crontab's rather than Quartz's weekdays and
-    // OR for the day fields.
+fn parse_with_croner(expression: &str) -> Cron {
+    // croner calls `5/15` a sloppy range. By default it numbers weekdays as crontab does, not as Quartz does, and
+    // combines the day fields with OR.
     let parser = CronParser::builder().sloppy_ranges(true).build();
     parser.parse(expression).unwrap_or_else(|error| panic!("{expression}: {error}"))
 }
 
-/// The next five instants by both, as far as this century goes.
-fn both(expression: &str, zone: Tz, start: DateTime<Utc>) -> Option<[Vec<DateTime<Utc>>; 2]> {
+/// Returns the next five scheduled times before 2090, from cronlatch and from croner.
+fn next_times(expression: &str, zone: Tz, start: DateTime<Utc>) -> Option<[Vec<DateTime<Utc>>; 2]> {
     let ours = Schedule::parse(expression, zone).ok()?;
-    let theirs = read(expression);
+    let theirs = parse_with_croner(expression);
     let inside = |at: &DateTime<Utc>| at.year() < 2090;
     let theirs = theirs.iter_after(start.with_timezone(&zone)).map(|at| at.with_timezone(&Utc));
     let ours = firings(&ours, start).take_while(inside).take(5).collect();
@@ -36,7 +36,7 @@ fn both(expression: &str, zone: Tz, start: DateTime<Utc>) -> Option<[Vec<DateTim
 }
 
 #[test]
-fn days_that_each_month_has_elsewhere_are_found_where_croner_finds_them() {
+fn relative_days_match_croner() {
     let mut expressions: Vec<_> = ["L", "LW", "1,L", "15,LW", "1W,15W"].map(|day| format!("0 12 {day} * *")).into();
     expressions.extend((1..=31).map(|day| format!("30 6 {day}W * *")));
     expressions.extend((0..8).flat_map(|day| (1..6).map(move |nth| format!("0 0 12 * * {day}#{nth}"))));
@@ -46,14 +46,14 @@ fn days_that_each_month_has_elsewhere_are_found_where_croner_finds_them() {
     for expression in &expressions {
         for year in 2024..2029 {
             let start = instant(&format!("{year}-01-15T00:00:00Z"));
-            let [ours, theirs] = both(expression, Tz::Europe__Berlin, start).expect(expression);
+            let [ours, theirs] = next_times(expression, Tz::Europe__Berlin, start).expect(expression);
             assert_eq!(ours, theirs, "{expression} from {start}");
             assert_eq!(ours.len(), 5, "{expression} from {start}");
         }
     }
 }
 
-/// A list of days of month, some of which each month has elsewhere.
+/// A day-of-month field that may contain relative days.
 fn days() -> impl Strategy<Value = String> {
     let item = prop_oneof![
         2 => (1_u32..=31).prop_map(|day| day.to_string()),
@@ -70,7 +70,7 @@ fn days() -> impl Strategy<Value = String> {
     prop_oneof![3 => Just("*".to_owned()), 3 => list, 2 => with_last]
 }
 
-/// A list of weekdays, some of which are one of the month's only.
+/// A day-of-week field that may contain `#` and `L` items.
 fn weekdays() -> impl Strategy<Value = String> {
     let name = select(&["SUN", "mon", "Tue", "3", "4", "FRI", "SAT", "7", "0"][..]);
     let item = prop_oneof![
@@ -91,22 +91,22 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1024, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn days_of_all_kinds_fall_where_croner_says(
-        // By day, when clocks don't change.
+    fn random_day_fields_match_croner(
+        // Daytime only, to avoid clock changes.
         (minute, hour) in (0_u32..60, 6_u32..23),
         (day, month, weekday) in (days(), months(), weekdays()),
         (zone, start) in start_anywhere(),
     ) {
-        // Far from the days that some zones left out.
+        // Start after the days that some zones skipped.
         let start = start.max(instant("2012-01-01T00:00:00Z"));
         let expression = format!("{minute} {hour} {day} {month} {weekday}");
-        if let Some([ours, theirs]) = both(&expression, zone, start) {
+        if let Some([ours, theirs]) = next_times(&expression, zone, start) {
             prop_assert_eq!(ours, theirs, "{} in {} from {}", expression, zone, start);
         }
     }
 
     #[test]
-    fn without_clock_changes_everything_falls_where_croner_says(
+    fn random_expressions_match_croner_in_zones_without_clock_changes(
         second in prop::option::of(field(0, 59)),
         (minute, hour) in (field(0, 59), field(0, 23)),
         (day, month, weekday) in (days(), months(), weekdays()),
@@ -116,13 +116,13 @@ proptest! {
         let start = start.max(instant("2000-01-01T00:00:00Z"));
         let second = second.map(|second| second + " ").unwrap_or_default();
         let expression = format!("{second}{minute} {hour} {day} {month} {weekday}");
-        if let Some([ours, theirs]) = both(&expression, zone, start) {
+        if let Some([ours, theirs]) = next_times(&expression, zone, start) {
             prop_assert_eq!(ours, theirs, "{} in {} from {}", expression, zone, start);
         }
     }
 
     #[test]
-    fn near_clock_changes_one_time_a_day_and_wildcards_fall_where_croner_says(
+    fn daily_times_and_wildcards_match_croner_near_clock_changes(
         (minute, hour) in (0_u32..60, 0_u32..5),
         minutes in prop_oneof![Just("*".to_owned()), (1_u32..31).prop_map(|step| format!("*/{step}"))],
         (zone, start) in start_near_a_change(),
@@ -131,7 +131,7 @@ proptest! {
             return Ok(());
         }
         for expression in [format!("{minute} {hour} * * *"), format!("{minutes} * * * *"), format!("{minutes} {hour} * * *")] {
-            let [ours, theirs] = both(&expression, zone, start).expect("it fires");
+            let [ours, theirs] = next_times(&expression, zone, start).expect("it fires");
             prop_assert_eq!(ours, theirs, "{} in {} from {}", expression, zone, start);
         }
     }

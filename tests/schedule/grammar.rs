@@ -1,4 +1,4 @@
-//! Random expressions, zones and starts.
+//! Proptest strategies for expressions, time zones and start times.
 
 use std::sync::LazyLock;
 
@@ -60,7 +60,7 @@ static CHANGES: LazyLock<Vec<(Tz, DateTime<Utc>)>> = LazyLock::new(|| {
     changes
 });
 
-/// A zone and a start within a day and a half of one of its changes, half of them within two hours.
+/// A zone and a start time within 36 hours of one of its clock changes. Half are within two hours.
 pub(super) fn start_near_a_change() -> impl Strategy<Value = (Tz, DateTime<Utc>)> {
     let seconds = prop_oneof![-129_600_i64..129_600, -7_200_i64..7_200];
     (any::<prop::sample::Index>(), seconds).prop_map(|(index, seconds)| {
@@ -69,22 +69,22 @@ pub(super) fn start_near_a_change() -> impl Strategy<Value = (Tz, DateTime<Utc>)
     })
 }
 
-/// Any unchanged zone at any time that the schedules of today's jobs may see, and before.
+/// Any zone whose rules are unchanged, and any start time from 1970 to 2039.
 pub(super) fn start_anywhere() -> impl Strategy<Value = (Tz, DateTime<Utc>)> {
     let seconds = instant("1970-01-01T00:00:00Z").timestamp()..instant("2040-01-01T00:00:00Z").timestamp();
     (select(&TZ_VARIANTS[..]).prop_filter("its rules have changed", |zone| is_unchanged(*zone)), seconds)
         .prop_map(|(zone, at)| (zone, DateTime::from_timestamp(at, 0).expect("a year with four digits")))
 }
 
-/// One field of the crontab grammar over `least..=greatest`.
-pub(super) fn field(least: u32, greatest: u32) -> impl Strategy<Value = String> {
-    let value = least..=greatest;
+/// One crontab field with values in `min_value..=max_value`.
+pub(super) fn field(min_value: u32, max_value: u32) -> impl Strategy<Value = String> {
+    let value = min_value..=max_value;
     let range = (value.clone(), value.clone()).prop_map(|(a, b)| format!("{}-{}", a.min(b), a.max(b)));
     let item = prop_oneof![
         3 => value.prop_map(|value| value.to_string()),
         2 => range.clone(),
         1 => (range, 1_u32..9).prop_map(|(range, step)| format!("{range}/{step}")),
-        1 => (least..=greatest, 1_u32..9).prop_map(|(value, step)| format!("{value}/{step}")),
+        1 => (min_value..=max_value, 1_u32..9).prop_map(|(value, step)| format!("{value}/{step}")),
     ];
     prop_oneof![
         3 => Just("*".to_owned()),
@@ -93,7 +93,7 @@ pub(super) fn field(least: u32, greatest: u32) -> impl Strategy<Value = String> 
     ]
 }
 
-/// A day of month, or a weekday, that each month has elsewhere.
+/// A relative day of month (`L`, `W`) or day of week (`#`, `L`).
 fn relative(field: &str) -> BoxedStrategy<String> {
     match field {
         "day" => prop_oneof![
@@ -111,7 +111,7 @@ fn relative(field: &str) -> BoxedStrategy<String> {
     }
 }
 
-/// What a job may say about clock changes.
+/// Optional `dst_gap` and `dst_fold` settings.
 pub(super) fn rules() -> impl Strategy<Value = (Option<GapRule>, Option<FoldRule>)> {
     let gap = prop_oneof![Just(GapRule::Run), Just(GapRule::Skip)];
     let fold = prop_oneof![Just(FoldRule::First), Just(FoldRule::Second), Just(FoldRule::Both)];
@@ -121,7 +121,7 @@ pub(super) fn rules() -> impl Strategy<Value = (Option<GapRule>, Option<FoldRule
 /// An expression of five or six fields.
 pub(super) fn expression() -> impl Strategy<Value = String> {
     let hour = prop_oneof![1 => field(0, 23), 1 => field(0, 4)];
-    // Mostly every day, or hardly one would fire where the clocks change.
+    // Prefer `*`. Otherwise few expressions would fire on the day of a clock change.
     let mostly_any = |field: BoxedStrategy<String>| prop_oneof![3 => Just("*".to_owned()), 2 => field].boxed();
     let with_relative = |plain: BoxedStrategy<String>, kind| {
         let list = prop::collection::vec(relative(kind), 1..3).prop_map(|items| items.join(","));

@@ -1,4 +1,4 @@
-//! Schedules against recorded instants, against other readings of the same text, and against their own rules.
+//! Tests schedules against recorded times, independent implementations and general properties.
 
 mod blackouts;
 mod cautions;

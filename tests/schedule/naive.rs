@@ -1,4 +1,4 @@
-//! A second, slower reading of an expression.
+//! A slow reference implementation of cron expressions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,13 +6,13 @@ use chrono::{DateTime, Datelike, Days, NaiveDate, Offset, TimeDelta, TimeZone, T
 use chrono_tz::Tz;
 use cronlatch::job::schedule::{FoldRule, GapRule};
 
-/// A second reading of an expression: a set for each field, and a walk through every minute.
+/// Stores a set of values for each field and finds scheduled times by testing every minute.
 pub(super) struct Naive {
     seconds: BTreeSet<u32>,
     minute: BTreeSet<u32>,
     hour: BTreeSet<u32>,
     day: BTreeSet<u32>,
-    /// What `L`, `W` and `#` name, as it was typed.
+    /// The `L`, `W` and `#` items of the day-of-month and day-of-week fields, unparsed.
     relative: [Vec<String>; 2],
     month: BTreeSet<u32>,
     weekday: BTreeSet<u32>,
@@ -22,7 +22,7 @@ pub(super) struct Naive {
 }
 
 impl Naive {
-    /// Reads an expression; where the job says nothing, its form decides about clock changes.
+    /// Parses an expression. If `gap` or `fold` is `None`, the expression's form determines the rule.
     pub(super) fn read(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Self {
         let mut tokens: Vec<_> = expression.split(' ').collect();
         let seconds = if tokens.len() == 6 { tokens.remove(0) } else { "0" };
@@ -42,7 +42,7 @@ impl Naive {
         }
     }
 
-    /// Whether an expression names a second of the local calendar.
+    /// Returns whether the expression matches `local`, a local time in seconds since the epoch.
     pub(super) fn names(&self, local: i64) -> bool {
         let second = u32::try_from(local.rem_euclid(60)).expect("less than a minute");
         self.seconds.contains(&second) && self.matches(local.div_euclid(60))
@@ -62,24 +62,24 @@ impl Naive {
             && right_day
     }
 
-    /// Every instant of `from..to`, by a virtual clock like that of Debian's main loop: it never
-    /// goes back, and where it jumps, all minutes that it jumps over are looked at together.
+    /// Returns the scheduled times in `from..to`. Like the main loop of Debian's cron, this uses a virtual clock that
+    /// never goes back and that evaluates all skipped minutes together when it jumps forward.
     pub(super) fn firings(&self, zone: Tz, from: DateTime<Utc>, to: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-        // Two days earlier and later, so that a fold is entered by its first pass and left by its second.
+        // Extend the range by two days on each side, so that it includes both occurrences of a repeated time.
         let [begin, end] = [from.timestamp() / 60 - 2 * 24 * 60, to.timestamp() / 60 + 2 * 24 * 60];
         let local_minute = |minute: i64| {
             let now = DateTime::from_timestamp(minute * 60, 0).expect("in range");
             minute + i64::from(zone.offset_from_utc_datetime(&now.naive_utc()).fix().local_minus_utc() / 60)
         };
-        let last_shown: BTreeMap<_, _> = (begin..=end).map(|minute| (local_minute(minute), minute)).collect();
-        let (mut fired, mut shown) = (BTreeSet::new(), None);
+        let last_occurrence: BTreeMap<_, _> = (begin..=end).map(|minute| (local_minute(minute), minute)).collect();
+        let (mut fired, mut latest) = (BTreeSet::new(), None);
         for minute in begin..=to.timestamp() / 60 {
             let now = DateTime::from_timestamp(minute * 60, 0).expect("in range");
             let local = local_minute(minute);
-            let last = shown.unwrap_or(local - 1);
+            let last = latest.unwrap_or(local - 1);
             let counts = match self.fold {
                 FoldRule::First => local > last,
-                FoldRule::Second => last_shown[&local] == minute,
+                FoldRule::Second => last_occurrence[&local] == minute,
                 FoldRule::Both => true,
             };
             if counts && self.matches(local) {
@@ -88,7 +88,7 @@ impl Naive {
             if self.gap == GapRule::Run && (last + 1..local).any(|skipped| self.matches(skipped)) {
                 fired.insert(now);
             }
-            shown = Some(last.max(local));
+            latest = Some(last.max(local));
         }
         fired.range(from..to).copied().collect()
     }
@@ -102,7 +102,7 @@ fn relative_items(token: &str) -> Vec<String> {
     token.split(',').filter(|item| !is_plain(item)).map(str::to_owned).collect()
 }
 
-/// Whether `L`, `L-n`, `LW`, `nW`, `d#n` or `dL` names a date, by a look at its whole month.
+/// Returns whether `L`, `L-n`, `LW`, `nW`, `d#n` or `dL` matches a date, by scanning its whole month.
 fn is_relative(item: &str, date: NaiveDate) -> bool {
     let number = |text: &str| text.parse::<u32>().expect("the strategy writes numbers");
     let first = date.with_day(1).expect("every month has a first");

@@ -1,8 +1,8 @@
-//! Recorded instants of Debian's cron.
+//! Compares schedules with times recorded from Debian's cron.
 //!
-//! `cron_oracle.tsv` and `cron_oracle_dst.tsv`: expression, zone, start, the instants after it, and
-//! a note in odd cases. Fewer than four instants mean that it fires no more.
-//! `cron_invalid.tsv`: expression, why it must be refused.
+//! The columns of `cron_oracle.tsv` and `cron_oracle_dst.tsv` are the expression, the zone, the start, the following
+//! scheduled times and, in unusual cases, a note. Fewer than four times mean that the schedule ends. The columns of
+//! `cron_invalid.tsv` are the expression and the reason why it must be rejected.
 
 use chrono_tz::Tz;
 use cronlatch::job::schedule::{Schedule, parse_zone};
@@ -10,17 +10,17 @@ use cronlatch::job::schedule::{Schedule, parse_zone};
 use super::{firings, instant};
 
 #[test]
-fn every_recorded_schedule_fires_at_its_instants() {
+fn recorded_schedules_fire_at_the_recorded_times() {
     check_oracle(include_str!("../data/cron_oracle.tsv"), 4);
 }
 
 #[test]
-fn every_recorded_schedule_near_a_clock_change_fires_at_its_instants() {
+fn recorded_schedules_near_clock_changes_fire_at_the_recorded_times() {
     check_oracle(include_str!("../data/cron_oracle_dst.tsv"), 5);
 }
 
 #[test]
-fn every_recorded_mistake_is_refused() {
+fn recorded_invalid_expressions_are_rejected() {
     let rows = include_str!("../data/cron_invalid.tsv").lines();
     let accepted: Vec<_> = rows
         .map(|row| row.split_once('\t').expect("expression and reason"))
@@ -38,11 +38,11 @@ fn an_error_is_one_line_of_complete_sentences() {
     }
 }
 
-fn check_oracle(rows: &str, instants: usize) {
+fn check_oracle(rows: &str, min_times: usize) {
     let (mut failures, mut count) = (Vec::new(), 0);
     for (number, row) in rows.lines().enumerate() {
         count += 1;
-        if let Err(failure) = check_row(row, instants) {
+        if let Err(failure) = check_row(row, min_times) {
             failures.push(format!("line {}: {failure}", number + 1));
         }
     }
@@ -50,7 +50,7 @@ fn check_oracle(rows: &str, instants: usize) {
     assert!(failures.is_empty(), "{} of {count} rows fail:\n{}", failures.len(), failures.join("\n"));
 }
 
-fn check_row(row: &str, instants: usize) -> Result<(), String> {
+fn check_row(row: &str, min_times: usize) -> Result<(), String> {
     let columns: Vec<_> = row.split('\t').collect();
     let [expression, zone, start, expected, ..] = columns[..] else {
         return Err(format!("too few columns in {row:?}"));
@@ -58,8 +58,8 @@ fn check_row(row: &str, instants: usize) -> Result<(), String> {
     let zone = parse_zone(zone).map_err(|error| error.to_string())?;
     let schedule = Schedule::parse(expression, zone).map_err(|error| error.to_string())?;
     let expected: Vec<_> = expected.split(',').map(instant).collect();
-    // A row with fewer instants than its neighbours ends where the schedule ends.
-    let asked = instants.max(expected.len());
-    let got: Vec<_> = firings(&schedule, instant(start)).take(asked).collect();
+    // Request at least `min_times`, so that a shorter row also checks that the schedule ends.
+    let wanted = min_times.max(expected.len());
+    let got: Vec<_> = firings(&schedule, instant(start)).take(wanted).collect();
     if got == expected { Ok(()) } else { Err(format!("{row}\n  got {got:?}")) }
 }

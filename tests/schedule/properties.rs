@@ -1,4 +1,4 @@
-//! What holds for every expression.
+//! Property tests that apply to every expression.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
@@ -13,7 +13,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 192, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn near_clock_changes_it_fires_exactly_when_a_virtual_clock_shows_its_time(
+    fn schedules_match_the_reference_implementation_near_clock_changes(
         expression in expression(),
         (gap, fold) in rules(),
         (zone, start) in start_near_a_change(),
@@ -27,11 +27,11 @@ proptest! {
     }
 
     #[test]
-    fn every_start_inside_a_period_finds_the_same_end(
+    fn every_start_between_two_triggers_finds_the_same_next_time(
         expression in expression(),
         (gap, fold) in rules(),
         (zone, start) in start_near_a_change(),
-        shares in prop::collection::vec(0.0..1.0, 8),
+        fractions in prop::collection::vec(0.0..1.0, 8),
     ) {
         let Ok(schedule) = Schedule::parse_with([&expression], &ParseOptions { gap, fold, ..ParseOptions::in_zone(zone) }) else {
             return Ok(());
@@ -39,11 +39,12 @@ proptest! {
         let Some(end) = schedule.next_after(start) else {
             return Ok(());
         };
-        // Shares of the near end too: in a period of a year all the rest would lie far from the change.
+        // Also sample the first 90 minutes. In a period of a year, the other samples would all be far from the clock
+        // change.
         let period = (end - start).num_milliseconds();
         for longest in [period, period.min(90 * 60 * 1000)] {
-            for share in &shares {
-                let later = start + TimeDelta::milliseconds((longest as f64 * share) as i64);
+            for fraction in &fractions {
+                let later = start + TimeDelta::milliseconds((longest as f64 * fraction) as i64);
                 prop_assert_eq!(schedule.next_after(later), Some(end), "from {}", later);
             }
         }
@@ -51,7 +52,7 @@ proptest! {
     }
 
     #[test]
-    fn the_next_instant_is_always_later_and_shows_a_time_that_is_named_or_ends_a_gap(
+    fn the_next_time_is_later_and_matches_the_expression_or_ends_a_gap(
         expression in expression(),
         (gap, fold) in rules(),
         (zone, start) in start_anywhere(),
@@ -60,7 +61,7 @@ proptest! {
             return Ok(());
         };
         prop_assert!(schedule.describe().ends_with(zone.name()));
-        prop_assert!(schedule.warnings(start).iter().all(|caution| caution.expression == 0));
+        prop_assert!(schedule.warnings(start).iter().all(|warning| warning.expression == 0));
         let naive = Naive::read(&expression, gap, fold);
         let local = |at: DateTime<Utc>| at.with_timezone(&zone).naive_local().and_utc().timestamp();
         let mut last = start;
@@ -73,10 +74,10 @@ proptest! {
     }
 
     #[test]
-    fn whatever_is_typed_gets_an_answer(text in "\\PC{0,40}", fields in "[-0-9*,/?#~@LWHA-Za-z() \t]{0,40}") {
+    fn arbitrary_input_is_parsed_or_rejected_without_panic(text in "\\PC{0,40}", fields in "[-0-9*,/?#~@LWHA-Za-z() \t]{0,40}") {
         for text in [text, fields] {
             match Schedule::parse(&text, Tz::Europe__Berlin) {
-                Err(refusal) => prop_assert!(!refusal.to_string().is_empty()),
+                Err(error) => prop_assert!(!error.to_string().is_empty()),
                 Ok(schedule) => {
                     prop_assert!(schedule.describe().ends_with(", Europe/Berlin"));
                     schedule.warnings(DateTime::UNIX_EPOCH);

@@ -1,4 +1,4 @@
-//! Days that each month has elsewhere beside plain ones, and `H`.
+//! Relative days (`L`, `W` and `#`) combined with plain days, and `H`.
 
 use chrono_tz::Tz;
 use cronlatch::job::JobName;
@@ -12,16 +12,16 @@ fn dates(expression: &str, count: usize) -> Vec<String> {
 }
 
 #[test]
-fn the_day_fields_join_as_those_of_plain_days() {
+fn relative_days_combine_like_plain_day_fields() {
     // 2027 begins with a Friday.
-    assert_eq!(dates("0 0 L * MON#1", 4), ["01-04", "01-31", "02-01", "02-28"], "neither is starred: either");
+    assert_eq!(dates("0 0 L * MON#1", 4), ["01-04", "01-31", "02-01", "02-28"], "no star: either field matches");
     assert_eq!(dates("0 0 L-2,15W * *", 4), ["01-15", "01-29", "02-15", "02-26"]);
     assert_eq!(dates("0 0 ? * TUE,FRI#1", 5), ["01-01", "01-05", "01-12", "01-19", "01-26"]);
-    assert_eq!(dates("0 0 */2 * FRI#2", 3), ["04-09", "06-11", "07-09"], "the day is starred: both");
+    assert_eq!(dates("0 0 */2 * FRI#2", 3), ["04-09", "06-11", "07-09"], "with a star, both fields must match");
 }
 
 #[test]
-fn a_schedule_of_days_that_no_month_has_is_refused() {
+fn a_schedule_whose_days_never_occur_is_rejected() {
     for expression in ["0 0 L-30 2 *", "0 0 31W 2,4,6 *", "0 0 */31 * FRI#2", "0 0 0 * 2 MON#5 2027-2030"] {
         let refused = Schedule::parse(expression, Tz::UTC);
         let fires = refused.as_ref().map(|schedule| schedule.next_after(instant("1970-01-01T00:00:00Z")));
@@ -30,7 +30,7 @@ fn a_schedule_of_days_that_no_month_has_is_refused() {
 }
 
 #[test]
-fn a_last_day_that_begins_in_a_gap_begins_when_the_gap_ends() {
+fn a_relative_day_that_starts_in_a_gap_fires_at_the_end_of_the_gap() {
     // Santiago's clocks went from midnight to 01:00 on Sunday, 2027-09-05.
     let schedule = Schedule::parse("0 0 * * SUN#1", Tz::America__Santiago).expect("valid");
     assert_eq!(schedule.next_after(instant("2027-09-01T00:00:00Z")), Some(instant("2027-09-05T04:00:00Z")));
@@ -39,11 +39,11 @@ fn a_last_day_that_begins_in_a_gap_begins_when_the_gap_ends() {
 }
 
 #[test]
-fn a_jobs_hashed_times_follow_from_its_name() {
+fn hashed_times_are_derived_from_the_job_name() {
     let [backup, reports] = ["nightly-backup", "reports"].map(|name| JobName::new(name).expect("a name"));
     let first = |expression: &str, job: &JobName, zone| {
-        let how = ParseOptions { job: Some(job), ..ParseOptions::in_zone(zone) };
-        let schedule = Schedule::parse_with([expression], &how).expect(expression);
+        let options = ParseOptions { job: Some(job), ..ParseOptions::in_zone(zone) };
+        let schedule = Schedule::parse_with([expression], &options).expect(expression);
         schedule.next_after(instant("2027-03-28T00:00:00Z")).expect("it fires").to_rfc3339()
     };
     assert_eq!(first("H H * * *", &backup, Tz::UTC), "2027-03-28T02:51:00+00:00");

@@ -1,4 +1,4 @@
-//! What a schedule means in words.
+//! English descriptions of schedules.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use cronlatch::job::schedule::{Blackout, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
 
-fn words(expression: &str) -> String {
-    let words = utc(expression).describe();
-    words.strip_suffix(", UTC").unwrap_or_else(|| panic!("{expression}: {words:?} names no zone")).to_owned()
+fn describe(expression: &str) -> String {
+    let text = utc(expression).describe();
+    text.strip_suffix(", UTC").unwrap_or_else(|| panic!("{expression}: {text:?} names no zone")).to_owned()
 }
 
 #[test]
-fn the_times_of_a_day_are_told_as_people_say_them() {
+fn times_of_day_are_described_naturally() {
     for (expression, expected) in [
         ("* * * * *", "every minute"),
         ("*/5 * * * *", "every 5 minutes"),
@@ -58,12 +58,12 @@ fn the_times_of_a_day_are_told_as_people_say_them() {
         ("5 1,2,3,4,9,12,13 * * *", "at :05 of the hours 01 to 04, 09, 12 and 13 every day"),
         ("0 0-23 * * *", "every hour"),
     ] {
-        assert_eq!(words(expression), expected, "{expression}");
+        assert_eq!(describe(expression), expected, "{expression}");
     }
 }
 
 #[test]
-fn seconds_are_told_where_they_are_more_than_the_first() {
+fn seconds_are_described_unless_they_are_zero() {
     for (expression, expected) in [
         ("0 15 2 * * *", "at 02:15 every day"),
         ("30 15 2 * * *", "at 02:15:30 every day"),
@@ -81,12 +81,12 @@ fn seconds_are_told_where_they_are_more_than_the_first() {
         ("15 * * * * MON", "every minute, at second 15, on Monday"),
         ("1-3 0 */2 * * *", "every 2 hours, at seconds 1 to 3"),
     ] {
-        assert_eq!(words(expression), expected, "{expression}");
+        assert_eq!(describe(expression), expected, "{expression}");
     }
 }
 
 #[test]
-fn days_months_and_years_are_told_by_name() {
+fn days_months_and_years_are_described_by_name() {
     for (expression, expected) in [
         ("15 2 * * 1-5", "at 02:15 on Monday to Friday"),
         ("0 0 * * SAT,SUN", "at 00:00 on Saturday and Sunday"),
@@ -123,28 +123,28 @@ fn days_months_and_years_are_told_by_name() {
         ("0 0 12 1 1 ? 2027-2100", "at 12:00 on day 1 of January from 2027 on"),
         ("0 0 12 1 1 ? 2027,2031", "at 12:00 on day 1 of January in 2027 and 2031"),
     ] {
-        assert_eq!(words(expression), expected, "{expression}");
+        assert_eq!(describe(expression), expected, "{expression}");
     }
 }
 
 #[test]
-fn several_expressions_share_the_zone_at_the_end() {
+fn several_expressions_share_one_trailing_zone() {
     let texts = ["0 9 * * MON-FRI", "0 12 * * SAT"];
     let schedule = Schedule::parse_all(texts, Tz::Europe__Berlin).expect("valid");
     assert_eq!(schedule.describe(), "at 09:00 on Monday to Friday, and at 12:00 on Saturday, Europe/Berlin");
 }
 
 #[test]
-fn h_is_told_as_the_number_that_it_stands_for() {
+fn h_is_described_as_its_resolved_value() {
     let job = JobName::new("nightly-backup").expect("a name");
-    let how = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
-    let words = |expression: &str| Schedule::parse_with([expression], &how).expect("valid").describe();
-    assert_eq!(words("H H * * *"), "at 02:51 every day, UTC");
-    assert_eq!(words("H/15 * * * *"), "every 15 minutes from :06, UTC");
+    let options = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
+    let describe = |expression: &str| Schedule::parse_with([expression], &options).expect("valid").describe();
+    assert_eq!(describe("H H * * *"), "at 02:51 every day, UTC");
+    assert_eq!(describe("H/15 * * * *"), "every 15 minutes from :06, UTC");
 }
 
 #[test]
-fn schedules_without_an_expression_have_words_too() {
+fn schedules_without_an_expression_are_described() {
     let every = |period, offset| {
         let [period, offset] = [period, offset].map(Duration::from_secs);
         Schedule::every(period, offset, Tz::UTC).expect("valid").describe()
@@ -164,33 +164,33 @@ fn schedules_without_an_expression_have_words_too() {
 }
 
 #[test]
-fn windows_and_blackouts_are_told_in_the_schedules_zone() {
+fn active_periods_and_blackouts_are_described_in_the_schedule_zone() {
     let daily = || Schedule::parse("15 2 * * *", Tz::Europe__Berlin).expect("valid");
     let [from, until] = ["2027-01-01T00:00:00Z", "2027-07-01T00:00:00Z"].map(instant);
-    let words = |from, until| {
+    let describe = |from, until| {
         daily().with_active_period(from, until).describe().replace("at 02:15 every day, Europe/Berlin, ", "")
     };
-    assert_eq!(words(Some(from), Some(until)), "from 2027-01-01 01:00 +01:00 until 2027-07-01 02:00 +02:00");
-    assert_eq!(words(Some(from), None), "from 2027-01-01 01:00 +01:00 on");
-    assert_eq!(words(None, Some(until)), "until 2027-07-01 02:00 +02:00");
+    assert_eq!(describe(Some(from), Some(until)), "from 2027-01-01 01:00 +01:00 until 2027-07-01 02:00 +02:00");
+    assert_eq!(describe(Some(from), None), "from 2027-01-01 01:00 +01:00 on");
+    assert_eq!(describe(None, Some(until)), "until 2027-07-01 02:00 +02:00");
     let blackout = |expression, half_hours: u64, zone| {
         let lasts = Duration::from_secs(half_hours * 1_800);
         Blackout::recurring(expression, lasts, &ParseOptions::in_zone(zone)).expect("valid")
     };
-    let words = |blackouts| daily().with_blackouts(blackouts).expect("valid").describe();
+    let describe = |blackouts| daily().with_blackouts(blackouts).expect("valid").describe();
     assert_eq!(
-        words(vec![blackout("0 22 * * FRI", 116, Tz::Europe__Berlin), Blackout::between(from, until)]),
+        describe(vec![blackout("0 22 * * FRI", 116, Tz::Europe__Berlin), Blackout::between(from, until)]),
         "at 02:15 every day, Europe/Berlin, except for 58h from 22:00 on Friday, except from 2027-01-01 01:00 \
          +01:00 to 2027-07-01 02:00 +02:00"
     );
     assert_eq!(
-        words(vec![blackout("0 */6 * * *", 1, Tz::UTC)]),
+        describe(vec![blackout("0 */6 * * *", 1, Tz::UTC)]),
         "at 02:15 every day, Europe/Berlin, except for 30m every 6 hours (UTC)"
     );
 }
 
 #[test]
-fn what_has_the_same_words_fires_at_the_same_instants() {
+fn schedules_with_the_same_description_fire_at_the_same_times() {
     let seconds = ["0", "30", "*", "*/20", "5,15"];
     let minutes = ["*", "*/5", "0", "7", "0,30", "15,45", "*/7", "0-29", "1,2,3,40", "5/15"];
     let hours = ["*", "3", "9-17", "*/2", "1/2", "*/6", "*/5", "0,12", "9,12,13,14,20"];
@@ -202,12 +202,12 @@ fn what_has_the_same_words_fires_at_the_same_instants() {
                 let expression = format!("{second} {minute} {hour} {day}");
                 let schedule = utc(&expression);
                 let starts = ["2027-01-01T00:00:00Z", "2027-02-28T08:59:59Z", "2027-03-12T23:00:00Z"].map(instant);
-                let instants: Vec<_> = starts.into_iter().flat_map(|at| firings(&schedule, at).take(8)).collect();
+                let times: Vec<_> = starts.into_iter().flat_map(|at| firings(&schedule, at).take(8)).collect();
                 let (first, before) =
-                    seen.entry(schedule.describe()).or_insert_with(|| (expression.clone(), instants.clone()));
-                assert_eq!(*before, instants, "{first} and {expression} are both: {}", schedule.describe());
+                    seen.entry(schedule.describe()).or_insert_with(|| (expression.clone(), times.clone()));
+                assert_eq!(*before, times, "{first} and {expression} are both: {}", schedule.describe());
             }
         }
     }
-    assert!(seen.len() > 4_000, "only {} different words", seen.len());
+    assert!(seen.len() > 4_000, "only {} distinct descriptions", seen.len());
 }
