@@ -1,4 +1,4 @@
-//! One attempt to get a lock, in every situation that it can meet.
+//! Acquiring a lock in each of its possible states.
 
 use chrono::TimeDelta;
 use cronlatch::clock::BootInstant;
@@ -10,22 +10,22 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_resource_that_nobody_locked_is_granted,
-    a_lock_that_another_holds_is_refused_and_says_who_holds_it,
+    a_free_lock_is_granted,
+    a_held_lock_is_refused_and_reports_its_holder,
     a_refused_attempt_changes_nothing,
-    an_owner_that_holds_it_is_granted_it_again_under_the_same_token,
+    the_holder_reacquires_its_lock_with_the_same_token,
     acquiring_again_with_a_shorter_ttl_shortens_the_grant,
-    an_expired_lock_is_taken_over_and_the_answer_says_from_whom,
-    ones_own_expired_lock_is_taken_over_under_a_new_token,
+    a_takeover_of_an_expired_lock_reports_the_previous_owner,
+    reacquiring_an_expired_lock_issues_a_new_token,
     a_released_lock_is_granted_without_a_takeover,
-    a_lock_is_taken_over_again_and_again,
-    the_shortest_and_the_longest_ttl_are_kept_to_the_millisecond,
-    the_secret_of_a_generated_owner_is_in_no_answer,
-    the_local_deadline_is_never_later_than_the_row,
-    hosts_that_share_nothing_but_the_tables_see_the_same_lock,
+    a_lock_can_be_taken_over_repeatedly,
+    minimum_and_maximum_ttls_have_millisecond_precision,
+    responses_never_contain_the_owner_secret,
+    the_local_deadline_is_never_later_than_the_lock_expiry,
+    independent_stores_see_the_same_lock,
 );
 
-async fn a_resource_that_nobody_locked_is_granted(db: &TestDb) {
+async fn a_free_lock_is_granted(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let before = BootInstant::now();
@@ -37,7 +37,7 @@ async fn a_resource_that_nobody_locked_is_granted(db: &TestDb) {
     assert_eq!(lock(&store, "report").await, row);
 }
 
-async fn a_lock_that_another_holds_is_refused_and_says_who_holds_it(db: &TestDb) {
+async fn a_held_lock_is_refused_and_reports_its_holder(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
@@ -56,7 +56,7 @@ async fn a_refused_attempt_changes_nothing(db: &TestDb) {
     assert_eq!(db.sql("SELECT * FROM distributed_locks").await, before);
 }
 
-async fn an_owner_that_holds_it_is_granted_it_again_under_the_same_token(db: &TestDb) {
+async fn the_holder_reacquires_its_lock_with_the_same_token(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let first = acquire(&store, "report", "a").await;
@@ -78,7 +78,7 @@ async fn acquiring_again_with_a_shorter_ttl_shortens_the_grant(db: &TestDb) {
     assert_eq!(lock(&store, "report").await.holder.expires_at, noon() + SECOND);
 }
 
-async fn an_expired_lock_is_taken_over_and_the_answer_says_from_whom(db: &TestDb) {
+async fn a_takeover_of_an_expired_lock_reports_the_previous_owner(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let first = acquire(&store, "report", "a").await;
@@ -98,7 +98,7 @@ async fn an_expired_lock_is_taken_over_and_the_answer_says_from_whom(db: &TestDb
     assert_eq!(db.count("distributed_locks", "true").await, 1);
 }
 
-async fn ones_own_expired_lock_is_taken_over_under_a_new_token(db: &TestDb) {
+async fn reacquiring_an_expired_lock_issues_a_new_token(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let first = acquire(&store, "report", "a").await;
@@ -121,7 +121,7 @@ async fn a_released_lock_is_granted_without_a_takeover(db: &TestDb) {
     assert_eq!(db.count("distributed_locks", "true").await, 1);
 }
 
-async fn a_lock_is_taken_over_again_and_again(db: &TestDb) {
+async fn a_lock_can_be_taken_over_repeatedly(db: &TestDb) {
     let store = db.store();
     let mut last = acquire(&store, "report", "owner-0").await;
     for taker in 1..5 {
@@ -133,7 +133,7 @@ async fn a_lock_is_taken_over_again_and_again(db: &TestDb) {
     }
 }
 
-async fn the_shortest_and_the_longest_ttl_are_kept_to_the_millisecond(db: &TestDb) {
+async fn minimum_and_maximum_ttls_have_millisecond_precision(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     for (name, length) in [("short", MILLISECOND), ("long", Ttl::MAX)] {
@@ -144,7 +144,7 @@ async fn the_shortest_and_the_longest_ttl_are_kept_to_the_millisecond(db: &TestD
     }
 }
 
-async fn the_secret_of_a_generated_owner_is_in_no_answer(db: &TestDb) {
+async fn responses_never_contain_the_owner_secret(db: &TestDb) {
     let store = db.store();
     let generated = Owner::generate(&HostName::new("web-1").unwrap(), InstanceId::generate());
     let (public, secret) = generated.reveal().rsplit_once('/').unwrap();
@@ -163,19 +163,19 @@ async fn the_secret_of_a_generated_owner_is_in_no_answer(db: &TestDb) {
     }
 }
 
-async fn the_local_deadline_is_never_later_than_the_row(db: &TestDb) {
+async fn the_local_deadline_is_never_later_than_the_lock_expiry(db: &TestDb) {
     let store = db.store();
     db.set_clock(TimeDelta::days(-400)).await;
     for _ in 0..20 {
         let grant = acquire(&store, "report", "a").await;
         let now = db.now().await;
-        let (left, left_here) = ((grant.expires_at - now).to_std().unwrap(), grant.valid_until.remaining());
-        assert!(left_here <= left + MILLISECOND, "{left_here:?} here, {left:?} in the row");
-        assert!(left_here > TTL / 2, "{left_here:?}");
+        let (db_remaining, local_remaining) = ((grant.expires_at - now).to_std().unwrap(), grant.valid_until.remaining());
+        assert!(local_remaining <= db_remaining + MILLISECOND, "{local_remaining:?} locally, {db_remaining:?} in the database");
+        assert!(local_remaining > TTL / 2, "{local_remaining:?}");
     }
 }
 
-async fn hosts_that_share_nothing_but_the_tables_see_the_same_lock(db: &TestDb) {
+async fn independent_stores_see_the_same_lock(db: &TestDb) {
     let (one, other) = (db.store(), db.store());
     let grant = acquire(&one, "report", "a").await;
     assert_eq!(lock(&other, "report").await.holder.token, grant.token);

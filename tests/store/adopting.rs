@@ -1,4 +1,4 @@
-//! Runs that a host has begun by itself, while it did not reach the tables: they are taken up as they are.
+//! Adopting offline runs, which a host started while the database was unreachable.
 
 use cronlatch::store::{Claimed, Taken};
 use cronlatch::trigger::{RunId, RunState};
@@ -7,35 +7,35 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    what_was_begun_without_the_tables_is_under_way_there_with_its_lock_since_then,
-    neither_a_pause_nor_a_drain_nor_a_watermark_undoes_what_has_run,
-    a_claim_that_brought_no_answer_is_the_same_run,
-    while_its_lock_is_held_nothing_is_written,
-    what_waits_to_run_the_same_trigger_again_is_over,
+    an_adopted_run_is_running_and_holds_its_lock_from_its_start,
+    adoption_ignores_pauses_and_the_watermark,
+    adoption_reuses_the_run_of_an_unanswered_claim,
+    adoption_writes_nothing_while_the_lock_is_held,
+    adoption_cancels_a_waiting_rerun_of_the_same_trigger,
 );
 
-async fn what_was_begun_without_the_tables_is_under_way_there_with_its_lock_since_then(db: &TestDb) {
+async fn an_adopted_run_is_running_and_holds_its_lock_from_its_start(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + 60 * SECOND).await;
     let claim = host.claim("rotate", noon());
     let grant = host.store.adopt(&claim, noon()).await.unwrap().granted();
-    let seen = row(&host.store, claim.run).await;
-    assert_eq!((seen.state, seen.attempt, seen.host.as_deref()), (RunState::Running, 1, Some("web-1")));
-    assert_eq!((seen.claimed_at, seen.started_at, seen.token), (Some(noon()), Some(noon()), Some(grant.token)));
+    let stored = row(&host.store, claim.run).await;
+    assert_eq!((stored.state, stored.attempt, stored.host.as_deref()), (RunState::Running, 1, Some("web-1")));
+    assert_eq!((stored.claimed_at, stored.started_at, stored.token), (Some(noon()), Some(noon()), Some(grant.token)));
     assert_eq!(lock(&host.store, "job:rotate").await.holder.held, 60 * SECOND);
 
     let next = host.claim("rotate", noon() + 30 * SECOND);
     let Claimed::Held { holder: Some(holder), .. } = host.store.claim(&next).await.unwrap() else { panic!("not held") };
-    assert_eq!(holder.run, Some(claim.run), "it holds others off as any run");
+    assert_eq!(holder.run, Some(claim.run), "an adopted run blocks other triggers");
 
     let key = key(&claim, &grant);
     host.store.finish(&key, &success(), &[]).await.unwrap();
     assert!(!is_held(&host.store, "job:rotate").await);
-    assert!(matches!(host.store.adopt(&claim, noon()).await, Ok(Taken::Gone)), "its end stands");
+    assert!(matches!(host.store.adopt(&claim, noon()).await, Ok(Taken::Gone)), "a finished run is not adopted again");
     assert_eq!(row(&host.store, claim.run).await.state, RunState::Succeeded);
 }
 
-async fn neither_a_pause_nor_a_drain_nor_a_watermark_undoes_what_has_run(db: &TestDb) {
+async fn adoption_ignores_pauses_and_the_watermark(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("rotate", "digest").await;
     db.freeze_clock(noon()).await;
@@ -47,26 +47,26 @@ async fn neither_a_pause_nor_a_drain_nor_a_watermark_undoes_what_has_run(db: &Te
     assert_eq!(row(&host.store, refused.run).await.state, RunState::Running);
 }
 
-async fn a_claim_that_brought_no_answer_is_the_same_run(db: &TestDb) {
+async fn adoption_reuses_the_run_of_an_unanswered_claim(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let claim = host.claim("rotate", noon_by(db).await);
+    let claim = host.claim("rotate", freeze_at_noon(db).await);
     let granted = host.run(&claim).await;
     let adopted = host.store.adopt(&claim, noon()).await.unwrap().granted();
     assert_eq!(adopted.token, granted.token);
 
-    // Its lock ran out meanwhile, and it was counted as lost.
+    // The lock expires and recovery marks the run as lost.
     db.freeze_clock(noon() + 2 * TTL).await;
     assert_eq!(host.store.recover(None).await.unwrap().lost.len(), 1);
     let adopted = host.store.adopt(&claim, noon()).await.unwrap().granted();
     assert!(adopted.token > granted.token);
-    let seen = row(&host.store, claim.run).await;
-    assert_eq!((seen.state, seen.reason, seen.finished_at), (RunState::Running, None, None));
+    let stored = row(&host.store, claim.run).await;
+    assert_eq!((stored.state, stored.reason, stored.finished_at), (RunState::Running, None, None));
     assert_eq!(db.count("runs", "1 = 1").await, 1);
 }
 
-async fn while_its_lock_is_held_nothing_is_written(db: &TestDb) {
+async fn adoption_writes_nothing_while_the_lock_is_held(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let before = host.run(&host.claim("rotate", noon_by(db).await)).await;
+    let before = host.run(&host.claim("rotate", freeze_at_noon(db).await)).await;
     let claim = host.claim("rotate", noon() + SECOND);
     let Taken::Held(holder) = host.store.adopt(&claim, noon()).await.unwrap() else { panic!("not held") };
     assert_eq!(holder.run, Some(before.run));
@@ -75,9 +75,9 @@ async fn while_its_lock_is_held_nothing_is_written(db: &TestDb) {
     host.store.adopt(&claim, noon()).await.unwrap().granted();
 }
 
-async fn what_waits_to_run_the_same_trigger_again_is_over(db: &TestDb) {
+async fn adoption_cancels_a_waiting_rerun_of_the_same_trigger(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let mut lost = host.claim("rotate", noon_by(db).await);
+    let mut lost = host.claim("rotate", freeze_at_noon(db).await);
     lost.reruns_left = 1;
     host.run(&lost).await;
     db.freeze_clock(noon() + 2 * TTL).await;
@@ -86,12 +86,12 @@ async fn what_waits_to_run_the_same_trigger_again_is_over(db: &TestDb) {
     host.store.adopt(&other, noon()).await.unwrap().granted();
     let state = async |run: RunId| row(&host.store, run).await;
     assert_eq!((state(other.run).await.state, state(other.run).await.attempt), (RunState::Running, 3));
-    let over = state(rerun).await;
-    assert_eq!((over.state, over.reason.as_deref()), (RunState::Cancelled, Some("late_success")));
+    let cancelled = state(rerun).await;
+    assert_eq!((cancelled.state, cancelled.reason.as_deref()), (RunState::Cancelled, Some("late_success")));
 }
 
-/// Stops the tables' clock at noon.
-async fn noon_by(db: &TestDb) -> chrono::DateTime<chrono::Utc> {
+/// Freezes the database's clock at noon and returns that time.
+async fn freeze_at_noon(db: &TestDb) -> chrono::DateTime<chrono::Utc> {
     db.freeze_clock(noon()).await;
     noon()
 }

@@ -1,4 +1,4 @@
-//! Triggers by hand: asked for once, claimed once, and never forgotten.
+//! Manual triggers: each request is stored once, claimed once and never lost.
 
 use std::time::Duration;
 
@@ -15,17 +15,17 @@ use super::fixtures::*;
 
 on_both_databases!(
     a_request_is_open_until_a_host_answers_it,
-    a_request_that_is_sent_again_is_the_same_one,
-    of_many_claims_of_one_request_one_is_granted,
-    two_requests_at_once_are_two_triggers,
-    what_a_host_claimed_and_never_answered_is_not_run_again,
-    a_request_that_nobody_takes_is_missed_once,
-    of_a_claim_and_a_miss_at_once_one_has_the_trigger,
-    a_pause_holds_back_what_was_not_asked_for_in_spite_of_it,
-    what_was_asked_for_in_spite_of_a_pause_waits_through_it,
+    a_repeated_request_is_stored_once,
+    concurrent_claims_of_one_request_have_one_winner,
+    simultaneous_requests_are_separate_triggers,
+    a_claimed_but_unanswered_request_is_not_run_again,
+    an_unclaimed_request_is_recorded_as_missed_once,
+    a_concurrent_claim_and_miss_have_one_winner,
+    a_pause_blocks_requests_without_even_if_paused,
+    a_request_with_even_if_paused_keeps_waiting_during_a_pause,
     the_run_of_a_request_is_its_newest_attempt,
-    a_job_is_known_with_its_live_hosts_and_its_pause,
-    a_job_that_no_known_daemon_has_any_more_is_a_former_one,
+    a_job_reports_its_live_hosts_and_its_pause,
+    a_job_that_no_known_daemon_has_is_listed_as_former,
     paused_jobs_are_listed_while_they_are_paused,
 );
 
@@ -42,7 +42,7 @@ pub fn wish(name: &str) -> ManualRequest {
     }
 }
 
-/// Asks, and gives what the hosts see.
+/// Submits a request and returns it as the hosts see it.
 pub async fn ask(host: &Host, wish: &ManualRequest) -> OpenStart {
     let at = host.store.request_start(wish).await.unwrap();
     let open = open(host).await.into_iter().find(|open| open.request == wish.request).unwrap();
@@ -54,7 +54,7 @@ pub async fn open(host: &Host) -> Vec<OpenStart> {
     host.store.open_starts().await.unwrap()
 }
 
-/// A claim of it, with the lock `job:NAME`.
+/// A claim for the request, with the lock `job:NAME`.
 pub fn claim(host: &Host, open: &OpenStart) -> Claim {
     let trigger = open.trigger(&job(&open.job), Target::fleet());
     Claim { trigger, kind: TriggerKind::Manual, ..host.claim(&open.job, open.at) }
@@ -86,7 +86,7 @@ async fn a_request_is_open_until_a_host_answers_it(db: &TestDb) {
     }
 }
 
-async fn a_request_that_is_sent_again_is_the_same_one(db: &TestDb) {
+async fn a_repeated_request_is_stored_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let wish = wish("backup");
     let first = host.store.request_start(&wish).await.unwrap();
@@ -94,7 +94,7 @@ async fn a_request_that_is_sent_again_is_the_same_one(db: &TestDb) {
     assert_eq!(open(&host).await.len(), 1);
 }
 
-async fn of_many_claims_of_one_request_one_is_granted(db: &TestDb) {
+async fn concurrent_claims_of_one_request_have_one_winner(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let open = ask(&host, &wish("backup")).await;
     let stores = warm_stores(db, 6).await;
@@ -110,7 +110,7 @@ async fn of_many_claims_of_one_request_one_is_granted(db: &TestDb) {
     assert_eq!(db.count("runs", "trigger = 'manual'").await, 1);
 }
 
-async fn two_requests_at_once_are_two_triggers(db: &TestDb) {
+async fn simultaneous_requests_are_separate_triggers(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     let (one, other) = (ask(&host, &wish("backup")).await, ask(&host, &wish("backup")).await);
@@ -121,7 +121,7 @@ async fn two_requests_at_once_are_two_triggers(db: &TestDb) {
     assert_eq!(db.count("runs", "trigger = 'manual'").await, 2);
 }
 
-async fn what_a_host_claimed_and_never_answered_is_not_run_again(db: &TestDb) {
+async fn a_claimed_but_unanswered_request_is_not_run_again(db: &TestDb) {
     let (dead, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let open = ask(&dead, &wish("backup")).await;
     let run = dead.run(&claim(&dead, &open)).await;
@@ -131,7 +131,7 @@ async fn what_a_host_claimed_and_never_answered_is_not_run_again(db: &TestDb) {
     assert!(matches!(answer, Claimed::AlreadyClaimed { run: found, state: RunState::Lost, .. } if found == run.run));
 }
 
-async fn a_request_that_nobody_takes_is_missed_once(db: &TestDb) {
+async fn an_unclaimed_request_is_recorded_as_missed_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let open = ask(&host, &wish("backup")).await;
     let missed = miss(&open, MissedReason::StartDeadline);
@@ -145,7 +145,7 @@ async fn a_request_that_nobody_takes_is_missed_once(db: &TestDb) {
     assert!(matches!(late, Claimed::AlreadyClaimed { state: RunState::Missed, .. }), "{late:?}");
 }
 
-async fn of_a_claim_and_a_miss_at_once_one_has_the_trigger(db: &TestDb) {
+async fn a_concurrent_claim_and_miss_have_one_winner(db: &TestDb) {
     let stores = warm_stores(db, 2).await;
     let (claimer, closer) = (Host::with_store(stores[0].clone(), "a"), Host::with_store(stores[1].clone(), "b"));
     for _ in 0..10 {
@@ -165,25 +165,25 @@ async fn of_a_claim_and_a_miss_at_once_one_has_the_trigger(db: &TestDb) {
     }
 }
 
-async fn a_pause_holds_back_what_was_not_asked_for_in_spite_of_it(db: &TestDb) {
+async fn a_pause_blocks_requests_without_even_if_paused(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("backup", "one").await;
     let before = ask(&host, &wish("backup")).await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();
     assert_eq!(host.store.claim(&claim(&host, &before)).await.unwrap(), Claimed::Paused);
     assert_eq!(db.count("runs", "1 = 1").await, 0);
-    let all_the_same = ask(&host, &ManualRequest { even_if_paused: true, ..wish("backup") }).await;
-    let run: RunKey = host.run(&claim(&host, &all_the_same)).await;
+    let overriding = ask(&host, &ManualRequest { even_if_paused: true, ..wish("backup") }).await;
+    let run: RunKey = host.run(&claim(&host, &overriding)).await;
     let schedule = host.claim("backup", db.now().await);
     assert_eq!(host.store.claim(&schedule).await.unwrap(), Claimed::Paused);
-    // Of another program.
-    let mut odd = claim(&host, &all_the_same);
-    odd.trigger.origin = Origin::from_column("a request");
-    assert_eq!(host.store.claim(&odd).await.unwrap(), Claimed::Paused);
+    // An origin written by another program.
+    let mut foreign = claim(&host, &overriding);
+    foreign.trigger.origin = Origin::from_column("a request");
+    assert_eq!(host.store.claim(&foreign).await.unwrap(), Claimed::Paused);
     host.store.finish(&run, &success(), &[]).await.unwrap();
 }
 
-async fn what_was_asked_for_in_spite_of_a_pause_waits_through_it(db: &TestDb) {
+async fn a_request_with_even_if_paused_keeps_waiting_during_a_pause(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("backup", "one").await;
     let holder = host.run(&host.claim("backup", db.now().await)).await;
@@ -210,7 +210,7 @@ async fn the_run_of_a_request_is_its_newest_attempt(db: &TestDb) {
     assert_eq!(found().await, Some(next.run));
 }
 
-async fn a_job_is_known_with_its_live_hosts_and_its_pause(db: &TestDb) {
+async fn a_job_reports_its_live_hosts_and_its_pause(db: &TestDb) {
     let (host, other, dead) = (Host::new(db, "web-2"), Host::new(db, "web-1"), Host::new(db, "web-3"));
     assert_eq!(host.store.job(&job("backup")).await.unwrap(), None);
     for host in [&host, &other, &dead] {
@@ -238,7 +238,7 @@ async fn a_job_is_known_with_its_live_hosts_and_its_pause(db: &TestDb) {
     assert!(pause.from <= known.now);
 }
 
-async fn a_job_that_no_known_daemon_has_any_more_is_a_former_one(db: &TestDb) {
+async fn a_job_that_no_known_daemon_has_is_listed_as_former(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let (before, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let both = [seen("backup", "one"), seen("report", "one")];
@@ -250,14 +250,14 @@ async fn a_job_that_no_known_daemon_has_any_more_is_a_former_one(db: &TestDb) {
     other.register("backup", "one").await;
     assert_eq!(former().await, []);
 
-    // It died, and is another one now, whose file lacks one of them.
+    // The daemon crashes and restarts with a configuration that lacks one job.
     db.freeze_clock(noon() + SECOND).await;
     let after = Host::new(db, "web-1");
     after.beat().await;
     after.register("backup", "one").await;
     assert_eq!(former().await, [job("report")]);
-    assert_eq!(before.store.job_names().await.unwrap(), [job("backup"), job("report")], "a pause of all still has it");
-    // Back in the file.
+    assert_eq!(before.store.job_names().await.unwrap(), [job("backup"), job("report")], "pausing all jobs still includes a former job");
+    // The job is restored to the configuration.
     after.store.register(after.instance, &both, Duration::ZERO).await.unwrap();
     assert_eq!(former().await, []);
 }

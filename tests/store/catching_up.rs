@@ -1,4 +1,4 @@
-//! Which triggers are accounted for, and what becomes of those that are not: decided by one host.
+//! Catch-up: watermarks, missed triggers and late runs. Exactly one host accounts for each gap.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{
@@ -11,27 +11,27 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    progress_is_the_watermark_and_the_rows_past_it,
+    progress_reports_the_watermark_and_later_runs,
     progress_looks_no_further_back_than_the_pruned_history,
-    progress_counts_the_schedules_own_triggers_only,
-    a_job_that_is_not_registered_has_no_progress,
-    a_plan_moves_the_watermark_and_writes_what_was_missed,
-    a_plan_made_from_an_old_watermark_writes_nothing,
-    of_ten_hosts_with_one_plan_one_carries_it_out,
+    progress_counts_only_scheduled_triggers_of_the_job_and_target,
+    an_unregistered_job_has_no_progress,
+    a_plan_moves_the_watermark_and_records_missed_triggers,
+    a_plan_with_a_stale_watermark_writes_nothing,
+    one_of_ten_concurrent_hosts_applies_a_plan,
     a_late_run_waits_and_any_host_takes_it,
-    a_plan_is_not_carried_out_when_a_trigger_was_claimed_meanwhile,
-    a_trigger_that_catch_up_has_settled_is_not_claimed_any_more,
-    a_late_run_that_nobody_takes_is_missed,
-    a_plan_for_a_job_that_is_not_registered_writes_nothing,
-    a_claim_and_a_plan_at_once_never_both_have_the_trigger,
-    a_watermark_in_the_future_means_nothing_to_claims,
-    a_watermark_in_the_future_is_put_right,
-    ranges_say_what_took_the_triggers,
-    a_plan_for_the_newest_trigger_is_not_carried_out_once_a_newer_one_was_claimed,
-    what_is_no_newer_trigger_of_the_schedule_stops_no_plan,
-    a_plan_without_a_late_run_is_carried_out_whatever_is_newer,
-    nothing_is_to_run_late_of_a_paused_job,
-    what_a_pause_took_is_recorded_in_it,
+    a_plan_is_rejected_if_a_trigger_was_claimed_meanwhile,
+    a_trigger_settled_by_catch_up_cannot_be_claimed,
+    a_late_run_that_no_host_takes_is_missed,
+    a_plan_for_an_unregistered_job_writes_nothing,
+    a_concurrent_claim_and_plan_have_one_winner,
+    claims_ignore_a_watermark_in_the_future,
+    a_watermark_in_the_future_is_corrected,
+    ranges_record_why_triggers_did_not_run,
+    an_only_newest_plan_is_rejected_after_a_newer_claim,
+    unrelated_runs_do_not_block_an_only_newest_plan,
+    a_plan_without_late_runs_ignores_newer_triggers,
+    a_plan_with_late_runs_is_rejected_while_the_job_is_paused,
+    a_plan_without_late_runs_is_applied_during_a_pause,
 );
 
 pub fn minute(number: i64) -> DateTime<Utc> {
@@ -52,8 +52,8 @@ pub async fn claimed_and_finished(host: &Host, claim: &Claim) {
 }
 
 pub async fn progress_for(host: &Host, target: Target) -> JobProgress {
-    let asked = [ProgressQuery { job: job("backup"), target }];
-    let mut progress = host.store.progress(&asked).await.unwrap();
+    let queries = [ProgressQuery { job: job("backup"), target }];
+    let mut progress = host.store.progress(&queries).await.unwrap();
     assert_eq!(progress.len(), 1);
     progress.remove(0)
 }
@@ -62,7 +62,7 @@ async fn progress(host: &Host) -> JobProgress {
     progress_for(host, Target::fleet()).await
 }
 
-/// A plan from noon on: two triggers are missed, the third is run late.
+/// A plan starting at noon in which two triggers are missed and the third runs late.
 pub fn plan(db_now: DateTime<Utc>) -> CatchUpPlan {
     CatchUpPlan {
         job: job("backup"),
@@ -91,7 +91,7 @@ pub fn plan(db_now: DateTime<Utc>) -> CatchUpPlan {
     }
 }
 
-async fn progress_is_the_watermark_and_the_rows_past_it(db: &TestDb) {
+async fn progress_reports_the_watermark_and_later_runs(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
     for number in [-1, 0] {
@@ -132,7 +132,7 @@ async fn progress_looks_no_further_back_than_the_pruned_history(db: &TestDb) {
     assert_eq!(pruned(minute(3)).await, (noon(), minute(3), vec![minute(5)]));
 }
 
-async fn progress_counts_the_schedules_own_triggers_only(db: &TestDb) {
+async fn progress_counts_only_scheduled_triggers_of_the_job_and_target(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(10)).await;
     let trigger = |number| Trigger::scheduled(job("backup"), minute(number));
@@ -151,21 +151,21 @@ async fn progress_counts_the_schedules_own_triggers_only(db: &TestDb) {
     for claim in &others {
         claimed_and_finished(&host, claim).await;
     }
-    // Two attempts at one trigger are one trigger.
+    // Two attempts of one trigger count once.
     claimed_and_finished(&host, &host.claim("backup", minute(4))).await;
     claimed_and_finished(&host, &Claim { attempt: 2, ..host.claim("backup", minute(4)) }).await;
     assert_eq!(progress(&host).await.with_row, [minute(4)]);
 }
 
-async fn a_job_that_is_not_registered_has_no_progress(db: &TestDb) {
+async fn an_unregistered_job_has_no_progress(db: &TestDb) {
     let host = registered(db).await;
-    let asked = ["unknown", "backup"].map(|name| ProgressQuery { job: job(name), target: Target::fleet() });
-    let progress = host.store.progress(&asked).await.unwrap();
+    let queries = ["unknown", "backup"].map(|name| ProgressQuery { job: job(name), target: Target::fleet() });
+    let progress = host.store.progress(&queries).await.unwrap();
     assert_eq!(progress.into_iter().map(|progress| progress.job).collect::<Vec<_>>(), [job("backup")]);
     assert_eq!(host.store.progress(&[]).await.unwrap(), []);
 }
 
-async fn a_plan_moves_the_watermark_and_writes_what_was_missed(db: &TestDb) {
+async fn a_plan_moves_the_watermark_and_records_missed_triggers(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
     assert!(host.store.catch_up(&plan(noon())).await.unwrap());
@@ -186,7 +186,7 @@ async fn a_plan_moves_the_watermark_and_writes_what_was_missed(db: &TestDb) {
     assert_eq!(progress(&host).await.caught_up_through, minute(4));
 }
 
-async fn a_plan_made_from_an_old_watermark_writes_nothing(db: &TestDb) {
+async fn a_plan_with_a_stale_watermark_writes_nothing(db: &TestDb) {
     let host = registered(db).await;
     assert!(host.store.catch_up(&plan(noon())).await.unwrap());
     for from in [noon(), noon() - MILLISECOND, minute(1)] {
@@ -197,14 +197,14 @@ async fn a_plan_made_from_an_old_watermark_writes_nothing(db: &TestDb) {
     assert_eq!((db.count("trigger_ranges", "1 = 1").await, db.count("runs", "1 = 1").await), (1, 1));
 }
 
-async fn of_ten_hosts_with_one_plan_one_carries_it_out(db: &TestDb) {
+async fn one_of_ten_concurrent_hosts_applies_a_plan(db: &TestDb) {
     let host = registered(db).await;
     let plans = warm_stores(db, 10).await.into_iter().map(|store| {
         let plan = plan(noon());
         async move { store.catch_up(&plan).await.unwrap() }
     });
-    let carried_out = at_once(plans).await;
-    assert_eq!(carried_out.iter().filter(|done| **done).count(), 1);
+    let applied = at_once(plans).await;
+    assert_eq!(applied.iter().filter(|done| **done).count(), 1);
     assert_eq!((db.count("trigger_ranges", "1 = 1").await, db.count("runs", "1 = 1").await), (1, 1));
     assert_eq!(progress(&host).await.caught_up_through, minute(3));
     assert_eq!(db.errors_logged(), [""; 0]);
@@ -227,7 +227,7 @@ async fn a_late_run_waits_and_any_host_takes_it(db: &TestDb) {
     assert_eq!(progress(&host).await.caught_up_through, minute(3));
 }
 
-async fn a_plan_is_not_carried_out_when_a_trigger_was_claimed_meanwhile(db: &TestDb) {
+async fn a_plan_is_rejected_if_a_trigger_was_claimed_meanwhile(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
     let claim = host.claim("backup", minute(3));
@@ -240,7 +240,7 @@ async fn a_plan_is_not_carried_out_when_a_trigger_was_claimed_meanwhile(db: &Tes
     assert_eq!(db.count("runs", "1 = 1").await, 1);
 }
 
-async fn a_trigger_that_catch_up_has_settled_is_not_claimed_any_more(db: &TestDb) {
+async fn a_trigger_settled_by_catch_up_cannot_be_claimed(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
     let only_missed = CatchUpPlan { late: vec![], ..plan(noon()) };
@@ -252,7 +252,7 @@ async fn a_trigger_that_catch_up_has_settled_is_not_claimed_any_more(db: &TestDb
     host.run(&host.claim("backup", minute(4))).await;
 }
 
-async fn a_late_run_that_nobody_takes_is_missed(db: &TestDb) {
+async fn a_late_run_that_no_host_takes_is_missed(db: &TestDb) {
     let host = registered(db).await;
     let plan = plan(noon());
     host.store.catch_up(&plan).await.unwrap();
@@ -262,14 +262,14 @@ async fn a_late_run_that_nobody_takes_is_missed(db: &TestDb) {
     assert_eq!((late.state, late.reason.as_deref()), (RunState::Missed, Some("start_deadline")));
 }
 
-async fn a_plan_for_a_job_that_is_not_registered_writes_nothing(db: &TestDb) {
+async fn a_plan_for_an_unregistered_job_writes_nothing(db: &TestDb) {
     let host = registered(db).await;
     let unknown = CatchUpPlan { job: job("unknown"), ..plan(noon()) };
     assert!(!host.store.catch_up(&unknown).await.unwrap());
     assert_eq!(db.count("trigger_ranges", "1 = 1").await + db.count("runs", "1 = 1").await, 0);
 }
 
-async fn a_claim_and_a_plan_at_once_never_both_have_the_trigger(db: &TestDb) {
+async fn a_concurrent_claim_and_plan_have_one_winner(db: &TestDb) {
     let hosts: Vec<_> = warm_stores(db, 2).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     db.freeze_clock(noon()).await;
     for round in 0..25 {
@@ -293,18 +293,18 @@ async fn a_claim_and_a_plan_at_once_never_both_have_the_trigger(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-async fn a_watermark_in_the_future_means_nothing_to_claims(db: &TestDb) {
+async fn claims_ignore_a_watermark_in_the_future(db: &TestDb) {
     let host = registered(db).await;
     db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(minute(60)))).await;
     db.freeze_clock(minute(2)).await;
     host.store.finish(&host.run(&host.claim("backup", minute(2))).await, &success(), &[]).await.unwrap();
-    // Once it is past, it means what it says again.
+    // The watermark applies again once the clock reaches it.
     db.freeze_clock(minute(60)).await;
     assert_eq!(host.store.claim(&host.claim("backup", minute(3))).await.unwrap(), Claimed::Settled);
     assert_eq!(host.store.claim(&host.claim("backup", minute(60))).await.unwrap(), Claimed::Settled);
 }
 
-async fn a_watermark_in_the_future_is_put_right(db: &TestDb) {
+async fn a_watermark_in_the_future_is_corrected(db: &TestDb) {
     let host = registered(db).await;
     let wrong = minute(60 * 24);
     db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(wrong))).await;
@@ -312,13 +312,13 @@ async fn a_watermark_in_the_future_is_put_right(db: &TestDb) {
     host.run(&host.claim("backup", minute(1))).await;
     let found = progress(&host).await;
     assert_eq!((found.caught_up_through, found.settled_through, found.with_row), (wrong, wrong, vec![]));
-    let right = CatchUpPlan { through: minute(2), rows_since: minute(2), ranges: vec![], late: vec![], ..plan(wrong) };
-    assert!(host.store.catch_up(&right).await.unwrap());
+    let correction = CatchUpPlan { through: minute(2), rows_since: minute(2), ranges: vec![], late: vec![], ..plan(wrong) };
+    assert!(host.store.catch_up(&correction).await.unwrap());
     assert_eq!(progress(&host).await.caught_up_through, minute(2));
-    assert!(!host.store.catch_up(&right).await.unwrap());
+    assert!(!host.store.catch_up(&correction).await.unwrap());
 }
 
-async fn ranges_say_what_took_the_triggers(db: &TestDb) {
+async fn ranges_record_why_triggers_did_not_run(db: &TestDb) {
     let host = registered(db).await;
     let kinds = [
         (RangeKind::Missed, MissedReason::TooMany),
@@ -351,8 +351,8 @@ async fn ranges_say_what_took_the_triggers(db: &TestDb) {
     let mut expected: Vec<_> = expected.collect();
     expected.reverse();
     assert_eq!(listed, expected);
-    let of_another = RunFilter { job: Some(job("restore")), ..everything() };
-    assert_eq!(host.store.missed(&of_another).await.unwrap(), []);
+    let other_job = RunFilter { job: Some(job("restore")), ..everything() };
+    assert_eq!(host.store.missed(&other_job).await.unwrap(), []);
     let recent = RunFilter { since: Some(minute(4)), ..everything() };
     assert_eq!(host.store.missed(&recent).await.unwrap(), expected[..1]);
     for state in RunState::ALL {
@@ -360,31 +360,31 @@ async fn ranges_say_what_took_the_triggers(db: &TestDb) {
         let in_state = |row: &&MissedRow| *state == RunState::Missed && row.kind == RangeKind::Missed;
         assert_eq!(listed, expected.iter().filter(in_state).cloned().collect::<Vec<_>>(), "{state:?}");
     }
-    // What is not listed doesn't count.
+    // Filtered-out ranges do not count towards the limit.
     let newest = RunFilter { state: Some(RunState::Missed), limit: 2, ..everything() };
     assert_eq!(host.store.missed(&newest).await.unwrap().len(), 2);
 }
 
-async fn a_plan_for_the_newest_trigger_is_not_carried_out_once_a_newer_one_was_claimed(db: &TestDb) {
+async fn an_only_newest_plan_is_rejected_after_a_newer_claim(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(5)).await;
     let newer = host.claim("backup", minute(4));
     claimed_and_finished(&host, &newer).await;
-    let of_two = |only_newest| {
+    let with_two_late_runs = |only_newest| {
         let late = &plan(noon()).late[0];
         let older = LateRun { run: RunId::generate(), scheduled_at: minute(2), ..late.clone() };
         CatchUpPlan { only_newest, ranges: vec![], late: vec![late.clone(), older], ..plan(noon()) }
     };
-    assert!(!host.store.catch_up(&of_two(true)).await.unwrap());
+    assert!(!host.store.catch_up(&with_two_late_runs(true)).await.unwrap());
     assert_eq!((db.count("runs", "1 = 1").await, progress(&host).await.caught_up_through), (1, noon()));
-    // A job that catches up on all of them doesn't mind.
-    assert!(host.store.catch_up(&of_two(false)).await.unwrap());
+    // A newer trigger does not matter to a job that catches up on all triggers.
+    assert!(host.store.catch_up(&with_two_late_runs(false)).await.unwrap());
     assert_eq!(db.count("runs", "1 = 1").await, 3);
 }
 
-async fn what_is_no_newer_trigger_of_the_schedule_stops_no_plan(db: &TestDb) {
+async fn unrelated_runs_do_not_block_an_only_newest_plan(db: &TestDb) {
     let host = registered(db).await;
-    // A clock that was ahead has left a row for a time to come.
+    // A clock that was ahead left a run scheduled in the future.
     db.freeze_clock(minute(9)).await;
     claimed_and_finished(&host, &host.claim("backup", minute(9))).await;
     db.freeze_clock(minute(8)).await;
@@ -410,7 +410,7 @@ async fn what_is_no_newer_trigger_of_the_schedule_stops_no_plan(db: &TestDb) {
     assert_eq!(row(&host.store, plan.late[0].run).await.state, RunState::Waiting);
 }
 
-async fn a_plan_without_a_late_run_is_carried_out_whatever_is_newer(db: &TestDb) {
+async fn a_plan_without_late_runs_ignores_newer_triggers(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(5)).await;
     claimed_and_finished(&host, &host.claim("backup", minute(4))).await;
@@ -418,7 +418,7 @@ async fn a_plan_without_a_late_run_is_carried_out_whatever_is_newer(db: &TestDb)
     assert!(host.store.catch_up(&plan).await.unwrap());
 }
 
-async fn nothing_is_to_run_late_of_a_paused_job(db: &TestDb) {
+async fn a_plan_with_late_runs_is_rejected_while_the_job_is_paused(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
     host.store.pause(&job("backup"), &PauseRequest { until: Some(minute(5)), ..pausing() }).await.unwrap();
@@ -429,7 +429,7 @@ async fn nothing_is_to_run_late_of_a_paused_job(db: &TestDb) {
     assert!(host.store.catch_up(&plan(noon())).await.unwrap());
 }
 
-async fn what_a_pause_took_is_recorded_in_it(db: &TestDb) {
+async fn a_plan_without_late_runs_is_applied_during_a_pause(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
     host.store.pause(&job("backup"), &pausing()).await.unwrap();

@@ -1,4 +1,4 @@
-//! Many triggers, claimed by all hosts at once: each is run by exactly one.
+//! All hosts claim many triggers concurrently, and exactly one wins each trigger.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ fn triggers() -> usize {
     if is_long() { 1_000 } else { 150 }
 }
 
-/// So many hosts as are opened for 50 claimants; the claimants of one host share its connections.
+/// The number of stores opened for 50 claimants. Claimants on one store share its connections.
 const HOSTS: usize = 10;
 
 async fn each_trigger_is_won_by_one_of_2_claimants(db: &TestDb) {
@@ -38,8 +38,8 @@ async fn each_trigger_is_won_by_one_of_50_claimants(db: &TestDb) {
     each_is_won_once(db, &stores, 50, triggers()).await;
 }
 
-/// Lets the claimants, spread over the stores, claim as many triggers at once, and looks at who
-/// was told what and at what the tables hold.
+/// Spreads the claimants over the stores, has them all claim the same triggers concurrently, and checks the responses
+/// and the stored rows.
 pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: usize, triggers: usize) {
     let due = db.now().await;
     let claimants = stores.iter().cycle().take(claimants).enumerate().map(|(number, store)| {
@@ -55,12 +55,12 @@ pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: us
     let answers = at_once(claimants).await;
     let mut tokens = BTreeSet::new();
     for trigger in 0..triggers {
-        let told: Vec<_> = answers.iter().map(|answers| &answers[trigger]).collect();
-        let winners: Vec<_> = told.iter().filter(|(_, answer)| answer.is_granted()).collect();
-        assert_eq!(winners.len(), 1, "trigger {trigger}: {told:?}");
+        let responses: Vec<_> = answers.iter().map(|answers| &answers[trigger]).collect();
+        let winners: Vec<_> = responses.iter().filter(|(_, answer)| answer.is_granted()).collect();
+        assert_eq!(winners.len(), 1, "trigger {trigger}: {responses:?}");
         let (winner, answer) = winners[0];
         tokens.insert(answer.clone().granted().token);
-        for (_, answer) in told.iter().filter(|(_, answer)| !answer.is_granted()) {
+        for (_, answer) in responses.iter().filter(|(_, answer)| !answer.is_granted()) {
             let Claimed::AlreadyClaimed { run, .. } = answer else { panic!("trigger {trigger}: {answer:?}") };
             assert_eq!(run, winner);
         }
@@ -73,7 +73,7 @@ pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: us
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-/// One claim, sent until it is answered, as a host does it.
+/// Claims a trigger, retrying while the database is busy, as a host does.
 async fn claim(host: &Host, name: &str, due: DateTime<Utc>) -> (RunId, Claimed) {
     let claim = host.claim(name, due);
     loop {

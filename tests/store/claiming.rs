@@ -1,4 +1,4 @@
-//! One claim to a trigger, in every situation that it can meet.
+//! Claiming a single trigger in each possible state of its job and lock.
 
 use std::time::Duration;
 
@@ -14,31 +14,31 @@ use super::fixtures::*;
 
 on_both_databases!(
     a_free_trigger_is_granted_with_its_lock,
-    the_same_claim_sent_again_is_granted_again_under_the_same_token,
-    the_same_claim_sent_again_after_its_end_is_not_granted,
-    the_same_claim_sent_again_once_its_lock_is_anothers_is_not_granted,
-    a_claimed_trigger_answers_whose_it_is_for_ever,
-    another_attempt_origin_target_or_instant_is_another_trigger,
-    a_trigger_whose_lock_is_held_is_skipped_and_says_by_which_run,
-    a_trigger_whose_lock_is_held_by_no_run_is_skipped,
-    a_trigger_that_may_wait_waits_without_an_owner,
+    a_repeated_claim_is_granted_with_the_same_token,
+    a_repeated_claim_is_refused_after_the_run_finished,
+    a_repeated_claim_is_refused_after_a_takeover,
+    a_claimed_trigger_reports_its_run_in_every_state,
+    attempt_origin_target_and_scheduled_time_distinguish_triggers,
+    a_blocked_trigger_is_skipped_and_names_the_blocking_run,
+    a_trigger_blocked_by_a_lock_without_a_run_is_skipped,
+    a_blocked_trigger_that_may_wait_has_no_owner,
     at_most_one_trigger_of_a_job_waits_for_its_lock,
-    at_most_one_trigger_of_a_job_waits_though_hosts_claim_at_once,
-    a_claim_given_back_does_not_keep_another_from_waiting_for_the_lock,
-    a_claim_that_was_held_off_answers_the_same_when_sent_again,
+    at_most_one_trigger_of_a_job_waits_under_concurrent_claims,
+    a_requeued_run_does_not_stop_another_trigger_from_waiting,
+    a_repeated_blocked_claim_returns_the_same_outcome,
     a_claim_more_than_a_second_early_is_refused_and_writes_nothing,
-    a_claim_ahead_of_its_instant_leaves_whoever_has_the_lock_the_time_to_free_it,
-    what_was_claimed_ahead_has_its_time_to_start_from_its_instant_on,
+    an_early_claim_on_a_held_lock_writes_nothing,
+    the_start_deadline_of_an_early_claim_counts_from_the_scheduled_time,
     a_paused_job_is_not_claimed_and_nothing_is_written,
-    a_pause_ends_at_its_end,
+    a_pause_ends_exactly_at_its_end_time,
     a_trigger_before_the_pruned_history_is_forgotten,
-    a_live_run_under_another_lock_holds_the_job,
-    hosts_that_disagree_about_a_jobs_lock_never_run_it_at_once,
-    a_live_run_for_another_host_does_not_hold_a_job_of_every_host,
+    an_active_run_under_another_lock_blocks_the_job,
+    hosts_that_disagree_about_a_jobs_lock_never_run_it_concurrently,
+    a_per_host_job_is_not_blocked_by_runs_on_other_hosts,
     jobs_that_share_a_lock_exclude_one_another,
     a_dead_runs_lock_is_taken_over_by_the_next_claim,
-    a_claim_while_the_clock_is_off_waits_and_takes_nothing_over,
-    triggers_without_a_first_attempt_are_told_apart,
+    a_claim_after_a_clock_step_waits_instead_of_taking_over,
+    unclaimed_lists_triggers_without_a_first_attempt,
 );
 
 async fn a_free_trigger_is_granted_with_its_lock(db: &TestDb) {
@@ -81,7 +81,7 @@ async fn a_free_trigger_is_granted_with_its_lock(db: &TestDb) {
     assert_eq!((held.token, held.run), (grant.token, Some(claim.run)));
 }
 
-async fn the_same_claim_sent_again_is_granted_again_under_the_same_token(db: &TestDb) {
+async fn a_repeated_claim_is_granted_with_the_same_token(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let claim = host.claim("backup", noon());
@@ -90,7 +90,7 @@ async fn the_same_claim_sent_again_is_granted_again_under_the_same_token(db: &Te
     let before = BootInstant::now();
     let again = host.store.claim(&claim).await.unwrap().granted();
     assert_eq!((again.token, again.acquired_at), (first.token, first.acquired_at));
-    // What the first one had; a claim sent again renews nothing.
+    // A repeated claim does not renew the lock.
     assert_eq!(again.expires_at, first.expires_at);
     assert_counted_from(before, again.valid_until, TTL - 20 * SECOND);
     host.store.start(&key(&claim, &first), noon()).await.unwrap();
@@ -98,7 +98,7 @@ async fn the_same_claim_sent_again_is_granted_again_under_the_same_token(db: &Te
     assert_eq!(db.count("runs", "1 = 1").await, 1);
 }
 
-async fn the_same_claim_sent_again_after_its_end_is_not_granted(db: &TestDb) {
+async fn a_repeated_claim_is_refused_after_the_run_finished(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let claim = host.claim("backup", db.now().await);
     let run = host.run(&claim).await;
@@ -109,7 +109,7 @@ async fn the_same_claim_sent_again_after_its_end_is_not_granted(db: &TestDb) {
     assert!(!is_held(&host.store, "job:backup").await);
 }
 
-async fn the_same_claim_sent_again_once_its_lock_is_anothers_is_not_granted(db: &TestDb) {
+async fn a_repeated_claim_is_refused_after_a_takeover(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let claim = host.claim("backup", db.now().await);
     host.run(&claim).await;
@@ -120,7 +120,7 @@ async fn the_same_claim_sent_again_once_its_lock_is_anothers_is_not_granted(db: 
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, theirs.token);
 }
 
-async fn a_claimed_trigger_answers_whose_it_is_for_ever(db: &TestDb) {
+async fn a_claimed_trigger_reports_its_run_in_every_state(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let at = db.now().await;
     let claim = one.claim("backup", at);
@@ -131,13 +131,13 @@ async fn a_claimed_trigger_answers_whose_it_is_for_ever(db: &TestDb) {
     one.store.start(&run, at).await.unwrap();
     assert_eq!(answer().await, claimed(RunState::Running));
     one.store.finish(&run, &success(), &[]).await.unwrap();
-    // The job was short and its lock is free: the trigger is not.
+    // The lock is free again, but the trigger remains claimed.
     assert_eq!(answer().await, claimed(RunState::Succeeded));
     assert!(!is_held(&one.store, "job:backup").await);
     assert_eq!(db.count("runs", "1 = 1").await, 1);
 }
 
-async fn another_attempt_origin_target_or_instant_is_another_trigger(db: &TestDb) {
+async fn attempt_origin_target_and_scheduled_time_distinguish_triggers(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     let base = host.claim("backup", at);
@@ -160,7 +160,7 @@ async fn another_attempt_origin_target_or_instant_is_another_trigger(db: &TestDb
     assert_eq!(db.count("runs", "state = 'succeeded'").await, 6);
 }
 
-async fn a_trigger_whose_lock_is_held_is_skipped_and_says_by_which_run(db: &TestDb) {
+async fn a_blocked_trigger_is_skipped_and_names_the_blocking_run(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let first = one.claim("backup", noon());
@@ -178,13 +178,13 @@ async fn a_trigger_whose_lock_is_held_is_skipped_and_says_by_which_run(db: &Test
     assert_eq!((skipped.state, skipped.reason.as_deref()), (RunState::Skipped, Some("lock_held")));
     assert_eq!((skipped.blocked_by, skipped.host.as_deref()), (Some(first.run), Some("web-2")));
     assert_eq!((skipped.token, skipped.claimed_at, skipped.finished_at), (None, None, Some(now)));
-    // It is over: nobody else runs it either.
+    // The skip is final, so no other host runs the trigger.
     let answer = one.store.claim(&one.claim("backup", now)).await.unwrap();
     let host = Some("web-2".to_owned());
     assert_eq!(answer, Claimed::AlreadyClaimed { run: second.run, host, state: RunState::Skipped });
 }
 
-async fn a_trigger_whose_lock_is_held_by_no_run_is_skipped(db: &TestDb) {
+async fn a_trigger_blocked_by_a_lock_without_a_run_is_skipped(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let claim = host.claim("backup", db.now().await);
@@ -195,7 +195,7 @@ async fn a_trigger_whose_lock_is_held_by_no_run_is_skipped(db: &TestDb) {
     assert_eq!(row(&host.store, claim.run).await.blocked_by, None);
 }
 
-async fn a_trigger_that_may_wait_waits_without_an_owner(db: &TestDb) {
+async fn a_blocked_trigger_that_may_wait_has_no_owner(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let first = host.claim("backup", noon());
@@ -227,14 +227,14 @@ async fn at_most_one_trigger_of_a_job_waits_for_its_lock(db: &TestDb) {
     }
     assert!(matches!(became[0], BlockedOutcome::Waiting { .. }), "{became:?}");
     assert_eq!(became[1..], [BlockedOutcome::Skipped(SkipReason::AlreadyWaiting); 2]);
-    // Another job that waits for the same lock does so for itself.
+    // The limit is per job, so another job can wait for the same lock.
     let mut other = waits(host.claim("restore", at));
     other.claimant.resource = resource("job:backup");
     let answer = host.store.claim(&other).await.unwrap();
     assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
 }
 
-async fn at_most_one_trigger_of_a_job_waits_though_hosts_claim_at_once(db: &TestDb) {
+async fn at_most_one_trigger_of_a_job_waits_under_concurrent_claims(db: &TestDb) {
     let hosts: Vec<_> = warm_stores(db, 8).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     for round in 0..5 {
         let name = format!("backup-{round}");
@@ -253,7 +253,7 @@ async fn at_most_one_trigger_of_a_job_waits_though_hosts_claim_at_once(db: &Test
     }
 }
 
-async fn a_claim_given_back_does_not_keep_another_from_waiting_for_the_lock(db: &TestDb) {
+async fn a_requeued_run_does_not_stop_another_trigger_from_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     let run = host.run(&host.claim("backup", at - SECOND)).await;
@@ -264,7 +264,7 @@ async fn a_claim_given_back_does_not_keep_another_from_waiting_for_the_lock(db: 
     assert!(matches!(answer, Claimed::Held { became: BlockedOutcome::Waiting { .. }, .. }), "{answer:?}");
 }
 
-async fn a_claim_that_was_held_off_answers_the_same_when_sent_again(db: &TestDb) {
+async fn a_repeated_blocked_claim_returns_the_same_outcome(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     acquire(&host.store, "job:backup", "by hand").await;
@@ -289,24 +289,24 @@ async fn a_claim_more_than_a_second_early_is_refused_and_writes_nothing(db: &Tes
     host.run(&host.claim("backup", noon() + SECOND)).await;
 }
 
-async fn a_claim_ahead_of_its_instant_leaves_whoever_has_the_lock_the_time_to_free_it(db: &TestDb) {
+async fn an_early_claim_on_a_held_lock_writes_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let by = Duration::from_millis(100);
     let running = host.run(&Claim { claimant: host.claimant("backup-1"), ..host.claim("other", noon()) }).await;
-    let under = |name: &str, lock: &str| Claim { claimant: host.claimant(lock), ..host.claim(name, noon() + by) };
-    // The lock that it wants, and another that its job has been running under.
-    for claim in [under("backup", "backup-1"), under("other", "backup-2")] {
+    let claim_with_lock = |name: &str, lock: &str| Claim { claimant: host.claimant(lock), ..host.claim(name, noon() + by) };
+    // One claim needs the held lock; the other's job is running under a different lock.
+    for claim in [claim_with_lock("backup", "backup-1"), claim_with_lock("other", "backup-2")] {
         assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::TooEarly { by });
         assert_eq!(db.count("runs", "1 = 1").await, 1);
     }
     host.store.finish(&running, &success(), &[]).await.unwrap();
-    for claim in [under("backup", "backup-1"), under("other", "backup-2")] {
+    for claim in [claim_with_lock("backup", "backup-1"), claim_with_lock("other", "backup-2")] {
         assert!(matches!(host.store.claim(&claim).await.unwrap(), Claimed::Granted(_)));
     }
 }
 
-async fn what_was_claimed_ahead_has_its_time_to_start_from_its_instant_on(db: &TestDb) {
+async fn the_start_deadline_of_an_early_claim_counts_from_the_scheduled_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() - Duration::from_millis(800)).await;
     let run = host.run(&Claim { start_deadline: SECOND, ..host.claim("backup", noon()) }).await;
@@ -328,7 +328,7 @@ async fn a_paused_job_is_not_claimed_and_nothing_is_written(db: &TestDb) {
     host.run(&host.claim("backup", at)).await;
 }
 
-async fn a_pause_ends_at_its_end(db: &TestDb) {
+async fn a_pause_ends_exactly_at_its_end_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     register_long_ago(db, &host, "backup", "digest").await;
@@ -336,7 +336,7 @@ async fn a_pause_ends_at_its_end(db: &TestDb) {
     pause(noon() + MILLISECOND).await;
     assert_eq!(host.store.claim(&host.claim("backup", noon())).await.unwrap(), Claimed::Paused);
     pause(noon()).await;
-    // Also for a trigger that is claimed ahead of its instant.
+    // An early claim is told to retry, because the pause ends by the scheduled time.
     let by = 100 * MILLISECOND;
     db.freeze_clock(noon() - by).await;
     assert_eq!(host.store.claim(&host.claim("backup", noon())).await.unwrap(), Claimed::TooEarly { by });
@@ -357,17 +357,17 @@ async fn a_trigger_before_the_pruned_history_is_forgotten(db: &TestDb) {
     host.run(&host.claim("not registered", noon())).await;
 }
 
-async fn a_live_run_under_another_lock_holds_the_job(db: &TestDb) {
+async fn an_active_run_under_another_lock_blocks_the_job(db: &TestDb) {
     let (old, new) = (Host::new(db, "old"), Host::new(db, "new"));
     let at = db.now().await - TimeDelta::minutes(1);
     let first = old.claim("backup", at);
     let grant = old.store.claim(&first).await.unwrap().granted();
-    let relocked = |at| {
+    let claim_with_new_lock = |at| {
         let mut claim = new.claim("backup", at);
         claim.claimant.resource = resource("storage");
         claim
     };
-    let second = relocked(at + SECOND);
+    let second = claim_with_new_lock(at + SECOND);
     let answer = new.store.claim(&second).await.unwrap();
     let Claimed::Held { holder: Some(held), became } = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.token, held.run), (resource("job:backup"), grant.token, Some(first.run)));
@@ -375,10 +375,10 @@ async fn a_live_run_under_another_lock_holds_the_job(db: &TestDb) {
     assert_eq!(row(&new.store, second.run).await.blocked_by, Some(first.run));
     assert!(!is_held(&new.store, "storage").await);
     db.let_expire("job:backup").await;
-    new.run(&relocked(at + 2 * SECOND)).await;
+    new.run(&claim_with_new_lock(at + 2 * SECOND)).await;
 }
 
-async fn hosts_that_disagree_about_a_jobs_lock_never_run_it_at_once(db: &TestDb) {
+async fn hosts_that_disagree_about_a_jobs_lock_never_run_it_concurrently(db: &TestDb) {
     let hosts: Vec<_> = warm_stores(db, 2).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     for round in 0..25 {
         let name = format!("backup-{round}");
@@ -394,7 +394,7 @@ async fn hosts_that_disagree_about_a_jobs_lock_never_run_it_at_once(db: &TestDb)
     }
 }
 
-async fn a_live_run_for_another_host_does_not_hold_a_job_of_every_host(db: &TestDb) {
+async fn a_per_host_job_is_not_blocked_by_runs_on_other_hosts(db: &TestDb) {
     let at = db.now().await;
     for name in ["web-1", "web-2", "web-3"] {
         let host = Host::new(db, name);
@@ -435,7 +435,7 @@ async fn a_dead_runs_lock_is_taken_over_by_the_next_claim(db: &TestDb) {
     assert_eq!((from.owner, from.token), (dead.claimant.owner.public(), run.token));
 }
 
-async fn a_claim_while_the_clock_is_off_waits_and_takes_nothing_over(db: &TestDb) {
+async fn a_claim_after_a_clock_step_waits_instead_of_taking_over(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let run = one.run(&one.claim("backup", noon())).await;
@@ -451,14 +451,14 @@ async fn a_claim_while_the_clock_is_off_waits_and_takes_nothing_over(db: &TestDb
     assert_eq!(db.count("distributed_locks", &format!("token = {}", run.token)).await, 1);
 }
 
-async fn triggers_without_a_first_attempt_are_told_apart(db: &TestDb) {
+async fn unclaimed_lists_triggers_without_a_first_attempt(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     let later = at + SECOND;
     host.run(&host.claim("claimed", at)).await;
     host.run(&Claim { attempt: 2, ..host.claim("second attempt", at) }).await;
     let trigger = |name: &str, at| Trigger::scheduled(JobName::new(name).unwrap(), at);
-    let asked = [
+    let triggers = [
         trigger("new", later),
         trigger("claimed", at),
         trigger("claimed", later),
@@ -466,8 +466,8 @@ async fn triggers_without_a_first_attempt_are_told_apart(db: &TestDb) {
         Trigger { target: Target::from_column("web-1"), ..trigger("claimed", at) },
         Trigger { origin: Origin::from_column("request-1"), ..trigger("claimed", at) },
     ];
-    let mut expected = asked.to_vec();
+    let mut expected = triggers.to_vec();
     expected.remove(1);
-    assert_eq!(host.store.unclaimed(&asked).await.unwrap(), expected);
+    assert_eq!(host.store.unclaimed(&triggers).await.unwrap(), expected);
     assert_eq!(host.store.unclaimed(&[]).await.unwrap(), []);
 }

@@ -1,4 +1,4 @@
-//! Expiry to the millisecond, and a database's clock that steps.
+//! Lock expiry at millisecond precision, and steps of the database's clock.
 
 use std::time::Duration;
 
@@ -9,26 +9,26 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_millisecond_before_its_expiry_a_lock_is_held,
-    at_the_very_instant_of_its_expiry_a_lock_is_expired,
-    a_takeover_is_refused_while_the_clock_is_not_as_expected,
-    a_clock_within_a_second_of_what_is_expected_is_believed,
-    a_lock_that_nobody_left_to_expire_is_granted_whatever_is_expected,
-    a_clock_that_steps_back_revives_no_released_lock,
-    a_clock_that_steps_back_revives_no_finished_run,
-    a_clock_that_steps_back_lengthens_a_lease_and_shortens_none,
-    no_clock_of_this_host_decides_anything,
+    a_lock_is_held_a_millisecond_before_its_expiry,
+    a_lock_is_expired_exactly_at_its_expiry,
+    a_takeover_is_refused_after_a_clock_step,
+    a_takeover_tolerates_a_clock_offset_under_a_second,
+    a_clock_step_does_not_block_a_grant_without_a_takeover,
+    a_backward_clock_step_does_not_revive_a_released_lock,
+    a_backward_clock_step_does_not_revive_the_lock_of_an_ended_run,
+    a_backward_clock_step_extends_a_lease,
+    locks_do_not_depend_on_the_host_clock,
 );
 
-const EXPIRY_BUT_ONE: Duration = Duration::from_millis(59_999);
+const JUST_BEFORE_EXPIRY: Duration = Duration::from_millis(59_999);
 
-async fn a_millisecond_before_its_expiry_a_lock_is_held(db: &TestDb) {
+async fn a_lock_is_held_a_millisecond_before_its_expiry(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
     acquire(&store, "renewed", "a").await;
     acquire(&store, "released", "a").await;
-    let now = noon() + EXPIRY_BUT_ONE;
+    let now = noon() + JUST_BEFORE_EXPIRY;
     db.freeze_clock(now).await;
     let held = holder("report", "a", &grant, now);
     assert_eq!(held.remaining, MILLISECOND);
@@ -40,7 +40,7 @@ async fn a_millisecond_before_its_expiry_a_lock_is_held(db: &TestDb) {
     assert_eq!(acquire(&store, "report", "a").await.token, grant.token);
 }
 
-async fn at_the_very_instant_of_its_expiry_a_lock_is_expired(db: &TestDb) {
+async fn a_lock_is_expired_exactly_at_its_expiry(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
@@ -52,41 +52,41 @@ async fn at_the_very_instant_of_its_expiry_a_lock_is_expired(db: &TestDb) {
     assert_eq!(taken.taken_from.map(|from| from.token), Some(grant.token));
 }
 
-async fn a_takeover_is_refused_while_the_clock_is_not_as_expected(db: &TestDb) {
+async fn a_takeover_is_refused_after_a_clock_step(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     acquire(&store, "report", "a").await;
     let now = noon() + 10 * TTL;
     db.freeze_clock(now).await;
     let before = db.sql("SELECT * FROM distributed_locks").await;
-    // What is expected goes on with the host's clock while the database's stands.
-    for off in [TimeDelta::milliseconds(2_500), TimeDelta::milliseconds(-1_001), TimeDelta::hours(-1)] {
+    // The expected time advances with the host's clock while the database's clock is frozen.
+    for offset in [TimeDelta::milliseconds(2_500), TimeDelta::milliseconds(-1_001), TimeDelta::hours(-1)] {
         for name in ["a", "b"] {
-            let careful = Acquire { expected_now: Some(Expected::new(now - off)), ..attempt("report", name) };
-            let answer = store.acquire(&careful).await.unwrap();
+            let checked = Acquire { expected_now: Some(Expected::new(now - offset)), ..attempt("report", name) };
+            let answer = store.acquire(&checked).await.unwrap();
             let Acquired::ClockStepped { off_ms } = answer else { panic!("{answer:?}") };
-            assert!((off.num_milliseconds() - off_ms).abs() < 1_000, "{off_ms}");
+            assert!((offset.num_milliseconds() - off_ms).abs() < 1_000, "{off_ms}");
         }
     }
     assert_eq!(db.sql("SELECT * FROM distributed_locks").await, before);
-    let sure = Acquire { expected_now: Some(Expected::new(now)), ..attempt("report", "b") };
-    assert!(store.acquire(&sure).await.unwrap().granted().taken_from.is_some());
+    let in_sync = Acquire { expected_now: Some(Expected::new(now)), ..attempt("report", "b") };
+    assert!(store.acquire(&in_sync).await.unwrap().granted().taken_from.is_some());
 }
 
-async fn a_clock_within_a_second_of_what_is_expected_is_believed(db: &TestDb) {
+async fn a_takeover_tolerates_a_clock_offset_under_a_second(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
-    for off in [-900, -1, 0, 1] {
-        let name = format!("report{off}");
+    for offset in [-900, -1, 0, 1] {
+        let name = format!("report{offset}");
         acquire(&store, &name, "a").await;
         db.let_expire(&name).await;
-        let careful =
-            Acquire { expected_now: Some(Expected::new(noon() + TimeDelta::milliseconds(off))), ..attempt(&name, "b") };
-        assert!(store.acquire(&careful).await.unwrap().granted().taken_from.is_some());
+        let checked =
+            Acquire { expected_now: Some(Expected::new(noon() + TimeDelta::milliseconds(offset))), ..attempt(&name, "b") };
+        assert!(store.acquire(&checked).await.unwrap().granted().taken_from.is_some());
     }
 }
 
-async fn a_lock_that_nobody_left_to_expire_is_granted_whatever_is_expected(db: &TestDb) {
+async fn a_clock_step_does_not_block_a_grant_without_a_takeover(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     acquire(&store, "released", "a").await;
@@ -100,7 +100,7 @@ async fn a_lock_that_nobody_left_to_expire_is_granted_whatever_is_expected(db: &
     }
 }
 
-async fn a_clock_that_steps_back_revives_no_released_lock(db: &TestDb) {
+async fn a_backward_clock_step_does_not_revive_a_released_lock(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
@@ -115,13 +115,13 @@ async fn a_clock_that_steps_back_revives_no_released_lock(db: &TestDb) {
     assert_eq!(acquire(&store, "report", "b").await.taken_from, None);
 }
 
-async fn a_clock_that_steps_back_revives_no_finished_run(db: &TestDb) {
+async fn a_backward_clock_step_does_not_revive_the_lock_of_an_ended_run(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let finished = host.run(&host.claim("finished", noon())).await;
     host.store.finish(&finished, &success(), &[]).await.unwrap();
-    let given_back = host.run(&host.claim("given back", noon())).await;
-    host.store.give_back(&given_back, "drain").await.unwrap();
+    let requeued = host.run(&host.claim("given back", noon())).await;
+    host.store.give_back(&requeued, "drain").await.unwrap();
     host.run(&host.claim("lost", noon())).await;
     db.freeze_clock(noon() + 2 * TTL).await;
     assert_eq!(host.store.recover(None).await.unwrap().lost.len(), 1);
@@ -132,20 +132,20 @@ async fn a_clock_that_steps_back_revives_no_finished_run(db: &TestDb) {
     }
 }
 
-async fn a_clock_that_steps_back_lengthens_a_lease_and_shortens_none(db: &TestDb) {
+async fn a_backward_clock_step_extends_a_lease(db: &TestDb) {
     let store = db.store();
     db.freeze_clock(noon()).await;
     let grant = acquire(&store, "report", "a").await;
     db.freeze_clock(noon() - TimeDelta::hours(1)).await;
     assert!(!store.acquire(&attempt("report", "b")).await.unwrap().is_granted());
     assert_eq!(lock(&store, "report").await.holder.token, grant.token);
-    // Held since the future: for no time at all.
+    // The acquisition time is in the future, so the held duration is clamped to zero.
     assert_eq!(lock(&store, "report").await.holder.held, Duration::ZERO);
     let renewed = store.renew(&[renewal("report", "a", grant.token)], WITHIN).await.unwrap();
     assert!(matches!(renewed[..], [Renewed::Renewed { .. }]), "{renewed:?}");
 }
 
-async fn no_clock_of_this_host_decides_anything(db: &TestDb) {
+async fn locks_do_not_depend_on_the_host_clock(db: &TestDb) {
     let store = db.store();
     for days in [-4000, 4000] {
         db.set_clock(TimeDelta::days(days)).await;

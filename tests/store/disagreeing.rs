@@ -1,4 +1,4 @@
-//! Jobs that are not the same in all hosts' files.
+//! Detecting jobs whose definitions differ between hosts.
 
 use std::time::Duration;
 
@@ -9,23 +9,23 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    hosts_with_one_schedule_agree,
-    versions_are_told_with_their_hosts,
-    a_job_that_a_host_lacks_is_told,
-    hosts_that_are_gone_have_no_say,
-    daemons_of_one_host_are_one_host,
-    a_hundred_are_told_by_name,
-    nobody_looks_at_the_jobs_of_equal_schedules,
+    hosts_with_the_same_schedule_agree,
+    differing_versions_are_reported_with_their_hosts,
+    a_job_missing_on_a_host_is_reported,
+    dead_and_departed_hosts_are_ignored,
+    daemons_on_the_same_host_are_listed_once,
+    the_first_100_disagreements_are_reported_in_name_order,
+    jobs_are_not_compared_if_schedule_digests_match,
 );
 
-/// A live host with these jobs and digests in its file.
+/// Creates a live host with the given job names and digests.
 async fn host(db: &TestDb, name: &str, jobs: &[(&str, &str)]) -> Host {
     let host = Host::new(db, name);
-    read(&host, jobs).await;
+    load_config(&host, jobs).await;
     host
 }
 
-async fn read(host: &Host, jobs: &[(&str, &str)]) {
+async fn load_config(host: &Host, jobs: &[(&str, &str)]) {
     let seen: Vec<_> = jobs.iter().map(|(name, digest)| seen(name, digest)).collect();
     host.store.register(host.instance, &seen, Duration::ZERO).await.unwrap();
     let schedule_digest = jobs.iter().map(|(name, digest)| format!("{name} {digest}")).collect::<Vec<_>>().join(";");
@@ -41,24 +41,24 @@ fn disagreement(job: &str, versions: &[(&str, &[&str])], missing_on: &[&str]) ->
     Disagreement { job: job.to_owned(), versions, missing_on: names(missing_on) }
 }
 
-async fn hosts_with_one_schedule_agree(db: &TestDb) {
+async fn hosts_with_the_same_schedule_agree(db: &TestDb) {
     let alone = host(db, "web-1", &[("backup", "one")]).await;
     assert_eq!(alone.store.disagreements().await.unwrap(), []);
     host(db, "web-2", &[("backup", "one")]).await;
     assert_eq!(alone.store.disagreements().await.unwrap(), []);
 }
 
-async fn versions_are_told_with_their_hosts(db: &TestDb) {
+async fn differing_versions_are_reported_with_their_hosts(db: &TestDb) {
     host(db, "web-3", &[("backup", "b"), ("same", "s")]).await;
     host(db, "web-1", &[("backup", "b"), ("same", "s")]).await;
     let two = host(db, "web-2", &[("backup", "a"), ("same", "s")]).await;
     let expected = disagreement("backup", &[("a", &["web-2"]), ("b", &["web-1", "web-3"])], &[]);
     assert_eq!(two.store.disagreements().await.unwrap(), [expected]);
-    read(&two, &[("backup", "b"), ("same", "s")]).await;
+    load_config(&two, &[("backup", "b"), ("same", "s")]).await;
     assert_eq!(two.store.disagreements().await.unwrap(), []);
 }
 
-async fn a_job_that_a_host_lacks_is_told(db: &TestDb) {
+async fn a_job_missing_on_a_host_is_reported(db: &TestDb) {
     let one = host(db, "web-1", &[("backup", "one"), ("same", "s")]).await;
     host(db, "web-2", &[("same", "s"), ("zone", "z")]).await;
     host(db, "web-3", &[]).await;
@@ -70,7 +70,7 @@ async fn a_job_that_a_host_lacks_is_told(db: &TestDb) {
     assert_eq!(one.store.disagreements().await.unwrap(), expected);
 }
 
-async fn hosts_that_are_gone_have_no_say(db: &TestDb) {
+async fn dead_and_departed_hosts_are_ignored(db: &TestDb) {
     db.freeze_clock(noon()).await;
     host(db, "dead", &[("backup", "old")]).await;
     db.freeze_clock(noon() + 31 * SECOND).await;
@@ -82,7 +82,7 @@ async fn hosts_that_are_gone_have_no_say(db: &TestDb) {
     assert_eq!(one.store.disagreements().await.unwrap(), []);
 }
 
-async fn daemons_of_one_host_are_one_host(db: &TestDb) {
+async fn daemons_on_the_same_host_are_listed_once(db: &TestDb) {
     let one = host(db, "web-1", &[("backup", "new")]).await;
     host(db, "web-1", &[("backup", "new")]).await;
     host(db, "web-1", &[("backup", "old")]).await;
@@ -93,20 +93,20 @@ async fn daemons_of_one_host_are_one_host(db: &TestDb) {
     assert_eq!(one.store.disagreements().await.unwrap(), [expected]);
 }
 
-async fn a_hundred_are_told_by_name(db: &TestDb) {
-    // Upper case before lower case, on both databases.
+async fn the_first_100_disagreements_are_reported_in_name_order(db: &TestDb) {
+    // Upper case sorts before lower case on both databases.
     let named: Vec<_> = (0..130).map(|number| format!("{}-{number:03}", if number < 5 { 'Z' } else { 'a' })).collect();
     let jobs: Vec<_> = named.iter().map(|name| (name.as_str(), "one")).collect();
     let one = host(db, "web-1", &jobs).await;
     host(db, "web-2", &[]).await;
-    let told: Vec<_> = one.store.disagreements().await.unwrap().into_iter().map(|found| found.job).collect();
-    assert_eq!(told, named[..100]);
+    let reported: Vec<_> = one.store.disagreements().await.unwrap().into_iter().map(|found| found.job).collect();
+    assert_eq!(reported, named[..100]);
 }
 
-async fn nobody_looks_at_the_jobs_of_equal_schedules(db: &TestDb) {
+async fn jobs_are_not_compared_if_schedule_digests_match(db: &TestDb) {
     let one = host(db, "web-1", &[("backup", "one")]).await;
     let two = host(db, "web-2", &[("backup", "one")]).await;
-    // As no daemons leave it: their schedules are said to be equal.
+    // No real daemon produces this state: the jobs differ but the schedule digests match.
     two.store.register(two.instance, &[seen("backup", "two")], Duration::ZERO).await.unwrap();
     assert_eq!(one.store.disagreements().await.unwrap(), []);
 }

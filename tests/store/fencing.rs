@@ -1,4 +1,4 @@
-//! A fencing token rises with every new ownership and never falls, whatever becomes of the rows.
+//! Fencing tokens increase with every new ownership, even when lock rows are deleted.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use super::fixtures::*;
 
 on_both_databases!(
     every_new_ownership_has_a_higher_token,
-    a_token_does_not_fall_when_its_row_was_pruned,
-    a_token_is_never_drawn_twice_while_rows_are_pruned,
-    a_claim_draws_from_the_same_tokens_as_an_acquire,
+    tokens_keep_increasing_after_a_lock_row_is_pruned,
+    tokens_are_unique_during_concurrent_pruning,
+    claims_and_acquires_share_one_token_sequence,
 );
 
 async fn every_new_ownership_has_a_higher_token(db: &TestDb) {
@@ -29,7 +29,7 @@ async fn every_new_ownership_has_a_higher_token(db: &TestDb) {
     }
 }
 
-async fn a_token_does_not_fall_when_its_row_was_pruned(db: &TestDb) {
+async fn tokens_keep_increasing_after_a_lock_row_is_pruned(db: &TestDb) {
     let store = db.store();
     let mut last = acquire(&store, "report", "a").await.token;
     for _ in 0..3 {
@@ -41,10 +41,10 @@ async fn a_token_does_not_fall_when_its_row_was_pruned(db: &TestDb) {
     }
 }
 
-/// Four hosts take turns while a fifth deletes each row that it finds released.
-async fn a_token_is_never_drawn_twice_while_rows_are_pruned(db: &TestDb) {
+/// Four hosts compete for a lock while a fifth session deletes its row whenever it is released.
+async fn tokens_are_unique_during_concurrent_pruning(db: &TestDb) {
     let stores = warm_stores(db, 4).await;
-    let over = Arc::new(AtomicBool::new(false));
+    let done = Arc::new(AtomicBool::new(false));
     let owners = stores.into_iter().enumerate().map(|(number, store)| {
         let name = format!("owner-{number}");
         async move {
@@ -59,13 +59,13 @@ async fn a_token_is_never_drawn_twice_while_rows_are_pruned(db: &TestDb) {
         }
     });
     let pruning = async {
-        while !over.load(Ordering::Relaxed) {
+        while !done.load(Ordering::Relaxed) {
             db.sql("DELETE FROM distributed_locks WHERE released_at IS NOT NULL").await;
         }
     };
     let owners = async {
         let tokens = at_once(owners).await;
-        over.store(true, Ordering::Relaxed);
+        done.store(true, Ordering::Relaxed);
         tokens
     };
     let (tokens, ()) = tokio::join!(owners, pruning);
@@ -73,10 +73,10 @@ async fn a_token_is_never_drawn_twice_while_rows_are_pruned(db: &TestDb) {
         assert!(own.is_sorted(), "{own:?}");
     }
     let all: BTreeSet<_> = tokens.iter().flatten().collect();
-    assert_eq!(all.len(), 100, "a token was drawn twice");
+    assert_eq!(all.len(), 100, "a token was issued twice");
 }
 
-async fn a_claim_draws_from_the_same_tokens_as_an_acquire(db: &TestDb) {
+async fn claims_and_acquires_share_one_token_sequence(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let before = acquire(&host.store, "job:backup", "a").await.token;
     host.store.release(&resource("job:backup"), &owner("a"), None).await.unwrap();

@@ -1,4 +1,4 @@
-//! The end of a run: recorded once, by whoever runs it, together with the end of its lock.
+//! Finishing a run: its owner records the result once and releases the lock in the same transaction.
 
 use chrono::TimeDelta;
 use cronlatch::lock::FencingToken;
@@ -9,34 +9,34 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    an_ending_is_recorded_and_the_lock_is_free,
+    finishing_records_the_result_and_releases_the_lock,
     every_final_state_can_be_recorded,
     a_late_release_of_an_old_token_does_not_free_the_new_grant,
-    an_ending_under_a_stale_token_is_not_recorded,
-    an_ending_by_another_owner_is_not_recorded,
-    the_same_ending_sent_again_answers_as_before,
-    another_ending_of_a_finished_run_is_not_recorded,
-    a_late_result_is_recorded_from_state_lost,
-    a_loss_that_was_found_before_stands_and_is_told_apart_from_ones_own,
-    a_lock_that_expired_before_the_end_is_free_and_said_to_have_expired,
-    a_lock_that_was_taken_over_is_said_to_be_gone_and_stays_its_takers,
-    a_lock_whose_row_was_deleted_is_said_to_be_gone,
-    an_ending_in_state_lost_makes_the_rerun_wait,
-    a_late_result_leaves_the_rerun_alone,
-    a_job_knows_its_last_run_and_its_last_success,
-    a_start_that_was_not_recorded_comes_with_the_ending,
+    a_result_with_a_stale_token_is_not_recorded,
+    a_result_from_another_owner_is_not_recorded,
+    a_repeated_result_is_acknowledged_and_changes_nothing,
+    a_different_result_for_a_finished_run_is_not_recorded,
+    a_late_result_replaces_the_lost_state,
+    a_loss_found_by_recovery_is_kept_and_distinct_from_a_reported_loss,
+    finishing_frees_an_expired_lock_and_reports_the_expiry,
+    finishing_after_a_takeover_leaves_the_lock_to_its_new_holder,
+    finishing_reports_a_deleted_lock_as_gone,
+    finishing_as_lost_queues_a_rerun,
+    a_late_result_does_not_affect_the_rerun,
+    a_job_records_its_last_run_and_last_success,
+    finishing_records_a_missing_start_time,
 );
 
 const RECORDED: Finished = Finished { recorded: Recorded::Yes, lock: LockAtEnd::Released, followed: Vec::new() };
-const NOTHING: Finished = Finished { recorded: Recorded::No, lock: LockAtEnd::Gone, followed: Vec::new() };
+const NOT_RECORDED: Finished = Finished { recorded: Recorded::No, lock: LockAtEnd::Gone, followed: Vec::new() };
 
-async fn an_ending_is_recorded_and_the_lock_is_free(db: &TestDb) {
+async fn finishing_records_the_result_and_releases_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
     host.store.start(&run, noon()).await.unwrap();
     db.freeze_clock(noon() + 9 * SECOND).await;
-    let how = RunResult {
+    let result = RunResult {
         state: RunState::Failed,
         exit_code: Some(3),
         signal: Some(9),
@@ -47,12 +47,12 @@ async fn an_ending_is_recorded_and_the_lock_is_free(db: &TestDb) {
         cpu: Some(1_234 * MILLISECOND),
         memory_peak_kib: Some(5_678),
     };
-    assert_eq!(host.store.finish(&run, &how, &[]).await.unwrap(), RECORDED);
+    assert_eq!(host.store.finish(&run, &result, &[]).await.unwrap(), RECORDED);
     let ended = row(&host.store, run.run).await;
-    assert_eq!((ended.state, ended.exit_code, ended.signal), (how.state, how.exit_code, how.signal));
-    assert_eq!((ended.reason, ended.output_tail), (how.reason, how.output_tail));
-    assert_eq!((ended.cpu, ended.memory_peak_kib), (how.cpu, how.memory_peak_kib));
-    // The start that was recorded at the time stands.
+    assert_eq!((ended.state, ended.exit_code, ended.signal), (result.state, result.exit_code, result.signal));
+    assert_eq!((ended.reason, ended.output_tail), (result.reason, result.output_tail));
+    assert_eq!((ended.cpu, ended.memory_peak_kib), (result.cpu, result.memory_peak_kib));
+    // The start time that was recorded earlier is kept.
     assert_eq!((ended.started_at, ended.finished_at), (Some(noon()), Some(noon() + 8 * SECOND)));
     assert!(!is_held(&host.store, "job:backup").await);
     assert_eq!(acquire(&host.store, "job:backup", "b").await.taken_from, None);
@@ -81,25 +81,25 @@ async fn a_late_release_of_an_old_token_does_not_free_the_new_grant(db: &TestDb)
     }
 }
 
-async fn an_ending_under_a_stale_token_is_not_recorded(db: &TestDb) {
+async fn a_result_with_a_stale_token_is_not_recorded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     let stale = RunKey { token: FencingToken::new(run.token.get() - 1), ..run.clone() };
-    assert_eq!(host.store.finish(&stale, &success(), &[]).await.unwrap(), NOTHING);
+    assert_eq!(host.store.finish(&stale, &success(), &[]).await.unwrap(), NOT_RECORDED);
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
     assert!(is_held(&host.store, "job:backup").await);
 }
 
-async fn an_ending_by_another_owner_is_not_recorded(db: &TestDb) {
+async fn a_result_from_another_owner_is_not_recorded(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = host.run(&host.claim("backup", db.now().await)).await;
     let foreign = RunKey { owner: other.claimant("job:backup").owner, ..run.clone() };
-    assert_eq!(host.store.finish(&foreign, &success(), &[]).await.unwrap(), NOTHING);
+    assert_eq!(host.store.finish(&foreign, &success(), &[]).await.unwrap(), NOT_RECORDED);
     assert_eq!(row(&host.store, run.run).await.state, RunState::Claimed);
     assert!(is_held(&host.store, "job:backup").await);
 }
 
-async fn the_same_ending_sent_again_answers_as_before(db: &TestDb) {
+async fn a_repeated_result_is_acknowledged_and_changes_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap(), RECORDED);
@@ -109,18 +109,18 @@ async fn the_same_ending_sent_again_answers_as_before(db: &TestDb) {
     assert_eq!(row(&host.store, run.run).await, first);
 }
 
-async fn another_ending_of_a_finished_run_is_not_recorded(db: &TestDb) {
+async fn a_different_result_for_a_finished_run_is_not_recorded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     host.store.finish(&run, &success(), &[]).await.unwrap();
     let first = row(&host.store, run.run).await;
     for state in [RunState::Failed, RunState::Lost, RunState::Cancelled] {
-        assert_eq!(host.store.finish(&run, &ending(state), &[]).await.unwrap(), NOTHING);
+        assert_eq!(host.store.finish(&run, &ending(state), &[]).await.unwrap(), NOT_RECORDED);
         assert_eq!(row(&host.store, run.run).await, first);
     }
 }
 
-async fn a_late_result_is_recorded_from_state_lost(db: &TestDb) {
+async fn a_late_result_replaces_the_lost_state(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;
@@ -133,8 +133,8 @@ async fn a_late_result_is_recorded_from_state_lost(db: &TestDb) {
     assert_eq!((ended.state, ended.reason), (RunState::Succeeded, None));
 }
 
-/// Whoever found it has told so; one's own loss, sent again, is nobody else's.
-async fn a_loss_that_was_found_before_stands_and_is_told_apart_from_ones_own(db: &TestDb) {
+/// The host that found the loss has already reported it. Repeating a self-reported loss must not look like that case.
+async fn a_loss_found_by_recovery_is_kept_and_distinct_from_a_reported_loss(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
@@ -155,7 +155,7 @@ async fn a_loss_that_was_found_before_stands_and_is_told_apart_from_ones_own(db:
     assert_eq!(row(&host.store, other.run).await.reason, own.reason);
 }
 
-async fn a_lock_that_expired_before_the_end_is_free_and_said_to_have_expired(db: &TestDb) {
+async fn finishing_frees_an_expired_lock_and_reports_the_expiry(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;
@@ -164,7 +164,7 @@ async fn a_lock_that_expired_before_the_end_is_free_and_said_to_have_expired(db:
     assert_eq!(acquire(&host.store, "job:backup", "b").await.taken_from, None);
 }
 
-async fn a_lock_that_was_taken_over_is_said_to_be_gone_and_stays_its_takers(db: &TestDb) {
+async fn finishing_after_a_takeover_leaves_the_lock_to_its_new_holder(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;
@@ -174,7 +174,7 @@ async fn a_lock_that_was_taken_over_is_said_to_be_gone_and_stays_its_takers(db: 
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, taker.token);
 }
 
-async fn a_lock_whose_row_was_deleted_is_said_to_be_gone(db: &TestDb) {
+async fn finishing_reports_a_deleted_lock_as_gone(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.sql("DELETE FROM distributed_locks").await;
@@ -182,12 +182,12 @@ async fn a_lock_whose_row_was_deleted_is_said_to_be_gone(db: &TestDb) {
     assert_eq!(answer, Finished { lock: LockAtEnd::Gone, ..RECORDED });
 }
 
-async fn an_ending_in_state_lost_makes_the_rerun_wait(db: &TestDb) {
+async fn finishing_as_lost_queues_a_rerun(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&Claim { reruns_left: 1, ..host.claim("backup", now) }).await;
     assert_eq!(host.store.finish(&run, &ending(RunState::Lost), &[]).await.unwrap(), RECORDED);
-    // Sent again, it makes no other one; nor does recovery.
+    // Neither a repeated result nor recovery queues a second rerun.
     assert_eq!(host.store.finish(&run, &ending(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
     assert_eq!(host.store.recover(None).await.unwrap().lost, []);
     let waiting = host.store.waiting(&host.name).await.unwrap();
@@ -199,7 +199,7 @@ async fn an_ending_in_state_lost_makes_the_rerun_wait(db: &TestDb) {
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
 }
 
-async fn a_late_result_leaves_the_rerun_alone(db: &TestDb) {
+async fn a_late_result_does_not_affect_the_rerun(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = one.run(&Claim { reruns_left: 1, ..one.claim("backup", db.now().await) }).await;
     db.let_expire("job:backup").await;
@@ -212,11 +212,11 @@ async fn a_late_result_leaves_the_rerun_alone(db: &TestDb) {
     assert_eq!(row(&one.store, run.run).await.state, RunState::Succeeded);
 }
 
-async fn a_job_knows_its_last_run_and_its_last_success(db: &TestDb) {
+async fn a_job_records_its_last_run_and_last_success(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     register_long_ago(db, &host, "backup", "digest").await;
-    // The last column: what the job knows then of its last run and its last success, in minutes.
+    // The last column is the job's expected last run and last success after that run, in minutes.
     let runs = [
         (3, RunState::Failed, (3, None)),
         (1, RunState::Succeeded, (3, Some(1))),
@@ -231,16 +231,16 @@ async fn a_job_knows_its_last_run_and_its_last_success(db: &TestDb) {
         let success = last_success.map_or("last_success_at IS NULL".to_owned(), |number| {
             format!("last_success_at = '{}'", text(minute(number)))
         });
-        let known = format!("last_run_at = '{}' AND {success}", text(minute(last_run)));
-        assert_eq!(db.count("jobs", &known).await, 1, "after minute {number}: {known}");
+        let condition = format!("last_run_at = '{}' AND {success}", text(minute(last_run)));
+        assert_eq!(db.count("jobs", &condition).await, 1, "after minute {number}: {condition}");
     }
 }
 
-async fn a_start_that_was_not_recorded_comes_with_the_ending(db: &TestDb) {
+async fn finishing_records_a_missing_start_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let run = host.run(&host.claim("backup", noon())).await;
-    let how = RunResult { started_at: Some(noon() + SECOND), ..success() };
-    host.store.finish(&run, &how, &[]).await.unwrap();
+    let result = RunResult { started_at: Some(noon() + SECOND), ..success() };
+    host.store.finish(&run, &result, &[]).await.unwrap();
     assert_eq!(row(&host.store, run.run).await.started_at, Some(noon() + SECOND));
 }

@@ -1,4 +1,4 @@
-//! The words of the cases: short makers for what the port takes, and short ways into its answers.
+//! Builders for store requests and shortcuts for inspecting their results.
 
 use std::time::Duration;
 
@@ -23,16 +23,16 @@ use super::database::TestDb;
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// The TTL, unless a case is about another.
+/// The default TTL.
 pub const TTL: Duration = Duration::from_secs(60);
 
-/// The pause before a retry, unless a case is about another.
+/// The default delay before a retry.
 pub const PAUSE: Duration = Duration::from_secs(10);
 
-/// How long a renewal may take in these tests.
+/// The timeout of renewals.
 pub const WITHIN: Duration = Duration::from_secs(20);
 
-/// The instant at which clocks are made to stand still. No host's clock is near it.
+/// The time at which tests freeze the database's clock. It is far from any host's clock.
 pub fn noon() -> DateTime<Utc> {
     Utc.with_ymd_and_hms(2031, 5, 1, 12, 0, 0).unwrap()
 }
@@ -53,17 +53,17 @@ pub fn ttl(ttl: Duration) -> Ttl {
     Ttl::new(ttl).unwrap()
 }
 
-/// An attempt to get a lock for a minute.
+/// A request to acquire a lock for [`TTL`].
 pub fn attempt(resource_name: &str, owner_name: &str) -> Acquire {
     Acquire { resource: resource(resource_name), owner: owner(owner_name), ttl: ttl(TTL), expected_now: None }
 }
 
-/// A renewal for a minute.
+/// A request to renew a lock for [`TTL`].
 pub fn renewal(resource_name: &str, owner_name: &str, token: impl Into<Option<FencingToken>>) -> Renewal {
     Renewal { resource: resource(resource_name), owner: owner(owner_name), token: token.into(), ttl: ttl(TTL) }
 }
 
-/// A holder as it is seen at `now`, if it guards no run.
+/// The expected holder at `now` of a lock that has no run.
 pub fn holder(resource_name: &str, owner_name: &str, grant: &Grant, now: DateTime<Utc>) -> Holder {
     Holder {
         resource: resource(resource_name),
@@ -77,7 +77,7 @@ pub fn holder(resource_name: &str, owner_name: &str, grant: &Grant, now: DateTim
     }
 }
 
-/// Asserts that a local deadline was counted from after `before` and from no later than now.
+/// Asserts that `valid_until` is `left` after some time between `before` and now.
 #[track_caller]
 pub fn assert_counted_from(before: BootInstant, valid_until: BootInstant, left: Duration) {
     let after = BootInstant::now();
@@ -85,7 +85,7 @@ pub fn assert_counted_from(before: BootInstant, valid_until: BootInstant, left: 
     assert!(valid_until <= after + left, "{:?} too late", valid_until.since(after + left));
 }
 
-/// An answer that may hold a grant.
+/// A response that may contain a grant.
 pub trait MayBeGranted: std::fmt::Debug + Sized {
     fn grant(self) -> Option<Grant>;
 
@@ -117,12 +117,12 @@ macro_rules! may_be_granted {
 
 may_be_granted!(Acquired, Claimed, Taken);
 
-/// Acquires for a minute, which has to be granted.
+/// Acquires a lock for [`TTL`]. Panics if it is not granted.
 pub async fn acquire(store: &SharedStore, resource: &str, owner: &str) -> Grant {
     store.acquire(&attempt(resource, owner)).await.unwrap().granted()
 }
 
-/// The row of a lock that is held.
+/// Reads a lock's row. Panics if the lock is not held.
 pub async fn lock(store: &SharedStore, name: &str) -> LockRow {
     store.lock(&resource(name)).await.unwrap().unwrap_or_else(|| panic!("{name} is not held"))
 }
@@ -131,13 +131,13 @@ pub async fn is_held(store: &SharedStore, name: &str) -> bool {
     store.lock(&resource(name)).await.unwrap().is_some()
 }
 
-/// A row of the history.
+/// Reads a run's row from the history.
 pub async fn row(store: &SharedStore, run: RunId) -> RunRow {
     let rows = store.history(&everything()).await.unwrap();
     rows.into_iter().find(|row| row.run == run).unwrap_or_else(|| panic!("no row of {run}"))
 }
 
-/// All of the history.
+/// A filter that matches all runs.
 pub fn everything() -> RunFilter {
     RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit: 10_000 }
 }
@@ -151,7 +151,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// With a store of its own.
+    /// Creates a host with its own store.
     pub fn new(db: &TestDb, name: &str) -> Self {
         Self::with_store(db.store(), name)
     }
@@ -160,7 +160,7 @@ impl Host {
         Self { name: HostName::new(name).unwrap(), instance: InstanceId::generate(), store }
     }
 
-    /// This host with a new owner.
+    /// A claimant for this host with a newly generated owner.
     pub fn claimant(&self, resource_name: &str) -> Claimant {
         Claimant {
             host: self.name.clone(),
@@ -172,8 +172,8 @@ impl Host {
         }
     }
 
-    /// A claim to a scheduled trigger, with the lock `job:NAME`. It doesn't wait for the lock, may
-    /// be given back for a minute, and isn't run again.
+    /// A claim for a scheduled trigger with the lock `job:NAME`. It does not wait for the lock, can be requeued for a
+    /// minute and has no reruns.
     pub fn claim(&self, name: &str, at: DateTime<Utc>) -> Claim {
         Claim {
             run: RunId::generate(),
@@ -187,31 +187,31 @@ impl Host {
         }
     }
 
-    /// Claims, which has to be granted.
+    /// Claims a trigger. Panics if it is not granted.
     pub async fn run(&self, claim: &Claim) -> RunKey {
         let grant = self.store.claim(claim).await.unwrap().granted();
         key(claim, &grant)
     }
 
-    /// Takes a waiting run, which has to be granted.
+    /// Takes a waiting run. Panics if it is not granted.
     pub async fn take(&self, run: RunId, resource: &str) -> RunKey {
         let claimant = self.claimant(resource);
         let grant = self.store.take(run, &claimant).await.unwrap().granted();
         RunKey { run, owner: claimant.owner, resource: claimant.resource, token: grant.token }
     }
 
-    /// Reads this host's file: so that the job has a row.
+    /// Registers a job so that it has a row.
     pub async fn register(&self, name: &str, digest: &str) {
         self.store.register(self.instance, &[seen(name, digest)], Duration::ZERO).await.unwrap();
     }
 
-    /// Beats: so that it is seen to live, for 30 s.
+    /// Sends a heartbeat, which marks the host as live for 30 s.
     pub async fn beat(&self) {
         self.store.beat(&beat(self)).await.unwrap();
     }
 }
 
-/// A job of one host of the fleet, that starts at its instants.
+/// The registration of a job that runs on any one host, with no start delay.
 pub fn seen(name: &str, digest: &str) -> JobRegistration {
     JobRegistration {
         job: job(name),
@@ -223,7 +223,7 @@ pub fn seen(name: &str, digest: &str) -> JobRegistration {
     }
 }
 
-/// A follower of these jobs, with the lock `job:NAME`.
+/// A downstream job of `upstreams`, with the lock `job:NAME`.
 pub fn follower(name: &str, upstreams: &[&str]) -> DownstreamJob {
     DownstreamJob {
         run: RunId::generate(),
@@ -235,12 +235,12 @@ pub fn follower(name: &str, upstreams: &[&str]) -> DownstreamJob {
     }
 }
 
-/// A pause without an end.
+/// A request for an indefinite pause.
 pub fn pausing() -> PauseRequest {
     PauseRequest { by: "anna".to_owned(), reason: Some("a test".to_owned()), until: None }
 }
 
-/// What a host says of itself.
+/// A heartbeat for `host`.
 pub fn beat(host: &Host) -> HostHeartbeat {
     HostHeartbeat {
         instance: host.instance,
@@ -255,14 +255,14 @@ pub fn beat(host: &Host) -> HostHeartbeat {
     }
 }
 
-/// Makes a job known as if long ago: no trigger of these tests lies before.
+/// Registers a job with a watermark earlier than every trigger in these tests.
 pub async fn register_long_ago(db: &TestDb, host: &Host, name: &str, digest: &str) {
     host.register(name, digest).await;
     db.sql(format!("UPDATE job_progress SET caught_up_through = '2001-01-01T00:00:00.000Z' WHERE job = '{name}'"))
         .await;
 }
 
-/// What proves that a claimed run is the claimant's.
+/// The key that proves ownership of a claimed run.
 pub fn key(claim: &Claim, grant: &Grant) -> RunKey {
     RunKey {
         run: claim.run,
@@ -272,7 +272,7 @@ pub fn key(claim: &Claim, grant: &Grant) -> RunKey {
     }
 }
 
-/// An ending without details.
+/// A run result with no details.
 pub fn ending(state: RunState) -> RunResult {
     RunResult {
         state,
@@ -287,12 +287,12 @@ pub fn ending(state: RunState) -> RunResult {
     }
 }
 
-/// The ending of a run that went well.
+/// The result of a successful run.
 pub fn success() -> RunResult {
     RunResult { exit_code: Some(0), ..ending(RunState::Succeeded) }
 }
 
-/// As many stores as hosts, each with a connection that is open already, for what they do at once.
+/// Opens one store per host and connects it in advance, so that concurrent calls really overlap.
 pub async fn warm_stores(db: &TestDb, hosts: usize) -> Vec<SharedStore> {
     db.wait_for_rows_at_length().await;
     let stores: Vec<_> = (0..hosts).map(|_| db.store()).collect();
@@ -302,7 +302,7 @@ pub async fn warm_stores(db: &TestDb, hosts: usize) -> Vec<SharedStore> {
     stores
 }
 
-/// Runs all of them, each from the same moment on, and returns their answers in order.
+/// Starts all futures at the same time and returns their results in order.
 pub async fn at_once<F>(contenders: impl IntoIterator<Item = F>) -> Vec<F::Output>
 where
     F: Future + Send + 'static,
@@ -311,19 +311,19 @@ where
     let contenders: Vec<_> = contenders.into_iter().collect();
     let barrier = std::sync::Arc::new(Barrier::new(contenders.len()));
     let mut set = JoinSet::new();
-    for (place, contender) in contenders.into_iter().enumerate() {
+    for (index, contender) in contenders.into_iter().enumerate() {
         let barrier = barrier.clone();
         set.spawn(async move {
             barrier.wait().await;
-            (place, contender.await)
+            (index, contender.await)
         });
     }
     let mut answers = set.join_all().await;
-    answers.sort_by_key(|(place, _)| *place);
+    answers.sort_by_key(|(index, _)| *index);
     answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
-/// A plan that accounts for everything up to an instant.
+/// A catch-up plan that only moves the watermark to `through`.
 pub fn accounted(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
     CatchUpPlan {
         job: job("backup"),
@@ -338,17 +338,17 @@ pub fn accounted(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
     }
 }
 
-/// The ending of a run whose process failed.
+/// The result of a run whose process failed.
 pub fn failure() -> RunResult {
     RunResult { exit_code: Some(1), ..ending(RunState::Failed) }
 }
 
-/// The key of the attempt that follows one under the same lease.
+/// The key of the next attempt under the same lease.
 pub fn next_attempt(key: &RunKey) -> RunKey {
     RunKey { run: RunId::generate(), ..key.clone() }
 }
 
-/// A wish that a run stop.
+/// A cancellation request.
 pub fn cancel() -> Cancel {
     Cancel { by: "anna@laptop".to_owned(), reason: Some("it hangs".to_owned()) }
 }

@@ -1,4 +1,4 @@
-//! Which daemons live.
+//! Host heartbeats and the list of live daemons.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,13 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_beat_tells_who_lives_the_caller_included,
-    a_beat_again_keeps_the_start_and_takes_the_rest_over,
-    a_daemon_without_a_beat_is_left_out_by_its_own_measure,
-    a_daemon_that_goes_is_left_out,
-    two_daemons_of_one_name_are_two,
-    a_beat_brings_a_reading_of_the_databases_clock,
-    a_label_that_this_version_refuses_is_left_out,
+    a_heartbeat_lists_live_daemons_including_the_caller,
+    a_later_heartbeat_updates_all_but_the_start_time,
+    a_daemon_becomes_stale_after_its_own_timeout,
+    a_daemon_that_leaves_is_not_listed,
+    daemons_with_the_same_host_name_are_listed_separately,
+    a_heartbeat_samples_the_database_clock,
+    invalid_labels_are_ignored,
 );
 
 fn labels(words: &[&str]) -> BTreeSet<Label> {
@@ -30,7 +30,7 @@ async fn names(host: &Host) -> Vec<String> {
     names
 }
 
-async fn a_beat_tells_who_lives_the_caller_included(db: &TestDb) {
+async fn a_heartbeat_lists_live_daemons_including_the_caller(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let alone = one.store.beat(&beat(&one)).await.unwrap().live;
@@ -54,7 +54,7 @@ async fn a_beat_tells_who_lives_the_caller_included(db: &TestDb) {
     assert_eq!(one.store.hosts().await.unwrap(), expected);
 }
 
-async fn a_beat_again_keeps_the_start_and_takes_the_rest_over(db: &TestDb) {
+async fn a_later_heartbeat_updates_all_but_the_start_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.store.beat(&beat(&host)).await.unwrap();
@@ -76,7 +76,7 @@ async fn a_beat_again_keeps_the_start_and_takes_the_rest_over(db: &TestDb) {
     );
 }
 
-async fn a_daemon_without_a_beat_is_left_out_by_its_own_measure(db: &TestDb) {
+async fn a_daemon_becomes_stale_after_its_own_timeout(db: &TestDb) {
     let (quick, slow) = (Host::new(db, "quick"), Host::new(db, "slow"));
     db.freeze_clock(noon()).await;
     quick.store.beat(&HostHeartbeat { stale_after: 10 * SECOND, ..beat(&quick) }).await.unwrap();
@@ -89,7 +89,7 @@ async fn a_daemon_without_a_beat_is_left_out_by_its_own_measure(db: &TestDb) {
     assert_eq!(names(&slow).await, ["quick"]);
 }
 
-async fn a_daemon_that_goes_is_left_out(db: &TestDb) {
+async fn a_daemon_that_leaves_is_not_listed(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     one.store.beat(&beat(&one)).await.unwrap();
     other.store.beat(&beat(&other)).await.unwrap();
@@ -99,7 +99,7 @@ async fn a_daemon_that_goes_is_left_out(db: &TestDb) {
     }
 }
 
-async fn two_daemons_of_one_name_are_two(db: &TestDb) {
+async fn daemons_with_the_same_host_name_are_listed_separately(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-1"));
     one.store.beat(&beat(&one)).await.unwrap();
     other.store.beat(&beat(&other)).await.unwrap();
@@ -108,7 +108,7 @@ async fn two_daemons_of_one_name_are_two(db: &TestDb) {
     assert_eq!(other.store.hosts().await.unwrap()[0].instance, other.instance);
 }
 
-async fn a_beat_brings_a_reading_of_the_databases_clock(db: &TestDb) {
+async fn a_heartbeat_samples_the_database_clock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.set_clock(chrono::TimeDelta::days(100)).await;
     let (before, earliest) = (BootInstant::now(), db.now().await);
@@ -118,7 +118,7 @@ async fn a_beat_brings_a_reading_of_the_databases_clock(db: &TestDb) {
     assert!(earliest <= sample.at && sample.at <= latest, "{sample:?} between {earliest} and {latest}");
 }
 
-async fn a_label_that_this_version_refuses_is_left_out(db: &TestDb) {
+async fn invalid_labels_are_ignored(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let words = ["ssd", "it's \"big\"", "", "ssd", "größe:9"].map(str::to_owned).to_vec();
     let live = host.store.beat(&HostHeartbeat { labels: words, ..beat(&host) }).await.unwrap().live;

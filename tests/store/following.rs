@@ -1,5 +1,4 @@
-//! Jobs that run after others: each success makes its followers wait, in the transaction that
-//! records it, once.
+//! Downstream jobs: the transaction that records a success queues each of them once.
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::store::{Claim, DownstreamJob, Finished, LockAtEnd, Recorded, RunKey, StoreError};
@@ -9,38 +8,37 @@ use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
-    a_success_makes_its_follower_wait,
-    an_ending_that_is_no_success_makes_nothing_wait,
-    an_ending_that_is_not_recorded_makes_nothing_wait,
-    a_follower_of_two_waits_for_both_for_the_same_instant_and_target,
-    each_of_several_followers_is_looked_at_by_itself,
-    of_two_upstreams_that_succeed_at_once_one_makes_the_follower_wait,
-    upstreams_and_followers_in_any_order_never_deadlock,
-    the_same_success_sent_again_answers_the_same_and_makes_nothing_wait,
-    a_success_sent_again_does_not_bring_a_pruned_follower_back,
-    a_late_success_is_followed_too,
-    a_trigger_that_succeeds_twice_is_followed_once,
-    a_follower_that_is_paused_is_missed,
-    a_follower_whose_history_is_pruned_does_not_run_again,
-    what_follows_a_run_on_each_host_waits_for_that_host,
-    a_run_that_somebody_asked_for_is_followed_too,
-    a_follower_that_is_not_registered_waits_all_the_same,
-    a_follower_that_waits_already_is_skipped,
-    what_waits_for_another_reason_or_target_or_is_over_skips_no_follower,
+    a_success_queues_its_downstream_job,
+    an_unsuccessful_result_queues_nothing,
+    an_unrecorded_result_queues_nothing,
+    all_upstreams_must_succeed_for_the_same_scheduled_time_and_target,
+    downstream_jobs_are_evaluated_independently,
+    concurrent_upstream_successes_queue_the_downstream_job_once,
+    upstream_and_downstream_jobs_in_any_order_never_deadlock,
+    a_repeated_success_returns_the_same_runs_and_queues_nothing,
+    a_repeated_success_does_not_recreate_a_pruned_downstream_run,
+    a_late_success_queues_its_downstream_job,
+    a_trigger_that_succeeds_twice_queues_its_downstream_job_once,
+    a_paused_downstream_job_is_missed,
+    a_downstream_trigger_in_pruned_history_is_not_queued,
+    a_per_host_run_queues_its_downstream_job_for_that_host,
+    a_manual_run_queues_its_downstream_job,
+    an_unregistered_downstream_job_is_queued,
+    a_downstream_trigger_is_skipped_if_another_is_waiting,
+    unrelated_or_expired_waiting_runs_do_not_skip_a_downstream_trigger,
 );
 
-async fn succeed(host: &Host, claim: &Claim, followers: &[DownstreamJob]) -> Finished {
+async fn succeed(host: &Host, claim: &Claim, downstream: &[DownstreamJob]) -> Finished {
     let run = host.run(claim).await;
-    host.store.finish(&run, &success(), followers).await.unwrap()
+    host.store.finish(&run, &success(), downstream).await.unwrap()
 }
 
-/// The runs of a job.
 async fn runs_of(host: &Host, name: &str) -> Vec<RunId> {
     let rows = host.store.history(&everything()).await.unwrap();
     rows.into_iter().filter(|row| row.job == name).map(|row| row.run).collect()
 }
 
-async fn a_success_makes_its_follower_wait(db: &TestDb) {
+async fn a_success_queues_its_downstream_job(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let upstream = one.run(&one.claim("extract", noon())).await;
@@ -64,7 +62,7 @@ async fn a_success_makes_its_follower_wait(db: &TestDb) {
     assert_eq!(other.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
 }
 
-async fn an_ending_that_is_no_success_makes_nothing_wait(db: &TestDb) {
+async fn an_unsuccessful_result_queues_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let others = RunState::ALL.iter().copied().filter(|state| state.is_final() && *state != RunState::Succeeded);
@@ -76,21 +74,21 @@ async fn an_ending_that_is_no_success_makes_nothing_wait(db: &TestDb) {
     assert_eq!(runs_of(&host, "load").await, []);
 }
 
-async fn an_ending_that_is_not_recorded_makes_nothing_wait(db: &TestDb) {
+async fn an_unrecorded_result_queues_nothing(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = host.run(&host.claim("extract", db.now().await)).await;
     let foreign = RunKey { owner: other.claimant("job:extract").owner, ..run.clone() };
     let load = follower("load", &["extract"]);
     let answer = host.store.finish(&foreign, &success(), std::slice::from_ref(&load)).await.unwrap();
     assert_eq!((answer.recorded, answer.followed), (Recorded::No, vec![]));
-    // Nor does a success after another ending.
+    // A success sent after a different result queues nothing either.
     host.store.finish(&run, &ending(RunState::Failed), &[]).await.unwrap();
     let answer = host.store.finish(&run, &success(), &[load]).await.unwrap();
     assert_eq!((answer.recorded, answer.followed), (Recorded::No, vec![]));
     assert_eq!(runs_of(&host, "load").await, []);
 }
 
-async fn a_follower_of_two_waits_for_both_for_the_same_instant_and_target(db: &TestDb) {
+async fn all_upstreams_must_succeed_for_the_same_scheduled_time_and_target(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + TTL).await;
     let both = || [follower("report", &["extract", "clean"])];
@@ -100,7 +98,7 @@ async fn a_follower_of_two_waits_for_both_for_the_same_instant_and_target(db: &T
         claim.trigger.target = Target::from_column("web-1");
         claim
     };
-    // None of these is the success of the other one for noon.
+    // None of these is a success of `clean` for noon and the fleet target.
     assert_eq!(succeed(&host, &clean(noon() + SECOND), &both()).await.followed, []);
     assert_eq!(succeed(&host, &on_host(noon()), &both()).await.followed, []);
     let failed = host.run(&Claim { attempt: 2, ..clean(noon()) }).await;
@@ -117,24 +115,24 @@ async fn a_follower_of_two_waits_for_both_for_the_same_instant_and_target(db: &T
     assert_eq!(row(&host.store, run).await.scheduled_at, noon());
 }
 
-async fn each_of_several_followers_is_looked_at_by_itself(db: &TestDb) {
+async fn downstream_jobs_are_evaluated_independently(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
-    let followers = [
+    let downstream = [
         follower("waits", &["extract"]),
         follower("waits for another", &["extract", "clean"]),
         follower("waits, too", &["extract", "extract"]),
     ];
-    let mut answer = succeed(&host, &host.claim("extract", now), &followers).await.followed;
+    let mut answer = succeed(&host, &host.claim("extract", now), &downstream).await.followed;
     answer.sort();
-    assert_eq!(answer, [(job("waits"), followers[0].run), (job("waits, too"), followers[2].run)]);
+    assert_eq!(answer, [(job("waits"), downstream[0].run), (job("waits, too"), downstream[2].run)]);
     assert_eq!(db.count("runs", "state = 'waiting'").await, 2);
 }
 
-/// Ends a run, as a host does: until there is an answer.
-async fn end(host: &Host, run: &RunKey, followers: &[DownstreamJob]) -> Finished {
+/// Records a success, retrying while the database is busy, as a host does.
+async fn finish_with_retry(host: &Host, run: &RunKey, downstream: &[DownstreamJob]) -> Finished {
     loop {
-        match host.store.finish(run, &success(), followers).await {
+        match host.store.finish(run, &success(), downstream).await {
             Ok(answer) => return answer,
             Err(StoreError::Busy { .. }) => {}
             Err(error) => panic!("{error}"),
@@ -142,32 +140,32 @@ async fn end(host: &Host, run: &RunKey, followers: &[DownstreamJob]) -> Finished
     }
 }
 
-/// Ends what waits, so that the next success finds none of it.
-async fn nothing_waits(db: &TestDb) {
+/// Cancels all waiting runs so that they do not affect the next round.
+async fn cancel_waiting_runs(db: &TestDb) {
     db.sql("UPDATE runs SET state = 'cancelled', wait_until = NULL WHERE state = 'waiting'").await;
 }
 
-async fn of_two_upstreams_that_succeed_at_once_one_makes_the_follower_wait(db: &TestDb) {
+async fn concurrent_upstream_successes_queue_the_downstream_job_once(db: &TestDb) {
     db.look_for_deadlocks().await;
     let hosts: Vec<_> = warm_stores(db, 2).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
     let now = db.now().await;
     for round in 0..25 {
         let at = now - round * SECOND;
-        let mut ends = Vec::new();
+        let mut finishes = Vec::new();
         for (host, name) in hosts.iter().zip(["extract", "clean"]) {
             let (host, run) = (host.clone(), host.run(&host.claim(name, at)).await);
-            ends.push(async move { end(&host, &run, &[follower("report", &["extract", "clean"])]).await });
+            finishes.push(async move { finish_with_retry(&host, &run, &[follower("report", &["extract", "clean"])]).await });
         }
-        let answers = at_once(ends).await;
+        let answers = at_once(finishes).await;
         let followed: Vec<_> = answers.iter().flat_map(|answer| &answer.followed).collect();
         assert_eq!(followed.len(), 1, "round {round}: {answers:?}");
         assert_eq!(db.count("runs", &format!("job = 'report' AND scheduled_at = '{}'", text(at))).await, 1);
-        nothing_waits(db).await;
+        cancel_waiting_runs(db).await;
     }
     assert_eq!(db.deadlocks_logged(), [""; 0]);
 }
 
-async fn upstreams_and_followers_in_any_order_never_deadlock(db: &TestDb) {
+async fn upstream_and_downstream_jobs_in_any_order_never_deadlock(db: &TestDb) {
     const JOBS: usize = 6;
     db.look_for_deadlocks().await;
     let hosts: Vec<_> = warm_stores(db, JOBS).await.into_iter().map(|store| Host::with_store(store, "web")).collect();
@@ -175,29 +173,29 @@ async fn upstreams_and_followers_in_any_order_never_deadlock(db: &TestDb) {
     let upstreams: Vec<_> = upstreams.iter().map(String::as_str).collect();
     let now = db.now().await;
     for round in 0..5 {
-        let mut ends = Vec::new();
+        let mut finishes = Vec::new();
         for (number, (host, name)) in hosts.iter().zip(&upstreams).enumerate() {
             let run = host.run(&host.claim(name, now - round * SECOND)).await;
-            let mut followers: Vec<_> =
+            let mut downstream: Vec<_> =
                 (0..8).map(|follower_number| follower(&format!("follower-{follower_number}"), &upstreams)).collect();
-            followers.rotate_left(number);
+            downstream.rotate_left(number);
             let host = host.clone();
-            ends.push(async move { end(&host, &run, &followers).await });
+            finishes.push(async move { finish_with_retry(&host, &run, &downstream).await });
         }
-        let answers = at_once(ends).await;
+        let answers = at_once(finishes).await;
         assert_eq!(answers.iter().map(|answer| answer.followed.len()).sum::<usize>(), 8, "{answers:?}");
         assert_eq!(db.count("runs", "state = 'waiting'").await, 8);
-        nothing_waits(db).await;
+        cancel_waiting_runs(db).await;
     }
     assert_eq!(db.deadlocks_logged(), [""; 0]);
 }
 
-async fn the_same_success_sent_again_answers_the_same_and_makes_nothing_wait(db: &TestDb) {
+async fn a_repeated_success_returns_the_same_runs_and_queues_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("extract", db.now().await)).await;
     let first = host.store.finish(&run, &success(), &[follower("load", &["extract"])]).await.unwrap();
     let mut last = first.followed[0].1;
-    // Under another name, too, and whatever has become of the first one's.
+    // This holds with a new run ID too, and in any state of the first downstream run.
     for _ in 0..2 {
         let again = host.store.finish(&run, &success(), &[follower("load", &["extract"])]).await.unwrap();
         assert_eq!(again, Finished { lock: LockAtEnd::Gone, ..first.clone() });
@@ -210,7 +208,7 @@ async fn the_same_success_sent_again_answers_the_same_and_makes_nothing_wait(db:
     }
 }
 
-async fn a_success_sent_again_does_not_bring_a_pruned_follower_back(db: &TestDb) {
+async fn a_repeated_success_does_not_recreate_a_pruned_downstream_run(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("extract", db.now().await)).await;
     let load = follower("load", &["extract"]);
@@ -221,7 +219,7 @@ async fn a_success_sent_again_does_not_bring_a_pruned_follower_back(db: &TestDb)
     assert_eq!(runs_of(&host, "load").await, []);
 }
 
-async fn a_late_success_is_followed_too(db: &TestDb) {
+async fn a_late_success_queues_its_downstream_job(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("extract", db.now().await)).await;
     db.let_expire("job:extract").await;
@@ -233,7 +231,7 @@ async fn a_late_success_is_followed_too(db: &TestDb) {
     assert_eq!(row(&host.store, load.run).await.origin, Origin::from_column(run.run.to_string()));
 }
 
-async fn a_trigger_that_succeeds_twice_is_followed_once(db: &TestDb) {
+async fn a_trigger_that_succeeds_twice_queues_its_downstream_job_once(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = one.run(&Claim { reruns_left: 1, ..one.claim("extract", db.now().await) }).await;
     db.let_expire("job:extract").await;
@@ -246,7 +244,7 @@ async fn a_trigger_that_succeeds_twice_is_followed_once(db: &TestDb) {
     assert_eq!(runs_of(&one, "load").await, [first.followed[0].1]);
 }
 
-async fn a_follower_that_is_paused_is_missed(db: &TestDb) {
+async fn a_paused_downstream_job_is_missed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("load", "digest").await;
@@ -260,7 +258,7 @@ async fn a_follower_that_is_paused_is_missed(db: &TestDb) {
     let missed = row(&host.store, load.run).await;
     assert_eq!((missed.state, missed.reason.as_deref()), (RunState::Missed, Some("paused")));
     assert_eq!((missed.kind, missed.finished_at, missed.wait_until), (TriggerKind::After, Some(noon()), None));
-    // It is over: a resumed job doesn't run it.
+    // The miss is final, so resuming the job does not run it.
     host.store.resume(&job("load")).await.unwrap();
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
     assert_eq!(
@@ -269,7 +267,7 @@ async fn a_follower_that_is_paused_is_missed(db: &TestDb) {
     );
 }
 
-async fn a_follower_whose_history_is_pruned_does_not_run_again(db: &TestDb) {
+async fn a_downstream_trigger_in_pruned_history_is_not_queued(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("load", "digest").await;
@@ -282,7 +280,7 @@ async fn a_follower_whose_history_is_pruned_does_not_run_again(db: &TestDb) {
     assert_eq!(followed(noon() + MILLISECOND).await, 1);
 }
 
-async fn what_follows_a_run_on_each_host_waits_for_that_host(db: &TestDb) {
+async fn a_per_host_run_queues_its_downstream_job_for_that_host(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let now = db.now().await;
     let mut waiting = Vec::new();
@@ -302,22 +300,22 @@ async fn what_follows_a_run_on_each_host_waits_for_that_host(db: &TestDb) {
     assert_eq!(third.store.waiting(&third.name).await.unwrap(), []);
 }
 
-async fn a_run_that_somebody_asked_for_is_followed_too(db: &TestDb) {
+async fn a_manual_run_queues_its_downstream_job(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let trigger = Trigger { origin: Origin::from_column("request-1"), ..Trigger::scheduled(job("extract"), now) };
-    let by_hand = Claim { trigger, kind: TriggerKind::Manual, ..host.claim("extract", now) };
-    assert_eq!(succeed(&host, &by_hand, &[follower("load", &["extract"])]).await.followed.len(), 1);
+    let manual = Claim { trigger, kind: TriggerKind::Manual, ..host.claim("extract", now) };
+    assert_eq!(succeed(&host, &manual, &[follower("load", &["extract"])]).await.followed.len(), 1);
 }
 
-async fn a_follower_that_is_not_registered_waits_all_the_same(db: &TestDb) {
+async fn an_unregistered_downstream_job_is_queued(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("extract", "digest").await;
     let claim = host.claim("extract", db.now().await + SECOND / 2);
     assert_eq!(succeed(&host, &claim, &[follower("load", &["extract"])]).await.followed.len(), 1);
 }
 
-async fn a_follower_that_waits_already_is_skipped(db: &TestDb) {
+async fn a_downstream_trigger_is_skipped_if_another_is_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + SECOND).await;
     let first = succeed(&host, &host.claim("extract", noon()), &[follower("load", &["extract"])]).await.followed;
@@ -332,18 +330,18 @@ async fn a_follower_that_waits_already_is_skipped(db: &TestDb) {
     assert_eq!((skipped.scheduled_at, skipped.kind), (noon() + SECOND, TriggerKind::After));
     assert_eq!((skipped.finished_at, skipped.wait_until), (Some(noon() + SECOND), None));
     assert_eq!(db.count("runs", "job = 'load' AND state = 'waiting'").await, 1);
-    // Once that has begun, the next one waits.
+    // Once the first downstream run is taken, another can be queued.
     host.take(first[0].1, "job:load").await;
     let third = host.claim("extract", noon() + 2 * SECOND);
     assert_eq!(succeed(&host, &third, &[follower("load", &["extract"])]).await.followed.len(), 1);
 }
 
-async fn what_waits_for_another_reason_or_target_or_is_over_skips_no_follower(db: &TestDb) {
+async fn unrelated_or_expired_waiting_runs_do_not_skip_a_downstream_trigger(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
-    // Given back by its host.
-    let given_back = host.run(&host.claim("load", noon() - SECOND)).await;
-    host.store.give_back(&given_back, "drain").await.unwrap();
+    // This run waits because its host requeued it.
+    let requeued = host.run(&host.claim("load", noon() - SECOND)).await;
+    host.store.give_back(&requeued, "drain").await.unwrap();
     let followed = async |at: DateTime<Utc>, target: Target| {
         let mut claim = host.claim("extract", at);
         claim.trigger.target = target;
@@ -354,7 +352,7 @@ async fn what_waits_for_another_reason_or_target_or_is_over_skips_no_follower(db
     let until = noon() + 90 * SECOND;
     db.freeze_clock(until - MILLISECOND).await;
     assert_eq!(followed(noon() + SECOND, Target::fleet()).await, 0);
-    // Nobody takes that any more.
+    // The waiting run has reached its deadline, so no host can take it.
     db.freeze_clock(until).await;
     assert_eq!(followed(noon() + 2 * SECOND, Target::fleet()).await, 1);
 }

@@ -1,4 +1,4 @@
-//! Locks that are taken away: their holders have the time to stop, and nobody is mistaken for them.
+//! Forced release: the evicted holder gets time to stop and cannot affect a later holder.
 
 use cronlatch::lock::Owner;
 use cronlatch::store::{
@@ -13,23 +13,23 @@ use super::fixtures::*;
 use super::replacing::{because, replacing, state_of, stop, wait_to_replace};
 
 on_both_databases!(
-    a_lock_that_is_taken_away_keeps_its_time_and_is_nobodys,
-    whoever_gets_it_after_its_time_has_a_higher_token,
-    its_run_is_asked_to_stop_and_its_end_frees_the_lock,
-    its_end_says_by_whom_and_why_whatever_its_host_has_heard,
-    the_end_of_another_run_does_not_free_it,
-    a_late_end_frees_nothing_of_the_next_holder,
-    a_claim_that_is_given_back_after_it_is_over_and_frees_the_lock,
-    a_run_without_a_host_is_lost_after_its_time_and_not_run_again,
-    a_run_that_stops_still_holds_its_job_under_another_lock,
-    a_trigger_that_replaces_it_goes_on_waiting_for_its_end,
-    what_nobody_holds_is_not_taken_away_and_nothing_is_twice,
-    at_once_means_at_once,
-    it_is_recorded_by_whom_why_and_from_whom_without_the_secret,
-    an_expired_tombstone_is_swept_up,
-    of_a_renewal_and_a_forced_release_at_once_the_release_stands,
-    of_an_end_and_a_forced_release_at_once_the_lock_is_free,
-    of_a_retry_and_a_forced_release_at_once_no_attempt_is_left_alone,
+    a_forced_release_keeps_the_expiry_and_refuses_every_owner,
+    the_next_holder_after_a_forced_release_has_a_higher_token,
+    the_evicted_run_is_cancelled_and_finishing_frees_the_lock,
+    an_evicted_runs_result_records_the_requester_and_reason,
+    finishing_another_run_does_not_free_the_lock,
+    a_late_result_does_not_free_the_next_holders_lock,
+    requeuing_an_evicted_run_cancels_it_and_frees_the_lock,
+    an_abandoned_evicted_run_is_lost_at_expiry_and_not_rerun,
+    an_evicted_run_still_blocks_its_job_under_another_lock,
+    a_replacing_trigger_keeps_waiting_for_the_evicted_run,
+    forcing_a_free_or_already_forced_lock_changes_nothing,
+    an_immediate_forced_release_frees_the_lock_at_once,
+    a_forced_release_is_recorded_without_the_owner_secret,
+    an_expired_tombstone_is_pruned,
+    a_forced_release_wins_against_a_concurrent_renewal,
+    a_concurrent_finish_and_forced_release_leave_the_lock_free,
+    a_forced_release_racing_with_a_retry_cancels_the_active_attempt,
 );
 
 pub fn force(name: &str) -> ForcedRelease {
@@ -43,15 +43,15 @@ pub fn force(name: &str) -> ForcedRelease {
     }
 }
 
-/// What is told of it.
-fn words() -> String {
+/// The reason recorded for the release that [`force`] builds.
+fn forced_reason() -> String {
     CancelCause::Forced(Cancel { by: "anna@laptop".to_owned(), reason: Some("the host hangs".to_owned()) }).describe()
 }
 
 pub async fn take_away(host: &Host, name: &str) -> Evicted {
     match host.store.force_release(&force(name)).await.unwrap() {
         Forced::Forced(evicted) => evicted,
-        other => panic!("{name} is not taken away: {other:?}"),
+        other => panic!("{name} was not force-released: {other:?}"),
     }
 }
 
@@ -69,7 +69,7 @@ fn renewal_of(key: &RunKey) -> cronlatch::store::Renewal {
     }
 }
 
-async fn a_lock_that_is_taken_away_keeps_its_time_and_is_nobodys(db: &TestDb) {
+async fn a_forced_release_keeps_the_expiry_and_refuses_every_owner(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let grant = acquire(&host.store, "report", "a").await;
@@ -94,7 +94,7 @@ async fn a_lock_that_is_taken_away_keeps_its_time_and_is_nobodys(db: &TestDb) {
     assert_eq!(lock(&host.store, "report").await, held);
 }
 
-async fn whoever_gets_it_after_its_time_has_a_higher_token(db: &TestDb) {
+async fn the_next_holder_after_a_forced_release_has_a_higher_token(db: &TestDb) {
     let host = Host::new(db, "web-1");
     acquire(&host.store, "report", "a").await;
     take_away(&host, "report").await;
@@ -105,7 +105,7 @@ async fn whoever_gets_it_after_its_time_has_a_higher_token(db: &TestDb) {
     assert_eq!(next.taken_from.unwrap().owner.forced_by(), Some("anna@laptop"));
 }
 
-async fn its_run_is_asked_to_stop_and_its_end_frees_the_lock(db: &TestDb) {
+async fn the_evicted_run_is_cancelled_and_finishing_frees_the_lock(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = running(&host, db).await;
     let evicted = take_away(&other, "job:backup").await;
@@ -115,89 +115,89 @@ async fn its_run_is_asked_to_stop_and_its_end_frees_the_lock(db: &TestDb) {
     assert!(asked.run == run.run && matches!(&asked.asked, CancelCause::Forced(_)), "{asked:?}");
     assert_eq!(asked.asked.describe(), "its lock was released by force by anna@laptop: the host hangs");
     let held = lock(&host.store, "job:backup").await;
-    assert_eq!(held.holder.run, Some(run.run), "it is known what is being stopped");
-    // Between its claim and its process, or later: it is the run's host that ends it.
+    assert_eq!(held.holder.run, Some(run.run), "the lock identifies the evicted run");
+    // Only the run's host ends the run, whether or not its process has started yet.
     assert!(host.store.start(&run, noon()).await.unwrap());
     let ended = host.store.finish(&run, &ending(RunState::Cancelled), &[]).await.unwrap();
-    assert_eq!((ended.recorded, ended.lock), (Recorded::Yes, LockAtEnd::Forced(words())));
+    assert_eq!((ended.recorded, ended.lock), (Recorded::Yes, LockAtEnd::Forced(forced_reason())));
     assert_eq!(host.store.locks().await.unwrap(), []);
     let again = host.store.finish(&run, &ending(RunState::Cancelled), &[]).await.unwrap();
-    assert_eq!((again.recorded, again.lock), (Recorded::Yes, LockAtEnd::ForcedBefore(words())));
+    assert_eq!((again.recorded, again.lock), (Recorded::Yes, LockAtEnd::ForcedBefore(forced_reason())));
     let next = acquire(&other.store, "job:backup", "b").await;
     assert!(next.token > held.holder.token && next.taken_from.is_none());
 }
 
-async fn its_end_says_by_whom_and_why_whatever_its_host_has_heard(db: &TestDb) {
+async fn an_evicted_runs_result_records_the_requester_and_reason(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let heard = "its lock was released by force by anna@laptop";
-    for (state, reason, told) in [
-        (RunState::Lost, "lease_gone", words()),
-        (RunState::Cancelled, heard, words()),
+    let partial_reason = "its lock was released by force by anna@laptop";
+    for (state, reason, expected_reason) in [
+        (RunState::Lost, "lease_gone", forced_reason()),
+        (RunState::Cancelled, partial_reason, forced_reason()),
         (RunState::Cancelled, "drained", "drained".to_owned()),
     ] {
         let run = running(&host, db).await;
         take_away(&host, "job:backup").await;
         let ending = RunResult { reason: Some(reason.to_owned()), ..ending(state) };
         host.store.finish(&run, &ending, &[]).await.unwrap();
-        assert_eq!(row(&host.store, run.run).await.reason, Some(told));
+        assert_eq!(row(&host.store, run.run).await.reason, Some(expected_reason));
     }
 }
 
-async fn a_late_end_frees_nothing_of_the_next_holder(db: &TestDb) {
+async fn a_late_result_does_not_free_the_next_holders_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     take_away(&host, "job:backup").await;
     db.let_expire("job:backup").await;
     let next = acquire(&host.store, "job:backup", "b").await;
     let ended = host.store.finish(&run, &ending(RunState::Cancelled), &[]).await.unwrap();
-    assert_eq!(ended.lock, LockAtEnd::ForcedBefore(words()));
+    assert_eq!(ended.lock, LockAtEnd::ForcedBefore(forced_reason()));
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, next.token);
 }
 
-async fn a_claim_that_is_given_back_after_it_is_over_and_frees_the_lock(db: &TestDb) {
+async fn requeuing_an_evicted_run_cancels_it_and_frees_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     take_away(&host, "job:backup").await;
     assert!(host.store.give_back(&run, "draining").await.unwrap());
-    let over = row(&host.store, run.run).await;
-    assert_eq!(over.state, RunState::Cancelled);
+    let cancelled = row(&host.store, run.run).await;
+    assert_eq!(cancelled.state, RunState::Cancelled);
     assert!(!is_held(&host.store, "job:backup").await);
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
 }
 
-async fn a_run_without_a_host_is_lost_after_its_time_and_not_run_again(db: &TestDb) {
+async fn an_abandoned_evicted_run_is_lost_at_expiry_and_not_rerun(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     take_away(&host, "job:backup").await;
     let none = host.store.recover(None).await.unwrap();
-    assert_eq!(none.lost, [], "it has the time to stop");
+    assert_eq!(none.lost, [], "the evicted run has time to stop");
     db.let_expire("job:backup").await;
     let lost = host.store.recover(None).await.unwrap().lost;
     assert_eq!((lost.len(), lost[0].run, lost[0].rerun), (1, run.run, None));
-    assert_eq!((&lost[0].reason, lost[0].is_forced), (&words(), true));
-    assert_eq!(row(&host.store, run.run).await.reason, Some(words()));
+    assert_eq!((&lost[0].reason, lost[0].is_forced), (&forced_reason(), true));
+    assert_eq!(row(&host.store, run.run).await.reason, Some(forced_reason()));
     assert_eq!(host.store.locks().await.unwrap(), []);
     assert!(acquire(&host.store, "job:backup", "b").await.taken_from.is_none());
 }
 
-async fn a_run_that_stops_still_holds_its_job_under_another_lock(db: &TestDb) {
+async fn an_evicted_run_still_blocks_its_job_under_another_lock(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = running(&host, db).await;
     take_away(&other, "job:backup").await;
-    let relocked = |at| {
+    let claim_with_new_lock = |at| {
         let mut claim = other.claim("backup", at);
         claim.claimant.resource = resource("storage");
         claim
     };
     let now = db.now().await;
-    let answer = other.store.claim(&relocked(now - SECOND)).await.unwrap();
+    let answer = other.store.claim(&claim_with_new_lock(now - SECOND)).await.unwrap();
     let Claimed::Held { holder: Some(held), .. } = answer else { panic!("{answer:?}") };
     assert_eq!((held.resource, held.run), (resource("job:backup"), Some(run.run)));
     db.let_expire("job:backup").await;
-    other.run(&relocked(now - 2 * SECOND)).await;
+    other.run(&claim_with_new_lock(now - 2 * SECOND)).await;
 }
 
-async fn a_trigger_that_replaces_it_goes_on_waiting_for_its_end(db: &TestDb) {
+async fn a_replacing_trigger_keeps_waiting_for_the_evicted_run(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let first = host.run(&replacing(&host, now - 2 * SECOND)).await;
@@ -211,7 +211,7 @@ async fn a_trigger_that_replaces_it_goes_on_waiting_for_its_end(db: &TestDb) {
     host.take(third, "job:backup").await;
 }
 
-async fn what_nobody_holds_is_not_taken_away_and_nothing_is_twice(db: &TestDb) {
+async fn forcing_a_free_or_already_forced_lock_changes_nothing(db: &TestDb) {
     let host = Host::new(db, "web-1");
     for name in ["never", "expired", "released"] {
         if name != "never" {
@@ -238,7 +238,7 @@ async fn what_nobody_holds_is_not_taken_away_and_nothing_is_twice(db: &TestDb) {
     assert_eq!(db.count("forced_releases", "1 = 1").await, 1);
 }
 
-async fn at_once_means_at_once(db: &TestDb) {
+async fn an_immediate_forced_release_frees_the_lock_at_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("job:backup") };
@@ -247,9 +247,9 @@ async fn at_once_means_at_once(db: &TestDb) {
     let next = acquire(&host.store, "job:backup", "b").await;
     assert!(next.token > run.token);
     let ended = host.store.finish(&run, &ending(RunState::Cancelled), &[]).await.unwrap();
-    assert_eq!((ended.recorded, ended.lock), (Recorded::Yes, LockAtEnd::ForcedBefore(words())));
+    assert_eq!((ended.recorded, ended.lock), (Recorded::Yes, LockAtEnd::ForcedBefore(forced_reason())));
     assert_eq!(lock(&host.store, "job:backup").await.holder.token, next.token);
-    // Also of what somebody has taken away before.
+    // An immediate release also frees a lock that was already force-released.
     acquire(&host.store, "report", "a").await;
     take_away(&host, "report").await;
     let now = ForcedRelease { when: ForcedReleaseMode::Now, ..force("report") };
@@ -257,17 +257,17 @@ async fn at_once_means_at_once(db: &TestDb) {
     assert!(!is_held(&host.store, "report").await);
 }
 
-async fn it_is_recorded_by_whom_why_and_from_whom_without_the_secret(db: &TestDb) {
+async fn a_forced_release_is_recorded_without_the_owner_secret(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     take_away(&host, "job:backup").await;
-    let said = db.sql("SELECT resource, owner, run, made_by, reason, from_token FROM forced_releases").await;
+    let rows = db.sql("SELECT resource, owner, run, made_by, reason, from_token FROM forced_releases").await;
     let public = run.owner.public();
     let expected = format!("job:backup|{public}|{}|anna@laptop|the host hangs|{}", run.run, run.token);
-    assert_eq!(said, [expected]);
+    assert_eq!(rows, [expected]);
 }
 
-async fn an_expired_tombstone_is_swept_up(db: &TestDb) {
+async fn an_expired_tombstone_is_pruned(db: &TestDb) {
     let host = Host::new(db, "web-1");
     for name in ["report", "young", "foreign"] {
         acquire(&host.store, name, "a").await;
@@ -278,26 +278,26 @@ async fn an_expired_tombstone_is_swept_up(db: &TestDb) {
     db.let_expire("foreign").await;
     let retention = cronlatch::store::Retention { keep: TTL, keep_runs: 10, horizon: TTL, after: None };
     host.store.prune(&retention).await.unwrap();
-    let left = host.store.locks().await.unwrap();
-    let left: Vec<_> = left.iter().map(|row| row.holder.resource.as_str()).collect();
-    assert_eq!(left, ["foreign", "young"]);
+    let remaining = host.store.locks().await.unwrap();
+    let remaining: Vec<_> = remaining.iter().map(|row| row.holder.resource.as_str()).collect();
+    assert_eq!(remaining, ["foreign", "young"]);
     assert_eq!(db.count("forced_releases", "1 = 1").await, 2, "the record is kept for a week");
     db.sql("UPDATE forced_releases SET made_at = '2001-01-01T00:00:00.000Z' WHERE resource = 'report'").await;
     host.store.prune(&retention).await.unwrap();
     assert_eq!(db.count("forced_releases", "1 = 1").await, 1);
 }
 
-async fn of_a_renewal_and_a_forced_release_at_once_the_release_stands(db: &TestDb) {
+async fn a_forced_release_wins_against_a_concurrent_renewal(db: &TestDb) {
     let stores = warm_stores(db, 2).await;
     let (holder, other) = (Host::with_store(stores[0].clone(), "a"), Host::with_store(stores[1].clone(), "b"));
     for _ in 0..20 {
         let run = running(&holder, db).await;
-        let (batch, wish) = ([renewal_of(&run)], force("job:backup"));
-        let (renewed, forced) = tokio::join!(holder.store.renew(&batch, WITHIN), other.store.force_release(&wish));
-        let Forced::Forced(evicted) = forced.unwrap() else { panic!("it was held") };
+        let (batch, release_request) = ([renewal_of(&run)], force("job:backup"));
+        let (renewed, forced) = tokio::join!(holder.store.renew(&batch, WITHIN), other.store.force_release(&release_request));
+        let Forced::Forced(evicted) = forced.unwrap() else { panic!("the lock should have been held") };
         let row = lock(&holder.store, "job:backup").await;
         assert!(row.holder.owner.forced_by().is_some(), "{row:?}");
-        assert_eq!(row.holder.expires_at, evicted.free_at, "no renewal follows");
+        assert_eq!(row.holder.expires_at, evicted.free_at, "the lock is not renewed after a forced release");
         match &renewed.unwrap()[0] {
             Renewed::Renewed { expires_at, .. } => assert_eq!(*expires_at, evicted.free_at),
             Renewed::Unknown | Renewed::Lost(Loss::TakenOver(_)) => {}
@@ -310,14 +310,14 @@ async fn of_a_renewal_and_a_forced_release_at_once_the_release_stands(db: &TestD
     assert_eq!(db.deadlocks_logged(), Vec::<String>::new());
 }
 
-async fn of_an_end_and_a_forced_release_at_once_the_lock_is_free(db: &TestDb) {
+async fn a_concurrent_finish_and_forced_release_leave_the_lock_free(db: &TestDb) {
     db.look_for_deadlocks().await;
     let stores = warm_stores(db, 2).await;
     let (holder, other) = (Host::with_store(stores[0].clone(), "a"), Host::with_store(stores[1].clone(), "b"));
     for _ in 0..20 {
         let run = running(&holder, db).await;
-        let (end, wish) = (success(), force("job:backup"));
-        let (ended, forced) = tokio::join!(holder.store.finish(&run, &end, &[]), other.store.force_release(&wish));
+        let (end, release_request) = (success(), force("job:backup"));
+        let (ended, forced) = tokio::join!(holder.store.finish(&run, &end, &[]), other.store.force_release(&release_request));
         match (ended.unwrap().lock, forced.unwrap()) {
             (LockAtEnd::Released, Forced::Free) | (LockAtEnd::Forced(_), Forced::Forced(_)) => {}
             both => panic!("{both:?}"),
@@ -328,29 +328,29 @@ async fn of_an_end_and_a_forced_release_at_once_the_lock_is_free(db: &TestDb) {
     assert_eq!(db.deadlocks_logged(), Vec::<String>::new());
 }
 
-async fn of_a_retry_and_a_forced_release_at_once_no_attempt_is_left_alone(db: &TestDb) {
+async fn a_forced_release_racing_with_a_retry_cancels_the_active_attempt(db: &TestDb) {
     db.look_for_deadlocks().await;
     let stores = warm_stores(db, 2).await;
     let (holder, other) = (Host::with_store(stores[0].clone(), "a"), Host::with_store(stores[1].clone(), "b"));
     for _ in 0..20 {
         let run = running(&holder, db).await;
-        let (failed, next, wish) = (failure(), RunId::generate(), force("job:backup"));
+        let (failed, next, release_request) = (failure(), RunId::generate(), force("job:backup"));
         let (retried, forced) =
-            tokio::join!(holder.store.retry(&run, &failed, next, PAUSE), other.store.force_release(&wish));
-        let Forced::Forced(evicted) = forced.unwrap() else { panic!("it was held") };
+            tokio::join!(holder.store.retry(&run, &failed, next, PAUSE), other.store.force_release(&release_request));
+        let Forced::Forced(evicted) = forced.unwrap() else { panic!("the lock should have been held") };
         let open = match retried.unwrap() {
             Retried::Claimed { .. } => RunKey { run: next, ..run },
             Retried::Cancelled | Retried::Gone => run,
         };
-        assert_eq!(evicted.run.unwrap().0, open.run, "whichever attempt is under way is asked to stop");
+        assert_eq!(evicted.run.unwrap().0, open.run, "the active attempt is cancelled");
         assert_eq!(holder.store.open_cancels(holder.instance).await.unwrap().len(), 1);
         let ended = holder.store.finish(&open, &ending(RunState::Cancelled), &[]).await.unwrap();
-        assert_eq!(ended.lock, LockAtEnd::Forced(words()));
+        assert_eq!(ended.lock, LockAtEnd::Forced(forced_reason()));
     }
     assert_eq!(db.deadlocks_logged(), Vec::<String>::new());
 }
 
-async fn the_end_of_another_run_does_not_free_it(db: &TestDb) {
+async fn finishing_another_run_does_not_free_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let key = host.run(&host.claim("backup", noon() - chrono::TimeDelta::days(3_650))).await;
     take_away(&host, "job:backup").await;

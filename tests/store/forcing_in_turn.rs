@@ -1,4 +1,5 @@
-//! Who takes a lock away waits for its run's row, on PostgreSQL: what has that may be claiming the next attempt.
+//! On PostgreSQL, a forced release waits for the run's row, because the transaction that locked it may be claiming the
+//! next attempt.
 
 use cronlatch::lock::Owner;
 use cronlatch::store::{Forced, ForcedRelease, ForcedReleaseMode};
@@ -9,11 +10,11 @@ use super::fixtures::*;
 use super::postgres_locking::assert_busy;
 
 on_postgres!(
-    a_lock_is_not_taken_away_past_whoever_has_its_runs_row,
-    a_lock_whose_row_is_locked_is_busy_and_not_taken_away,
+    a_forced_release_is_busy_while_the_run_row_is_locked,
+    a_forced_release_is_busy_while_the_lock_row_is_locked,
 );
 
-async fn nothing_is_done_while_a_row_is_locked(db: &TestDb, table: &str) {
+async fn assert_busy_while_row_is_locked(db: &TestDb, table: &str) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     let release = ForcedRelease {
@@ -33,10 +34,10 @@ async fn nothing_is_done_while_a_row_is_locked(db: &TestDb, table: &str) {
     assert!(matches!(host.store.force_release(&release).await.unwrap(), Forced::Forced(_)));
 }
 
-async fn a_lock_is_not_taken_away_past_whoever_has_its_runs_row(db: &TestDb) {
-    nothing_is_done_while_a_row_is_locked(db, "runs").await;
+async fn a_forced_release_is_busy_while_the_run_row_is_locked(db: &TestDb) {
+    assert_busy_while_row_is_locked(db, "runs").await;
 }
 
-async fn a_lock_whose_row_is_locked_is_busy_and_not_taken_away(db: &TestDb) {
-    nothing_is_done_while_a_row_is_locked(db, "distributed_locks").await;
+async fn a_forced_release_is_busy_while_the_lock_row_is_locked(db: &TestDb) {
+    assert_busy_while_row_is_locked(db, "distributed_locks").await;
 }

@@ -1,5 +1,5 @@
-//! Hosts of the second version on tables of this one: they claim, end and take as they did, and the new ones understand
-//! what they leave.
+//! Compatibility with hosts of schema version 2: they can still claim, finish and take runs, and current hosts
+//! understand the rows that they write.
 
 use cronlatch::store::{Claimed, Recorded, RunKey};
 use cronlatch::trigger::{RunId, RunState};
@@ -7,10 +7,10 @@ use cronlatch::trigger::{RunId, RunState};
 use super::database::{TestDb, text};
 use super::fixtures::*;
 
-on_both_databases!(a_run_of_the_second_version_is_a_run_like_any_other,);
+on_both_databases!(version_2_runs_are_compatible_with_current_hosts,);
 
-/// What version 2 sends for a claim of `backup`, and the token that it gets.
-async fn claim_as_before(db: &TestDb, run: RunId, host: &Host, key: &RunKey) {
+/// Claims `backup` with the SQL that version 2 sends.
+async fn claim_as_version_2(db: &TestDb, run: RunId, host: &Host, key: &RunKey) {
     let (owner, public, at) = (key.owner.reveal(), key.owner.public(), text(noon()));
     match db {
         TestDb::Postgres(_) => {
@@ -40,22 +40,22 @@ async fn claim_as_before(db: &TestDb, run: RunId, host: &Host, key: &RunKey) {
     }
 }
 
-async fn a_run_of_the_second_version_is_a_run_like_any_other(db: &TestDb) {
-    let (before, new) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
+async fn version_2_runs_are_compatible_with_current_hosts(db: &TestDb) {
+    let (old, new) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     let run = RunId::generate();
-    let mut claimant = before.claimant("job:backup");
+    let mut claimant = old.claimant("job:backup");
     let mut key = RunKey {
         run,
         owner: claimant.owner.clone(),
         resource: claimant.resource.clone(),
         token: cronlatch::lock::FencingToken::new(0),
     };
-    claim_as_before(db, run, &before, &key).await;
+    claim_as_version_2(db, run, &old, &key).await;
     key.token = row(&new.store, run).await.token.unwrap();
     let answer = new.store.claim(&new.claim("backup", noon())).await.unwrap();
     assert!(matches!(answer, Claimed::AlreadyClaimed { .. }), "{answer:?}");
-    // What was asked of it is seen by nobody until its host is of this version.
+    // No host sees the cancellation until the run's host is upgraded.
     new.store.request_cancel(run, &cancel()).await.unwrap();
     if let TestDb::Postgres(_) = db {
         let public = key.owner.public();
@@ -73,13 +73,13 @@ async fn a_run_of_the_second_version_is_a_run_like_any_other(db: &TestDb) {
         return;
     }
     assert_eq!(row(&new.store, run).await.state, RunState::Lost);
-    // Its rerun is one of version 2, which knows nothing of requests, and is taken by either.
+    // Version 2 ignores requests, so it queued a rerun, which a host of either version can take.
     let rerun = new.store.waiting(&new.name).await.unwrap()[0].run;
-    claimant.owner = before.claimant("job:backup").owner;
+    claimant.owner = old.claimant("job:backup").owner;
     let taken = format!(
         "SELECT (c).outcome FROM cronlatch_take_v2('{rerun}', 'web-1', '{}', '{}', '{}', 'job:backup', 60000, NULL, \
          NULL) AS c",
-        before.instance,
+        old.instance,
         claimant.owner.reveal(),
         claimant.owner.public().as_str()
     );

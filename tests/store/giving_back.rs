@@ -1,4 +1,4 @@
-//! A claim that its host can't carry out after all.
+//! Requeuing a claimed run that its host cannot start.
 
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{Claim, Finished, LockAtEnd, Recorded, RunKey, WaitingRun, WhenHeld};
@@ -8,18 +8,18 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    a_claim_given_back_waits_without_an_owner_and_its_lock_is_free,
-    what_waited_long_for_its_lock_has_its_time_for_a_start_all_the_same,
-    another_host_takes_what_was_given_back,
-    giving_back_twice_does_no_harm,
-    a_run_under_another_token_or_owner_is_not_given_back,
-    a_started_run_is_not_given_back_and_keeps_its_lock,
-    a_claim_whose_lock_was_taken_over_is_given_back_without_freeing_it,
+    a_requeued_run_has_no_owner_and_its_lock_is_free,
+    the_start_deadline_counts_from_the_first_grant_after_a_long_wait,
+    another_host_takes_a_requeued_run,
+    requeuing_twice_changes_nothing,
+    a_run_is_not_requeued_with_the_wrong_token_or_owner,
+    a_started_run_is_not_requeued_and_keeps_its_lock,
+    requeuing_after_a_takeover_does_not_free_the_lock,
     waiting_runs_are_listed_oldest_first,
     a_retry_of_an_at_least_once_run_outlasts_a_restart,
 );
 
-async fn a_claim_given_back_waits_without_an_owner_and_its_lock_is_free(db: &TestDb) {
+async fn a_requeued_run_has_no_owner_and_its_lock_is_free(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let claim = Claim { start_deadline: 90 * SECOND, ..host.claim("backup", noon()) };
@@ -30,13 +30,13 @@ async fn a_claim_given_back_waits_without_an_owner_and_its_lock_is_free(db: &Tes
     let waiting = row(&host.store, run.run).await;
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("drain")));
     assert_eq!((waiting.host, waiting.token, waiting.claimed_at), (None, None, None));
-    // Counted from the claim, however often it is given back.
+    // The deadline counts from the claim, however often the run is requeued.
     assert_eq!(waiting.wait_until, Some(noon() + 90 * SECOND));
     assert_eq!(db.count("runs", "owner IS NULL AND instance IS NULL").await, 1);
     assert_eq!(acquire(&host.store, "job:backup", "b").await.taken_from, None);
 }
 
-async fn what_waited_long_for_its_lock_has_its_time_for_a_start_all_the_same(db: &TestDb) {
+async fn the_start_deadline_counts_from_the_first_grant_after_a_long_wait(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let first = host.run(&host.claim("backup", noon() - SECOND)).await;
@@ -49,12 +49,12 @@ async fn what_waited_long_for_its_lock_has_its_time_for_a_start_all_the_same(db:
         db.freeze_clock(taken_at + later * SECOND).await;
         let run = host.take(waits.run, "job:backup").await;
         assert!(host.store.give_back(&run, "drain").await.unwrap());
-        // Counted from when it first had its lock, however often it is given back.
+        // The deadline counts from the first grant of the lock, however often the run is requeued.
         assert_eq!(row(&host.store, waits.run).await.wait_until, Some(taken_at + 90 * SECOND));
     }
 }
 
-async fn another_host_takes_what_was_given_back(db: &TestDb) {
+async fn another_host_takes_a_requeued_run(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let mine = one.run(&one.claim("backup", db.now().await)).await;
     assert!(one.store.give_back(&mine, "drain").await.unwrap());
@@ -67,7 +67,7 @@ async fn another_host_takes_what_was_given_back(db: &TestDb) {
     assert_eq!((ended.host.as_deref(), ended.attempt, ended.token), (Some("web-2"), 1, Some(theirs.token)));
 }
 
-async fn giving_back_twice_does_no_harm(db: &TestDb) {
+async fn requeuing_twice_changes_nothing(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let mine = one.run(&one.claim("backup", db.now().await)).await;
     assert!(one.store.give_back(&mine, "drain").await.unwrap());
@@ -78,7 +78,7 @@ async fn giving_back_twice_does_no_harm(db: &TestDb) {
     assert_eq!(row(&one.store, mine.run).await.state, RunState::Claimed);
 }
 
-async fn a_run_under_another_token_or_owner_is_not_given_back(db: &TestDb) {
+async fn a_run_is_not_requeued_with_the_wrong_token_or_owner(db: &TestDb) {
     let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     let run = host.run(&host.claim("backup", db.now().await)).await;
     let stale = RunKey { token: FencingToken::new(run.token.get() - 1), ..run.clone() };
@@ -90,8 +90,8 @@ async fn a_run_under_another_token_or_owner_is_not_given_back(db: &TestDb) {
     assert!(is_held(&host.store, "job:backup").await);
 }
 
-/// Something may run under it: a free lock would let a second one run beside it.
-async fn a_started_run_is_not_given_back_and_keeps_its_lock(db: &TestDb) {
+/// Its process may be running, so freeing the lock could allow an overlap.
+async fn a_started_run_is_not_requeued_and_keeps_its_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("backup", now)).await;
@@ -101,7 +101,7 @@ async fn a_started_run_is_not_given_back_and_keeps_its_lock(db: &TestDb) {
     assert_eq!(lock(&host.store, "job:backup").await.holder.run, Some(run.run));
 }
 
-async fn a_claim_whose_lock_was_taken_over_is_given_back_without_freeing_it(db: &TestDb) {
+async fn requeuing_after_a_takeover_does_not_free_the_lock(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = host.run(&host.claim("backup", db.now().await)).await;
     db.let_expire("job:backup").await;

@@ -1,5 +1,5 @@
-//! A lock is granted to nobody who has stopped waiting for it: a process that is gone would hold it for its whole
-//! time to live.
+//! A lock is not granted after its caller has timed out. Otherwise a process that has exited would hold it for the
+//! whole TTL.
 
 use std::time::{Duration, Instant};
 
@@ -13,98 +13,97 @@ use super::renewing::is_renewed;
 use crate::support::wait::eventually_async;
 
 on_postgres!(
-    what_the_server_comes_to_late_grants_no_lock,
-    what_the_server_comes_to_late_grants_no_hold,
-    what_the_server_comes_to_late_renews_no_lock,
-    a_renewal_that_expects_another_time_than_the_database_has_is_done_all_the_same,
-    a_host_that_expects_another_time_than_the_database_has_is_granted_its_lock,
-    a_hold_of_a_host_that_expects_another_time_is_written_down_once,
+    a_timed_out_acquire_grants_no_lock,
+    a_timed_out_hold_grants_no_lock,
+    a_timed_out_renewal_does_not_extend_the_lock,
+    a_renewal_succeeds_after_a_clock_step,
+    a_free_lock_is_granted_despite_a_wrong_expected_time,
+    a_hold_with_a_wrong_expected_time_is_recorded_once,
 );
 
-// What waits for SQLite waits in its own process.
+// SQLite calls wait in the caller's own process.
 on_sqlite!(
-    a_host_that_expects_another_time_than_the_database_has_is_granted_its_lock,
-    a_hold_of_a_host_that_expects_another_time_is_written_down_once,
-    what_the_file_is_free_for_late_grants_no_lock_and_no_hold,
+    a_free_lock_is_granted_despite_a_wrong_expected_time,
+    a_hold_with_a_wrong_expected_time_is_recorded_once,
+    calls_that_time_out_on_a_locked_file_grant_nothing,
 );
 
-/// How long a call of an impatient store waits.
+/// The call timeout of [`store_with_short_timeout`].
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// What a call that gives up may take, on a loaded machine.
-const BOUND: Duration = Duration::from_secs(10);
+/// The longest that a timed-out call may take on a loaded machine.
+const MAX_ELAPSED: Duration = Duration::from_secs(10);
 
-/// The name of the session that hangs.
-const HANGING: &str = "giving-up";
+/// Identifies the sessions that the tests suspend.
+const APPLICATION_NAME: &str = "giving-up";
 
-/// A store whose calls wait for some seconds at most.
-fn impatient(db: &TestDb) -> SharedStore {
+fn store_with_short_timeout(db: &TestDb) -> SharedStore {
     db.store_with(|options: &mut OpenOptions| {
         options.call_timeout = TIMEOUT;
         options.heartbeat_timeout = TIMEOUT;
-        HANGING.clone_into(&mut options.application);
+        APPLICATION_NAME.clone_into(&mut options.application);
     })
 }
 
-/// The server processes of that store.
+/// The PIDs of the backends of [`store_with_short_timeout`].
 async fn sessions(db: &TestDb) -> Vec<String> {
-    let ours = format!("datname = current_database() AND application_name = '{HANGING}'");
-    db.sql(format!("SELECT pid FROM pg_stat_activity WHERE {ours}")).await
+    let condition = format!("datname = current_database() AND application_name = '{APPLICATION_NAME}'");
+    db.sql(format!("SELECT pid FROM pg_stat_activity WHERE {condition}")).await
 }
 
-/// An attempt of a host that knows the database's time.
-async fn informed(db: &TestDb, name: &str) -> Acquire {
+/// An acquire request whose expected time matches the database's clock.
+async fn attempt_with_expected_time(db: &TestDb, name: &str) -> Acquire {
     Acquire { expected_now: Some(Expected::new(db.now().await)), ..attempt(name, "a") }
 }
 
-/// Stops the server while a caller asks, lets it go on when nobody waits any more, and looks what it has done then.
-async fn asked_in_vain<T: std::fmt::Debug>(
+/// Suspends the backend during a call, resumes it after the caller has timed out, and checks that it granted nothing.
+async fn assert_timed_out_call_grants_nothing<T: std::fmt::Debug>(
     db: &TestDb,
-    ask: impl AsyncFn(&SharedStore, &Acquire) -> Result<T, StoreError>,
+    call: impl AsyncFn(&SharedStore, &Acquire) -> Result<T, StoreError>,
 ) {
-    let store = impatient(db);
-    // From then on the statement is known to the server: what hangs is its execution.
-    ask(&store, &informed(db, "before").await).await.unwrap();
+    let store = store_with_short_timeout(db);
+    // Prepare the statement first, so that the next call hangs in execution.
+    call(&store, &attempt_with_expected_time(db, "before").await).await.unwrap();
     let session = sessions(db).await.concat().parse().unwrap();
-    let asked = informed(db, "shared").await;
+    let request = attempt_with_expected_time(db, "shared").await;
     let paused = cluster().pause_backend(session);
     let began = Instant::now();
-    let answer = ask(&store, &asked).await;
-    assert!(matches!(answer, Err(StoreError::TimedOut { .. })) && began.elapsed() < BOUND, "{answer:?}");
+    let answer = call(&store, &request).await;
+    assert!(matches!(answer, Err(StoreError::TimedOut { .. })) && began.elapsed() < MAX_ELAPSED, "{answer:?}");
     drop(store);
     paused.resume();
-    eventually_async("the session that hung is over", WITHIN, async || sessions(db).await.is_empty()).await;
+    eventually_async("the suspended session has ended", WITHIN, async || sessions(db).await.is_empty()).await;
     assert_eq!(db.count("distributed_locks", "resource = 'shared'").await, 0);
     assert_eq!(db.count("holds", "resource = 'shared'").await, 0);
 }
 
-async fn what_the_server_comes_to_late_grants_no_lock(db: &TestDb) {
-    asked_in_vain(db, async |store, asked| store.acquire(asked).await).await;
+async fn a_timed_out_acquire_grants_no_lock(db: &TestDb) {
+    assert_timed_out_call_grants_nothing(db, async |store, request| store.acquire(request).await).await;
 }
 
-async fn what_the_server_comes_to_late_grants_no_hold(db: &TestDb) {
-    asked_in_vain(db, async |store, asked| store.hold(asked, &holding()).await).await;
+async fn a_timed_out_hold_grants_no_lock(db: &TestDb) {
+    assert_timed_out_call_grants_nothing(db, async |store, request| store.hold(request, &holding()).await).await;
 }
 
-async fn what_the_server_comes_to_late_renews_no_lock(db: &TestDb) {
-    let store = impatient(db);
+async fn a_timed_out_renewal_does_not_extend_the_lock(db: &TestDb) {
+    let store = store_with_short_timeout(db);
     let grant = acquire(&store, "shared", "a").await;
     let batch = [renewal("shared", "a", grant.token)];
     let renew = async || store.renew(&batch, TIMEOUT).await;
     assert!(is_renewed(&renew().await.unwrap()[0]));
     let before = lock(&store, "shared").await.holder.expires_at;
-    // The heartbeat has a session of its own.
+    // Renewals use a separate session.
     let paused: Vec<_> =
         sessions(db).await.iter().map(|session| cluster().pause_backend(session.parse().unwrap())).collect();
     let answer = renew().await;
     assert!(matches!(answer, Err(StoreError::TimedOut { .. })), "{answer:?}");
     drop(store);
     paused.into_iter().for_each(|paused| paused.resume());
-    eventually_async("the sessions that hung are over", WITHIN, async || sessions(db).await.is_empty()).await;
+    eventually_async("the suspended sessions have ended", WITHIN, async || sessions(db).await.is_empty()).await;
     assert_eq!(lock(&db.store(), "shared").await.holder.expires_at, before);
 }
 
-async fn a_renewal_that_expects_another_time_than_the_database_has_is_done_all_the_same(db: &TestDb) {
+async fn a_renewal_succeeds_after_a_clock_step(db: &TestDb) {
     let store = db.store();
     for hours in [0, 1, -1] {
         db.freeze_clock(noon() + TimeDelta::hours(hours)).await;
@@ -114,30 +113,30 @@ async fn a_renewal_that_expects_another_time_than_the_database_has_is_done_all_t
     }
 }
 
-async fn a_host_that_expects_another_time_than_the_database_has_is_granted_its_lock(db: &TestDb) {
+async fn a_free_lock_is_granted_despite_a_wrong_expected_time(db: &TestDb) {
     let store = db.store();
-    for (name, off) in [("slow", TimeDelta::hours(-1)), ("fast", TimeDelta::hours(1))] {
-        let expected_now = Some(Expected::new(db.now().await + off));
+    for (name, offset) in [("slow", TimeDelta::hours(-1)), ("fast", TimeDelta::hours(1))] {
+        let expected_now = Some(Expected::new(db.now().await + offset));
         let answer = store.acquire(&Acquire { expected_now, ..attempt(name, "a") }).await.unwrap();
         assert!(answer.is_granted(), "{name}: {answer:?}");
     }
 }
 
-async fn a_hold_of_a_host_that_expects_another_time_is_written_down_once(db: &TestDb) {
+async fn a_hold_with_a_wrong_expected_time_is_recorded_once(db: &TestDb) {
     let store = db.store();
     let expected_now = Some(Expected::new(db.now().await - TimeDelta::hours(1)));
     let grant = store.hold(&Acquire { expected_now, ..attempt("shared", "a") }, &holding()).await.unwrap().granted();
     assert_eq!(db.count("holds", &format!("token = {}", grant.token)).await, 1);
 }
 
-async fn what_the_file_is_free_for_late_grants_no_lock_and_no_hold(db: &TestDb) {
-    let store = impatient(db);
+async fn calls_that_time_out_on_a_locked_file_grant_nothing(db: &TestDb) {
+    let store = store_with_short_timeout(db);
     store.locks().await.unwrap();
     let blocker = db.block("distributed_locks", "true").await;
     store.acquire(&attempt("shared", "a")).await.unwrap_err();
     store.hold(&attempt("shared", "a"), &holding()).await.unwrap_err();
     blocker.end().await;
-    // Behind whatever is still to be done there.
+    // This call queues behind any work that is still pending.
     acquire(&store, "other", "a").await;
     assert_eq!(db.count("distributed_locks", "resource = 'shared'").await, 0);
     assert_eq!(db.count("holds", "1 = 1").await, 0);

@@ -1,4 +1,4 @@
-//! The history: what it lists, in which order, page by page.
+//! Run history: filters, ordering and pagination.
 
 use chrono::TimeDelta;
 use cronlatch::store::{Claim, RunFilter};
@@ -10,15 +10,15 @@ use super::fixtures::*;
 on_both_databases!(
     the_history_lists_the_newest_first,
     runs_are_read_by_their_ids,
-    the_newest_of_several_jobs_are_read_at_once,
-    a_filter_narrows_by_job_state_and_instant,
-    pages_follow_one_another_without_a_gap_or_a_repeat,
-    a_page_goes_on_where_it_ended_though_new_runs_came,
-    a_run_is_found_by_the_end_of_its_id,
-    ids_that_end_alike_are_found_whenever_they_were_made,
+    the_newest_runs_of_several_jobs_are_read_in_one_call,
+    history_is_filtered_by_job_state_and_scheduled_time,
+    pages_have_no_gaps_or_duplicates,
+    new_runs_do_not_shift_the_next_page,
+    a_run_is_found_by_its_id_suffix,
+    an_id_suffix_matches_runs_of_any_age,
 );
 
-/// Nine runs of three jobs, a minute apart; every third failed. Oldest first.
+/// Creates nine runs of three jobs, a minute apart, and returns them oldest first. The first three fail.
 async fn nine_runs(host: &Host) -> Vec<RunId> {
     let mut runs = Vec::new();
     for number in 0..9 {
@@ -36,18 +36,18 @@ async fn listed(host: &Host, filter: RunFilter) -> Vec<RunId> {
     host.store.history(&filter).await.unwrap().into_iter().map(|row| row.run).collect()
 }
 
-/// These of the runs, newest first.
-fn pick(runs: &[RunId], places: &[usize]) -> Vec<RunId> {
-    places.iter().map(|place| runs[*place]).collect()
+/// Selects runs by index.
+fn pick(runs: &[RunId], indexes: &[usize]) -> Vec<RunId> {
+    indexes.iter().map(|index| runs[*index]).collect()
 }
 
-async fn host_at_one(db: &TestDb) -> Host {
+async fn host_an_hour_after_noon(db: &TestDb) -> Host {
     db.freeze_clock(noon() + TimeDelta::hours(1)).await;
     Host::new(db, "web-1")
 }
 
-async fn the_newest_of_several_jobs_are_read_at_once(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn the_newest_runs_of_several_jobs_are_read_in_one_call(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     let jobs = ["prune", "backup", "unknown"].map(job);
     let newest = host.store.newest_of_each(&jobs, 2).await.unwrap();
@@ -72,13 +72,13 @@ async fn runs_are_read_by_their_ids(db: &TestDb) {
 }
 
 async fn the_history_lists_the_newest_first(db: &TestDb) {
-    let host = host_at_one(db).await;
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     assert_eq!(listed(&host, everything()).await, pick(&runs, &[8, 7, 6, 5, 4, 3, 2, 1, 0]));
 }
 
-async fn a_filter_narrows_by_job_state_and_instant(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn history_is_filtered_by_job_state_and_scheduled_time(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     let of_backup = RunFilter { job: Some(job("backup")), ..everything() };
     assert_eq!(listed(&host, of_backup.clone()).await, pick(&runs, &[6, 3, 0]));
@@ -86,15 +86,15 @@ async fn a_filter_narrows_by_job_state_and_instant(db: &TestDb) {
     assert_eq!(listed(&host, failed).await, pick(&runs, &[2, 1, 0]));
     let since = RunFilter { since: Some(noon() + TimeDelta::minutes(7)), ..everything() };
     assert_eq!(listed(&host, since).await, pick(&runs, &[8, 7]));
-    let all_at_once =
+    let combined =
         RunFilter { state: Some(RunState::Succeeded), since: Some(noon() + TimeDelta::minutes(4)), ..of_backup };
-    assert_eq!(listed(&host, all_at_once).await, pick(&runs, &[6]));
-    let of_nobody = RunFilter { job: Some(job("Backup")), ..everything() };
-    assert_eq!(listed(&host, of_nobody).await, []);
+    assert_eq!(listed(&host, combined).await, pick(&runs, &[6]));
+    let unknown_job = RunFilter { job: Some(job("Backup")), ..everything() };
+    assert_eq!(listed(&host, unknown_job).await, []);
 }
 
-async fn pages_follow_one_another_without_a_gap_or_a_repeat(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn pages_have_no_gaps_or_duplicates(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     let mut pages = Vec::new();
     let mut before = None;
@@ -108,8 +108,8 @@ async fn pages_follow_one_another_without_a_gap_or_a_repeat(db: &TestDb) {
     assert_eq!(pages.concat(), pick(&runs, &[8, 7, 6, 5, 4, 3, 2, 1, 0]));
 }
 
-async fn a_page_goes_on_where_it_ended_though_new_runs_came(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn new_runs_do_not_shift_the_next_page(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     let first = listed(&host, RunFilter { limit: 4, ..everything() }).await;
     host.run(&host.claim("backup", noon() + TimeDelta::minutes(30))).await;
@@ -117,8 +117,8 @@ async fn a_page_goes_on_where_it_ended_though_new_runs_came(db: &TestDb) {
     assert_eq!(second, pick(&runs, &[4, 3, 2, 1]));
 }
 
-async fn a_run_is_found_by_the_end_of_its_id(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn a_run_is_found_by_its_id_suffix(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let runs = nine_runs(&host).await;
     let whole = runs[4].as_uuid().simple().to_string();
     for digits in [whole[24..].to_owned(), whole[12..].to_uppercase(), whole.clone()] {
@@ -126,32 +126,32 @@ async fn a_run_is_found_by_the_end_of_its_id(db: &TestDb) {
         assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, [runs[4]], "{digits}");
     }
     let id_end = RunIdSuffix::new(&whole[..8]);
-    assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, [], "a beginning is no end");
+    assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, [], "a prefix does not match");
 }
 
-async fn ids_that_end_alike_are_found_whenever_they_were_made(db: &TestDb) {
-    let host = host_at_one(db).await;
+async fn an_id_suffix_matches_runs_of_any_age(db: &TestDb) {
+    let host = host_an_hour_after_noon(db).await;
     let mut runs = Vec::new();
-    // Years apart, hours apart, and a moment apart.
-    for (minute, made) in
+    // The IDs' timestamps are years, hours and a millisecond apart.
+    for (minute, timestamp) in
         (0..).zip(["00000001-0002", "0199a5c0-0001", "0199a6c0-0001", "0199a6c0-0002", "ffffffff-ffff"])
     {
-        for end in ["0000000000ab", "0000000000ba"] {
-            let run = RunId::from_uuid(format!("{made}-7000-8000-{end}").parse().unwrap());
-            let name = format!("job-{end}");
+        for suffix in ["0000000000ab", "0000000000ba"] {
+            let run = RunId::from_uuid(format!("{timestamp}-7000-8000-{suffix}").parse().unwrap());
+            let name = format!("job-{suffix}");
             host.run(&Claim { run, ..host.claim(&name, noon() + TimeDelta::minutes(minute)) }).await;
             db.sql(format!("UPDATE distributed_locks SET expires_at = '{0}', released_at = '{0}'", text(noon()))).await;
             runs.push(run);
         }
     }
-    for (end, places) in [("ab", [8, 6, 4, 2, 0]), ("000ba", [9, 7, 5, 3, 1])] {
-        let id_end = RunIdSuffix::new(end);
-        assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, pick(&runs, &places), "{end}");
+    for (suffix, indexes) in [("ab", [8, 6, 4, 2, 0]), ("000ba", [9, 7, 5, 3, 1])] {
+        let id_end = RunIdSuffix::new(suffix);
+        assert_eq!(listed(&host, RunFilter { id_end, ..everything() }).await, pick(&runs, &indexes), "{suffix}");
     }
     let id_end = RunIdSuffix::new("2700080000000000000ab");
     assert_eq!(
         listed(&host, RunFilter { id_end, ..everything() }).await,
         pick(&runs, &[6, 0]),
-        "part of the time, too"
+        "a suffix may include part of the timestamp"
     );
 }

@@ -1,4 +1,4 @@
-//! Locks that commands hold: who holds them is known as long as they do, and for as long as history is kept.
+//! Holds: the records of locks held by ad hoc commands, kept while the command runs and then as history.
 
 use std::time::Duration;
 
@@ -14,19 +14,19 @@ use super::fixtures::*;
 use super::forcing::{force, take_away};
 
 on_both_databases!(
-    a_hold_is_asked_for_twice_and_written_down_once,
-    a_hold_that_is_asked_for_again_is_found_by_whom_it_held_off,
-    whoever_is_refused_leaves_no_hold,
-    letting_go_frees_the_lock_and_ends_the_hold,
-    letting_go_is_known_again_also_when_another_has_the_lock_since,
-    whoever_knows_no_token_lets_go_of_what_it_may_have_been_granted,
-    whoever_was_granted_nothing_ends_nothing,
-    a_hold_that_ran_out_ends_when_another_takes_the_lock,
-    letting_go_of_what_is_anothers_frees_nothing_and_says_lost,
-    a_lock_that_was_taken_away_is_free_when_its_command_has_ended,
-    a_hold_that_was_taken_away_at_once_ended_then,
-    a_hold_is_swept_up_with_its_true_end,
-    holds_are_pruned_by_age_and_open_ones_stay,
+    a_repeated_hold_is_recorded_once,
+    a_blocked_trigger_reports_a_reacquired_hold,
+    a_refused_hold_is_not_recorded,
+    releasing_frees_the_lock_and_ends_the_hold,
+    a_repeated_release_succeeds_even_after_another_owner_acquires,
+    a_hold_can_be_released_without_its_token,
+    a_release_without_a_grant_ends_no_hold,
+    an_expired_hold_ends_on_takeover,
+    releasing_after_a_takeover_is_forbidden_and_frees_nothing,
+    a_force_released_lock_is_freed_when_its_command_ends,
+    an_immediate_forced_release_ends_the_hold_at_that_time,
+    pruning_closes_abandoned_holds_with_their_actual_end_time,
+    holds_are_pruned_by_age_and_open_holds_are_kept,
 );
 
 pub fn holding() -> CommandHolder {
@@ -49,7 +49,7 @@ async fn let_go(store: &SharedStore, name: &str, token: FencingToken) -> Release
     store.let_go(&resource("shared"), &owner(name), Some(token)).await.unwrap()
 }
 
-async fn a_hold_is_asked_for_twice_and_written_down_once(db: &TestDb) {
+async fn a_repeated_hold_is_recorded_once(db: &TestDb) {
     let store = db.store();
     let first = hold(&store, "a").await;
     assert_eq!(hold(&store, "a").await.token, first.token);
@@ -60,7 +60,7 @@ async fn a_hold_is_asked_for_twice_and_written_down_once(db: &TestDb) {
     assert_eq!(store.holdings().await.unwrap(), [(first.token, noted)].into());
 }
 
-async fn a_hold_that_is_asked_for_again_is_found_by_whom_it_held_off(db: &TestDb) {
+async fn a_blocked_trigger_reports_a_reacquired_hold(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     hold(&host.store, "a").await;
@@ -70,11 +70,11 @@ async fn a_hold_that_is_asked_for_again_is_found_by_whom_it_held_off(db: &TestDb
     claim.claimant.resource = resource("shared");
     host.store.claim(&claim).await.unwrap();
     let attempts = host.store.attempts(&job("backup"), &(noon()..noon() + SECOND)).await.unwrap();
-    let held = attempts[0].held.as_ref().expect("it was held off");
+    let held = attempts[0].held.as_ref().expect("the trigger was blocked");
     assert_eq!((held.since, held.holding.as_ref()), (Some(again.acquired_at), Some(&holding())), "{held:?}");
 }
 
-async fn whoever_is_refused_leaves_no_hold(db: &TestDb) {
+async fn a_refused_hold_is_not_recorded(db: &TestDb) {
     let store = db.store();
     acquire(&store, "shared", "b").await;
     let answer = store.hold(&attempt("shared", "a"), &holding()).await.unwrap();
@@ -82,7 +82,7 @@ async fn whoever_is_refused_leaves_no_hold(db: &TestDb) {
     assert_eq!(db.count("holds", "1 = 1").await, 0);
 }
 
-async fn letting_go_frees_the_lock_and_ends_the_hold(db: &TestDb) {
+async fn releasing_frees_the_lock_and_ends_the_hold(db: &TestDb) {
     let store = db.store();
     let grant = hold(&store, "a").await;
     assert_eq!(let_go(&store, "a", grant.token).await, Released::Released);
@@ -91,18 +91,18 @@ async fn letting_go_frees_the_lock_and_ends_the_hold(db: &TestDb) {
     assert!(store.holdings().await.unwrap().is_empty());
 }
 
-async fn letting_go_is_known_again_also_when_another_has_the_lock_since(db: &TestDb) {
+async fn a_repeated_release_succeeds_even_after_another_owner_acquires(db: &TestDb) {
     let store = db.store();
     let grant = hold(&store, "a").await;
     assert_eq!(let_go(&store, "a", grant.token).await, Released::Released);
-    assert_eq!(let_go(&store, "a", grant.token).await, Released::Released, "its answer was lost");
+    assert_eq!(let_go(&store, "a", grant.token).await, Released::Released, "a release can be repeated after a lost response");
     hold(&store, "b").await;
     assert_eq!(let_go(&store, "a", grant.token).await, Released::Released);
-    assert!(is_held(&store, "shared").await, "the next one's is its own");
+    assert!(is_held(&store, "shared").await, "the next holder keeps its lock");
     assert_eq!(store.holdings().await.unwrap().len(), 1);
 }
 
-async fn whoever_knows_no_token_lets_go_of_what_it_may_have_been_granted(db: &TestDb) {
+async fn a_hold_can_be_released_without_its_token(db: &TestDb) {
     let store = db.store();
     hold(&store, "a").await;
     let answer = store.let_go(&resource("shared"), &owner("a"), None).await.unwrap();
@@ -111,7 +111,7 @@ async fn whoever_knows_no_token_lets_go_of_what_it_may_have_been_granted(db: &Te
     assert_eq!(endings(db).await, ["released"]);
 }
 
-async fn whoever_was_granted_nothing_ends_nothing(db: &TestDb) {
+async fn a_release_without_a_grant_ends_no_hold(db: &TestDb) {
     let store = db.store();
     let answer = store.let_go(&resource("shared"), &owner("a"), None).await.unwrap();
     assert_eq!(answer, Released::NotFound);
@@ -121,7 +121,7 @@ async fn whoever_was_granted_nothing_ends_nothing(db: &TestDb) {
     assert_eq!(store.holdings().await.unwrap().len(), 1);
 }
 
-/// How the holds ended, in their order.
+/// How each hold ended, oldest first.
 async fn endings(db: &TestDb) -> Vec<String> {
     db.sql("SELECT coalesce(ending, 'open') FROM holds ORDER BY id").await
 }
@@ -131,7 +131,7 @@ async fn ended_at(store: &SharedStore) -> DateTime<Utc> {
     store.lock_holds(DateTime::UNIX_EPOCH, None).await.unwrap()[0].ended_at.unwrap()
 }
 
-async fn a_lock_that_was_taken_away_is_free_when_its_command_has_ended(db: &TestDb) {
+async fn a_force_released_lock_is_freed_when_its_command_ends(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let grant = hold(&host.store, "a").await;
     take_away(&host, "shared").await;
@@ -142,10 +142,10 @@ async fn a_lock_that_was_taken_away_is_free_when_its_command_has_ended(db: &Test
     assert_eq!(endings(db).await, ["forced"]);
     let next = hold(&host.store, "b").await;
     let_go(&host.store, "a", grant.token).await;
-    assert!(is_held(&host.store, "shared").await && next.token > grant.token, "the next one's is its own");
+    assert!(is_held(&host.store, "shared").await && next.token > grant.token, "the next holder keeps its lock");
 }
 
-async fn a_hold_that_was_taken_away_at_once_ended_then(db: &TestDb) {
+async fn an_immediate_forced_release_ends_the_hold_at_that_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let grant = hold(&host.store, "a").await;
@@ -158,8 +158,7 @@ async fn a_hold_that_was_taken_away_at_once_ended_then(db: &TestDb) {
     assert_eq!(ended_at(&host.store).await, noon() + SECOND);
 }
 
-/// What becomes of holds whose commands are gone.
-async fn a_hold_is_swept_up_with_its_true_end(db: &TestDb) {
+async fn pruning_closes_abandoned_holds_with_their_actual_end_time(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let store = &host.store;
     let minute = Duration::from_secs(60);
@@ -197,7 +196,7 @@ async fn a_hold_is_swept_up_with_its_true_end(db: &TestDb) {
     assert_eq!((endings(db).await, ended_at(store).await), (vec!["expired".to_owned()], noon() + 7 * TTL));
 }
 
-async fn a_hold_that_ran_out_ends_when_another_takes_the_lock(db: &TestDb) {
+async fn an_expired_hold_ends_on_takeover(db: &TestDb) {
     let store = db.store();
     hold(&store, "a").await;
     db.let_expire("shared").await;
@@ -206,7 +205,7 @@ async fn a_hold_that_ran_out_ends_when_another_takes_the_lock(db: &TestDb) {
     assert_eq!(store.holdings().await.unwrap().keys().copied().collect::<Vec<_>>(), [second.token]);
 }
 
-async fn letting_go_of_what_is_anothers_frees_nothing_and_says_lost(db: &TestDb) {
+async fn releasing_after_a_takeover_is_forbidden_and_frees_nothing(db: &TestDb) {
     let store = db.store();
     let first = hold(&store, "a").await;
     db.let_expire("shared").await;
@@ -216,7 +215,7 @@ async fn letting_go_of_what_is_anothers_frees_nothing_and_says_lost(db: &TestDb)
     assert_eq!(endings(db).await, ["expired"]);
 }
 
-async fn holds_are_pruned_by_age_and_open_ones_stay(db: &TestDb) {
+async fn holds_are_pruned_by_age_and_open_holds_are_kept(db: &TestDb) {
     let store = db.store();
     let old = hold(&store, "a").await;
     let_go(&store, "a", old.token).await;
@@ -229,5 +228,5 @@ async fn holds_are_pruned_by_age_and_open_ones_stay(db: &TestDb) {
     assert_eq!(store.holdings().await.unwrap().keys().copied().collect::<Vec<_>>(), [open.token]);
     db.let_expire("shared").await;
     store.prune(&retention).await.unwrap();
-    assert!(store.holdings().await.unwrap().is_empty(), "its command is gone");
+    assert!(store.holdings().await.unwrap().is_empty(), "the expired hold is closed");
 }

@@ -1,4 +1,4 @@
-//! A history that is long costs its room and no time: what is asked again and again looks at open runs alone.
+//! A long history costs space but not time: frequent queries read only open runs.
 
 use std::time::{Duration, Instant};
 
@@ -8,15 +8,15 @@ use sqlx::{Connection, Executor};
 use super::database::TestDb;
 use super::fixtures::*;
 
-on_both_databases!(what_is_asked_again_and_again_reads_no_history,);
+on_both_databases!(frequent_queries_do_not_scan_the_history,);
 
 const ROUNDS: usize = 10;
 
-/// Runs that are over, a few to a page. On PostgreSQL the planner knows nothing of them but that they are very many.
+/// Inserts finished runs, a few per page. On PostgreSQL the planner has no statistics except a very high row count.
 async fn fill(db: &TestDb) {
     const COLUMNS: &str = "id, job, scheduled_at, trigger, state, created_at, resource, token, claimed_at, finished_at, \
                            start_deadline_ms, start_by, output_tail";
-    let filled = match db {
+    let insert = match db {
         TestDb::Postgres(_) => format!(
             "ALTER TABLE runs ALTER output_tail SET STORAGE PLAIN; ALTER TABLE runs SET (autovacuum_enabled = false); \
              INSERT INTO runs ({COLUMNS}) SELECT (lpad(to_hex(n), 8, '0') || '-0000-7000-8000-000000000000')::uuid, \
@@ -31,22 +31,22 @@ async fn fill(db: &TestDb) {
              'schedule', 'succeeded', at, 'job:' || (n % 9), n, at, at, 0, at, replace(hex(zeroblob(950)), '0', 'o') FROM t"
         ),
     };
-    db.sql(filled).await;
+    db.sql(insert).await;
 }
 
-/// The shortest of some tries: what a loaded machine adds is left out.
-async fn shortest(mut one: impl AsyncFnMut()) -> Duration {
+/// Returns the fastest of several attempts, to exclude delays caused by machine load.
+async fn shortest(mut operation: impl AsyncFnMut()) -> Duration {
     let mut shortest = Duration::MAX;
     for _ in 0..7 {
         let began = Instant::now();
-        one().await;
+        operation().await;
         shortest = shortest.min(began.elapsed());
     }
     shortest
 }
 
-/// How long it takes to read all runs.
-async fn reading_all(db: &TestDb) -> Duration {
+/// Measures a full scan of `runs`.
+async fn full_scan_time(db: &TestDb) -> Duration {
     const ALL: &str = "SELECT count(*) FROM runs WHERE exit_code = 7";
     match db {
         TestDb::Postgres(database) => {
@@ -63,34 +63,34 @@ async fn reading_all(db: &TestDb) -> Duration {
     }
 }
 
-async fn what_is_asked_again_and_again_reads_no_history(db: &TestDb) {
+async fn frequent_queries_do_not_scan_the_history(db: &TestDb) {
     fill(db).await;
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let held = host.run(&host.claim("backup", now)).await;
     host.store.give_back(&host.run(&host.claim("restore", now)).await, "drain").await.unwrap();
-    // Who reads the history is slow each time, and a machine that has others to serve is not.
+    // A query that scans the history is slow in every round, whereas machine load is intermittent.
     let mut slow = Vec::new();
     for _ in 0..ROUNDS {
-        slow = slow_looks(db, &host, &held.resource).await;
+        slow = slow_queries(db, &host, &held.resource).await;
         if slow.is_empty() {
             return;
         }
     }
-    panic!("{slow:?}, each time");
+    panic!("slow in every round: {slow:?}");
 }
 
-/// What takes longer than to read half of all runs.
-async fn slow_looks(db: &TestDb, host: &Host, held: &Resource) -> Vec<String> {
-    let bound = reading_all(db).await / 2;
-    let looks = [
-        ("what waits", shortest(async || drop(host.store.waiting(&host.name).await.unwrap())).await),
-        ("what is lost", shortest(async || drop(host.store.recover(None).await.unwrap())).await),
-        ("what is asked for", shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await),
-        ("what runs where", shortest(async || drop(host.store.under_way().await.unwrap())).await),
-        ("all locks", shortest(async || drop(host.store.locks().await.unwrap())).await),
-        ("a lock", shortest(async || drop(host.store.lock(held).await.unwrap())).await),
+/// Lists the queries that take longer than half of a full scan.
+async fn slow_queries(db: &TestDb, host: &Host, held: &Resource) -> Vec<String> {
+    let bound = full_scan_time(db).await / 2;
+    let timings = [
+        ("listing waiting runs", shortest(async || drop(host.store.waiting(&host.name).await.unwrap())).await),
+        ("recovery", shortest(async || drop(host.store.recover(None).await.unwrap())).await),
+        ("polling for requests", shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await),
+        ("counting active runs", shortest(async || drop(host.store.under_way().await.unwrap())).await),
+        ("listing locks", shortest(async || drop(host.store.locks().await.unwrap())).await),
+        ("reading a lock", shortest(async || drop(host.store.lock(held).await.unwrap())).await),
     ];
-    let slow = looks.into_iter().filter(|(_, took)| *took > bound);
-    slow.map(|(what, took)| format!("{what} takes {took:?}, and half of all runs {bound:?}")).collect()
+    let slow = timings.into_iter().filter(|(_, took)| *took > bound);
+    slow.map(|(what, took)| format!("{what} took {took:?}; half of a full scan takes {bound:?}")).collect()
 }

@@ -1,14 +1,13 @@
-//! The conformance suite of the store: what the tables promise, whichever database holds them.
+//! Conformance tests for the store: the guarantees that hold on both databases.
 //!
-//! Every case is written once, against the port, and runs on PostgreSQL and on SQLite: a case
-//! `store::renewing::a_batch_keeps_its_order` is the two tests `store::renewing::postgres::...` and
-//! `store::renewing::sqlite::...`. Only what one database alone can do wrong (isolation levels, a
-//! locked file) has a file for that database.
+//! Each case is written once against the store interface and runs on PostgreSQL and SQLite. For example,
+//! `store::renewing::CASE` becomes the tests `store::renewing::postgres::CASE` and `store::renewing::sqlite::CASE`.
+//! Failures specific to one database (isolation levels, a locked file) have their own files.
 //!
-//! Each test has a database of its own. Time stands still where an instant matters: the tables
-//! read their clock through one place, and the tests put another there.
+//! Each test has its own database. The database reads the time through a single function or view, which tests replace
+//! to freeze the clock where exact times matter.
 
-/// Makes a test of each case on each database. A case that is not listed is dead code.
+/// Generates a test for each case on each database. An unlisted case is reported as dead code.
 macro_rules! on_both_databases {
     ($($case:ident),+ $(,)?) => {
         on_postgres!($($case),+);

@@ -1,4 +1,4 @@
-//! What may be a name, and that a name means nothing else in either database.
+//! Valid resource and owner names, which both databases must treat literally.
 
 use cronlatch::lock::{InvalidOwner, InvalidResource, InvalidTtl, Owner, Resource, Ttl};
 use cronlatch::store::{Released, Renewed};
@@ -7,14 +7,14 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    every_name_that_is_allowed_locks_what_it_says,
+    every_valid_name_is_treated_literally,
     names_that_look_alike_are_different_locks,
-    an_owner_may_be_as_long_and_as_odd_as_a_name,
+    owners_accept_the_same_names_as_resources,
 );
 
-/// Names that quoting, patterns, collations or lengths in bytes would spoil.
-fn odd_names() -> Vec<String> {
-    let odd = [
+/// Names that would expose bugs in quoting, pattern matching, collation or byte-length limits.
+fn unusual_names() -> Vec<String> {
+    let unusual = [
         "x",
         "report:monthly-2026-05",
         "a/b?c=d&e#f",
@@ -31,12 +31,12 @@ fn odd_names() -> Vec<String> {
         "{1,2}",
     ];
     let long = ["x".repeat(255), "ß".repeat(255), "🦀".repeat(255)];
-    odd.into_iter().map(str::to_owned).chain(long).collect()
+    unusual.into_iter().map(str::to_owned).chain(long).collect()
 }
 
-async fn every_name_that_is_allowed_locks_what_it_says(db: &TestDb) {
+async fn every_valid_name_is_treated_literally(db: &TestDb) {
     let store = db.store();
-    let names = odd_names();
+    let names = unusual_names();
     for name in &names {
         acquire(&store, name, "a").await;
     }
@@ -52,16 +52,16 @@ async fn every_name_that_is_allowed_locks_what_it_says(db: &TestDb) {
 
 async fn names_that_look_alike_are_different_locks(db: &TestDb) {
     let store = db.store();
-    // The last two: one letter, and a letter with an accent of its own.
+    // The last two use a precomposed letter and a letter with a combining accent.
     for name in ["report", "Report", " report", "report ", "reportx", "r\u{e9}port", "re\u{301}port"] {
         acquire(&store, name, name).await;
     }
     assert_eq!(store.locks().await.unwrap().len(), 7);
 }
 
-async fn an_owner_may_be_as_long_and_as_odd_as_a_name(db: &TestDb) {
+async fn owners_accept_the_same_names_as_resources(db: &TestDb) {
     let store = db.store();
-    for name in odd_names() {
+    for name in unusual_names() {
         acquire(&store, "report", &name).await;
         assert_eq!(lock(&store, "report").await.holder.owner, owner(&name).public());
         assert!(!store.acquire(&attempt("report", "other")).await.unwrap().is_granted(), "{name}");
@@ -70,7 +70,7 @@ async fn an_owner_may_be_as_long_and_as_odd_as_a_name(db: &TestDb) {
 }
 
 #[test]
-fn names_that_are_blank_too_long_or_hold_control_characters_never_reach_the_tables() {
+fn blank_or_overlong_names_and_control_characters_are_rejected() {
     for blank in ["", " ", "\t \u{a0}"] {
         assert_eq!(Resource::new(blank), Err(InvalidResource::Blank));
         assert_eq!(Owner::new(blank), Err(InvalidOwner::Blank));
@@ -86,7 +86,7 @@ fn names_that_are_blank_too_long_or_hold_control_characters_never_reach_the_tabl
 }
 
 #[test]
-fn a_ttl_of_nothing_or_of_more_than_seven_days_never_reaches_the_tables() {
+fn a_ttl_under_a_millisecond_or_over_seven_days_is_rejected() {
     assert_eq!(Ttl::new(MILLISECOND - MILLISECOND / 1000), Err(InvalidTtl::TooShort));
     assert_eq!(Ttl::new(Ttl::MAX + MILLISECOND), Err(InvalidTtl::TooLong(Ttl::MAX + MILLISECOND)));
     assert!(Ttl::new(MILLISECOND).is_ok() && Ttl::new(Ttl::MAX).is_ok());

@@ -1,4 +1,4 @@
-//! Holders and locks by their names, as reports tell them.
+//! Lock names and holder details in reports.
 
 use chrono::TimeDelta;
 use cronlatch::store::{Acquired, Claim, CommandHolder};
@@ -8,17 +8,17 @@ use super::fixtures::*;
 use super::forcing::take_away;
 
 on_both_databases!(
-    a_command_that_held_a_trigger_off_is_told_with_its_process,
-    whoever_took_a_lock_away_is_told_and_no_host,
-    attempts_are_told_of_all_instants_of_a_time_in_their_order,
-    the_names_of_locks_are_those_that_anybody_has_held,
+    a_blocking_command_is_reported_with_its_pid,
+    a_forced_release_is_reported_with_its_requester_and_no_host,
+    attempts_in_a_time_range_are_listed_in_order,
+    lock_names_include_every_lock_that_was_held,
 );
 
 fn report(host: &Host) -> Claim {
     Claim { claimant: host.claimant("shared"), ..host.claim("report", noon()) }
 }
 
-async fn a_command_that_held_a_trigger_off_is_told_with_its_process(db: &TestDb) {
+async fn a_blocking_command_is_reported_with_its_pid(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     let (command, user) = ("deploy".to_owned(), "anna".to_owned());
@@ -38,7 +38,7 @@ async fn a_command_that_held_a_trigger_off_is_told_with_its_process(db: &TestDb)
     assert_eq!((holds[0].acquired_at, Some(holds[0].acquired_at)), (noon(), held.since));
 }
 
-async fn whoever_took_a_lock_away_is_told_and_no_host(db: &TestDb) {
+async fn a_forced_release_is_reported_with_its_requester_and_no_host(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     acquire(&host.store, "shared", "a").await;
@@ -49,7 +49,7 @@ async fn whoever_took_a_lock_away_is_told_and_no_host(db: &TestDb) {
     assert_eq!((held.forced_by.as_deref(), held.host, held.run), (Some("anna@laptop"), None, None));
 }
 
-async fn attempts_are_told_of_all_instants_of_a_time_in_their_order(db: &TestDb) {
+async fn attempts_in_a_time_range_are_listed_in_order(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + 60 * SECOND).await;
     for after in [250, 0, 999, 1_000] {
@@ -62,7 +62,7 @@ async fn attempts_are_told_of_all_instants_of_a_time_in_their_order(db: &TestDb)
     assert_eq!(after, [0, 250, 999]);
 }
 
-async fn the_names_of_locks_are_those_that_anybody_has_held(db: &TestDb) {
+async fn lock_names_include_every_lock_that_was_held(db: &TestDb) {
     let store = db.store();
     assert!(store.lock_names(&resource("b")).await.unwrap().is_empty());
     for name in ["b", "a"] {
@@ -72,6 +72,6 @@ async fn the_names_of_locks_are_those_that_anybody_has_held(db: &TestDb) {
     for name in ["b", "c"] {
         let mut names = store.lock_names(&resource(name)).await.unwrap();
         names.sort();
-        assert_eq!(names, ["a", "b"], "{name}: free or not, and each once");
+        assert_eq!(names, ["a", "b"], "{name}: each lock is listed once, even if it is free");
     }
 }

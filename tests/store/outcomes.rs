@@ -1,4 +1,4 @@
-//! What each job came to last.
+//! The last outcome and last success of each job.
 
 use std::time::Duration;
 
@@ -10,46 +10,46 @@ use super::database::TestDb;
 use super::fixtures::*;
 
 on_both_databases!(
-    the_newest_trigger_with_an_outcome_is_what_a_job_came_to,
-    a_trigger_that_is_tried_again_has_no_outcome_yet,
-    each_target_has_an_outcome_and_a_job_that_nobody_has_none,
-    the_last_success_of_a_job_is_told_whatever_came_after_it,
-    a_job_that_runs_on_every_host_has_a_last_success_on_each,
+    the_last_outcome_is_that_of_the_newest_trigger_with_an_outcome,
+    a_trigger_being_retried_has_no_outcome_yet,
+    outcomes_are_per_target_and_omit_removed_jobs,
+    the_last_success_is_reported_despite_later_failures,
+    a_per_host_job_has_a_last_success_on_each_host,
 );
 
-async fn ends(host: &Host, name: &str, at: i64, state: RunState) {
+async fn run_and_finish(host: &Host, name: &str, at: i64, state: RunState) {
     let run = host.run(&host.claim(name, minute(at))).await;
     host.store.finish(&run, &ending(state), &[]).await.unwrap();
 }
 
-/// Jobs, targets, minutes and states.
+/// The last outcomes as (job, target, scheduled minute, state).
 async fn outcomes(host: &Host) -> Vec<(String, String, i64, RunState)> {
     let rows = host.store.last_outcomes().await.unwrap();
-    let told = |row: cronlatch::store::RunRow| {
+    let summarize = |row: cronlatch::store::RunRow| {
         (row.job, row.target.as_str().to_owned(), (row.scheduled_at - minute(0)).num_minutes(), row.state)
     };
-    rows.into_iter().map(told).collect()
+    rows.into_iter().map(summarize).collect()
 }
 
-fn of(name: &str, at: i64, state: RunState) -> Vec<(String, String, i64, RunState)> {
+fn fleet_outcome(name: &str, at: i64, state: RunState) -> Vec<(String, String, i64, RunState)> {
     vec![(name.to_owned(), String::new(), at, state)]
 }
 
-async fn the_newest_trigger_with_an_outcome_is_what_a_job_came_to(db: &TestDb) {
+async fn the_last_outcome_is_that_of_the_newest_trigger_with_an_outcome(db: &TestDb) {
     db.freeze_clock(minute(60)).await;
     let host = Host::new(db, "web-1");
     register_long_ago(db, &host, "backup", "digest").await;
     assert!(outcomes(&host).await.is_empty(), "it has never run");
-    ends(&host, "backup", 1, RunState::Failed).await;
-    assert_eq!(outcomes(&host).await, of("backup", 1, RunState::Failed));
-    ends(&host, "backup", 3, RunState::Succeeded).await;
-    ends(&host, "backup", 2, RunState::Failed).await;
-    assert_eq!(outcomes(&host).await, of("backup", 3, RunState::Succeeded));
-    // What was stopped, or is under way, says nothing.
-    ends(&host, "backup", 4, RunState::Cancelled).await;
+    run_and_finish(&host, "backup", 1, RunState::Failed).await;
+    assert_eq!(outcomes(&host).await, fleet_outcome("backup", 1, RunState::Failed));
+    run_and_finish(&host, "backup", 3, RunState::Succeeded).await;
+    run_and_finish(&host, "backup", 2, RunState::Failed).await;
+    assert_eq!(outcomes(&host).await, fleet_outcome("backup", 3, RunState::Succeeded));
+    // Cancelled and active runs have no outcome.
+    run_and_finish(&host, "backup", 4, RunState::Cancelled).await;
     host.run(&host.claim("backup", minute(5))).await;
-    assert_eq!(outcomes(&host).await, of("backup", 3, RunState::Succeeded));
-    // Nor does what was missed as somebody wanted.
+    assert_eq!(outcomes(&host).await, fleet_outcome("backup", 3, RunState::Succeeded));
+    // Neither does a trigger that was missed intentionally.
     for (at, reason, state) in [(6, "paused", RunState::Succeeded), (7, "start_deadline", RunState::Missed)] {
         let insert = format!(
             "INSERT INTO runs (id, job, scheduled_at, origin, trigger, state, reason, created_at, finished_at, resource, \
@@ -64,20 +64,20 @@ async fn the_newest_trigger_with_an_outcome_is_what_a_job_came_to(db: &TestDb) {
     }
 }
 
-async fn a_trigger_that_is_tried_again_has_no_outcome_yet(db: &TestDb) {
+async fn a_trigger_being_retried_has_no_outcome_yet(db: &TestDb) {
     db.freeze_clock(minute(60)).await;
     let host = Host::new(db, "web-1");
     register_long_ago(db, &host, "backup", "digest").await;
-    ends(&host, "backup", 1, RunState::Succeeded).await;
+    run_and_finish(&host, "backup", 1, RunState::Succeeded).await;
     let run = host.run(&host.claim("backup", minute(2))).await;
     let next = next_attempt(&run);
     host.store.retry(&run, &failure(), next.run, PAUSE).await.unwrap();
-    assert_eq!(outcomes(&host).await, of("backup", 1, RunState::Succeeded));
+    assert_eq!(outcomes(&host).await, fleet_outcome("backup", 1, RunState::Succeeded));
     host.store.finish(&next, &failure(), &[]).await.unwrap();
-    assert_eq!(outcomes(&host).await, of("backup", 2, RunState::Failed));
+    assert_eq!(outcomes(&host).await, fleet_outcome("backup", 2, RunState::Failed));
 }
 
-async fn each_target_has_an_outcome_and_a_job_that_nobody_has_none(db: &TestDb) {
+async fn outcomes_are_per_target_and_omit_removed_jobs(db: &TestDb) {
     db.freeze_clock(minute(60)).await;
     let hosts = [Host::new(db, "web-1"), Host::new(db, "web-2")];
     for (host, state) in hosts.iter().zip([RunState::Succeeded, RunState::Failed]) {
@@ -92,8 +92,8 @@ async fn each_target_has_an_outcome_and_a_job_that_nobody_has_none(db: &TestDb) 
         let run = host.run(&claim).await;
         host.store.finish(&run, &ending(state), &[]).await.unwrap();
     }
-    let told: Vec<_> = outcomes(&hosts[0]).await.into_iter().map(|(_, target, _, state)| (target, state)).collect();
-    assert_eq!(told, [("web-1".to_owned(), RunState::Succeeded), ("web-2".to_owned(), RunState::Failed)]);
+    let reported: Vec<_> = outcomes(&hosts[0]).await.into_iter().map(|(_, target, _, state)| (target, state)).collect();
+    assert_eq!(reported, [("web-1".to_owned(), RunState::Succeeded), ("web-2".to_owned(), RunState::Failed)]);
     for host in &hosts {
         host.beat().await;
         host.store.register(host.instance, &[], Duration::ZERO).await.unwrap();
@@ -101,34 +101,34 @@ async fn each_target_has_an_outcome_and_a_job_that_nobody_has_none(db: &TestDb) 
     assert!(outcomes(&hosts[0]).await.is_empty());
 }
 
-/// Jobs, and the minutes in which their last successes ended.
+/// Each job with the minute in which its last successful run finished.
 async fn successes(host: &Host) -> Vec<(String, i64)> {
     let found = host.store.last_successes(&host.name).await.unwrap();
     found.into_iter().map(|success| (success.job, (success.at - minute(0)).num_minutes())).collect()
 }
 
-async fn ends_later(host: &Host, claim: &Claim, state: RunState) {
+async fn finish_ten_minutes_later(host: &Host, claim: &Claim, state: RunState) {
     let run = host.run(claim).await;
     let finished_at = claim.trigger.scheduled_at + 10 * 60 * SECOND;
     host.store.finish(&run, &RunResult { finished_at, ..ending(state) }, &[]).await.unwrap();
 }
 
-async fn the_last_success_of_a_job_is_told_whatever_came_after_it(db: &TestDb) {
+async fn the_last_success_is_reported_despite_later_failures(db: &TestDb) {
     db.freeze_clock(minute(60)).await;
     let host = Host::new(db, "web-1");
     register_long_ago(db, &host, "backup", "digest").await;
-    ends_later(&host, &host.claim("backup", minute(1)), RunState::Failed).await;
+    finish_ten_minutes_later(&host, &host.claim("backup", minute(1)), RunState::Failed).await;
     assert_eq!(successes(&host).await, []);
-    let told = |at| vec![("backup".to_owned(), at)];
+    let expected = |at| vec![("backup".to_owned(), at)];
     for (at, state, last) in [(2, RunState::Succeeded, 12), (3, RunState::Succeeded, 13), (4, RunState::Failed, 13)] {
-        ends_later(&host, &host.claim("backup", minute(at)), state).await;
-        assert_eq!(successes(&host).await, told(last));
+        finish_ten_minutes_later(&host, &host.claim("backup", minute(at)), state).await;
+        assert_eq!(successes(&host).await, expected(last));
     }
     db.sql("DELETE FROM runs WHERE state = 'succeeded'").await;
-    assert_eq!(successes(&host).await, told(3), "its instant is known longer than its run");
+    assert_eq!(successes(&host).await, expected(3), "the scheduled time is kept after the run is deleted");
 }
 
-async fn a_job_that_runs_on_every_host_has_a_last_success_on_each(db: &TestDb) {
+async fn a_per_host_job_has_a_last_success_on_each_host(db: &TestDb) {
     db.freeze_clock(minute(60)).await;
     let hosts = [Host::new(db, "web-1"), Host::new(db, "web-2"), Host::new(db, "web-3")];
     for (host, at) in hosts.iter().zip([1, 2]) {
@@ -145,9 +145,9 @@ async fn a_job_that_runs_on_every_host_has_a_last_success_on_each(db: &TestDb) {
         let mut claim = host.claim("rotate", minute(at));
         claim.trigger.target = target;
         claim.claimant.resource = resource(&format!("job:rotate@{}", host.name));
-        ends_later(host, &claim, RunState::Succeeded).await;
+        finish_ten_minutes_later(host, &claim, RunState::Succeeded).await;
     }
-    let told = |at| vec![("rotate".to_owned(), at)];
-    assert_eq!((successes(&hosts[0]).await, successes(&hosts[1]).await), (told(11), told(12)));
+    let expected = |at| vec![("rotate".to_owned(), at)];
+    assert_eq!((successes(&hosts[0]).await, successes(&hosts[1]).await), (expected(11), expected(12)));
     assert_eq!(successes(&hosts[2]).await, [], "it has never run there");
 }

@@ -1,6 +1,8 @@
+//! A separate database session that holds locks so that store calls block.
+
 use sqlx::{AssertSqlSafe, Connection, PgConnection, SqliteConnection};
 
-/// A session that has something locked.
+/// A session that holds locks in an open transaction.
 pub enum Blocker {
     Postgres(PgConnection),
     Sqlite(SqliteConnection),
@@ -19,14 +21,14 @@ impl From<SqliteConnection> for Blocker {
 }
 
 impl Blocker {
-    /// Runs statements that begin a transaction and lock something in it.
+    /// Runs statements that begin a transaction and acquire locks.
     pub async fn begin(connection: impl Into<Self>, sql: &str) -> Self {
         let mut blocker = connection.into();
         blocker.sql(sql).await;
         blocker
     }
 
-    /// Lets go.
+    /// Rolls back the transaction, releasing the locks.
     pub async fn end(self) {
         self.close_with("ROLLBACK").await;
     }

@@ -1,5 +1,5 @@
-//! A database of its own for each test, with the handles that a test needs and a host never has:
-//! raw SQL, another clock, rows locked by somebody else.
+//! A private database for each test, with test-only controls: raw SQL, a replaceable clock and row locks held by
+//! another session.
 
 mod blocker;
 mod postgres;
@@ -25,19 +25,19 @@ pub enum TestDb {
 }
 
 impl TestDb {
-    /// A migrated database of the test process' own cluster.
+    /// Creates a migrated database in the test process's PostgreSQL cluster.
     pub async fn postgres() -> Self {
         Self::Postgres(PostgresDatabase::migrated().await)
     }
 
-    /// A migrated file.
+    /// Creates a migrated SQLite database.
     pub async fn sqlite() -> Self {
         let db = Self::Sqlite(SqliteDatabase::empty());
         db.store().migrate().await.unwrap();
         db
     }
 
-    /// Another database of the same kind, without any tables.
+    /// Creates an empty database of the same kind.
     pub async fn unmigrated(&self) -> Self {
         match self {
             Self::Postgres(_) => Self::Postgres(PostgresDatabase::empty().await),
@@ -45,19 +45,19 @@ impl TestDb {
         }
     }
 
-    /// Drops it.
+    /// Drops the database.
     pub async fn remove(self) {
         if let Self::Postgres(database) = self {
             database.remove().await;
         }
     }
 
-    /// A store as another host would open it: it shares nothing with the others but the tables.
+    /// Opens an independent store, as another host would.
     pub fn store(&self) -> SharedStore {
         self.store_with(|_| {})
     }
 
-    /// As [`Self::store`], with other options. Calls have time enough for a loaded machine.
+    /// Like [`Self::store`], with modified options. The default timeouts allow for a loaded machine.
     pub fn store_with(&self, change: impl FnOnce(&mut OpenOptions)) -> SharedStore {
         let mut options = OpenOptions {
             location: self.location(),
@@ -73,7 +73,7 @@ impl TestDb {
         open(&options).unwrap()
     }
 
-    /// Where it is.
+    /// The location that hosts connect to.
     pub fn location(&self) -> Location {
         match self {
             Self::Postgres(database) => database.location(),
@@ -81,7 +81,7 @@ impl TestDb {
         }
     }
 
-    /// Where it is, for whoever has made the tables.
+    /// The location for connecting as the owner of the tables.
     pub fn owners_location(&self) -> Location {
         match self {
             Self::Postgres(database) => database.owners_location(),
@@ -89,14 +89,14 @@ impl TestDb {
         }
     }
 
-    /// Runs statements and returns their rows: columns parted by `|`, NULL empty. Panics when one
-    /// fails.
+    /// Runs statements and returns their rows, with columns separated by `|` and NULL as an empty string. Panics if a
+    /// statement fails.
     pub async fn sql(&self, sql: impl AsRef<str>) -> Vec<String> {
         let sql = sql.as_ref();
         self.try_sql(sql).await.unwrap_or_else(|e| panic!("{sql}: {e}"))
     }
 
-    /// As [`Self::sql`], but a failure is an answer.
+    /// Like [`Self::sql`], but returns the error.
     pub async fn try_sql(&self, sql: impl AsRef<str>) -> Result<Vec<String>, sqlx::Error> {
         match self {
             Self::Postgres(database) => database.sql(sql.as_ref()).await,
@@ -104,13 +104,13 @@ impl TestDb {
         }
     }
 
-    /// How many rows of a table meet a condition.
+    /// Counts the rows of a table that match a condition.
     pub async fn count(&self, table: &str, condition: &str) -> u64 {
         let rows = self.sql(format!("SELECT count(*) FROM {table} WHERE {condition}")).await;
         rows.concat().parse().unwrap()
     }
 
-    /// The database's now, cut to milliseconds.
+    /// The database's current time, truncated to milliseconds.
     pub async fn now(&self) -> DateTime<Utc> {
         let now = match self {
             Self::Postgres(database) => database.now().await,
@@ -119,7 +119,7 @@ impl TestDb {
         now.trunc_subsecs(3)
     }
 
-    /// Makes the database's clock stand still.
+    /// Freezes the database's clock.
     pub async fn freeze_clock(&self, at: DateTime<Utc>) {
         match self {
             Self::Postgres(database) => database.set_clock(&format!("''{}''::timestamptz", text(at))).await,
@@ -127,7 +127,7 @@ impl TestDb {
         }
     }
 
-    /// Makes the database's clock run ahead of (or, negative, behind) this machine's.
+    /// Offsets the database's clock from this machine's. A positive offset puts it ahead.
     pub async fn set_clock(&self, offset: TimeDelta) {
         let ms = offset.num_milliseconds();
         match self {
@@ -143,7 +143,7 @@ impl TestDb {
         }
     }
 
-    /// Ages a lock's row: it ran out a second ago and nobody released it.
+    /// Backdates a lock so that it expired a second ago without being released.
     pub async fn let_expire(&self, resource: &str) {
         let now = self.now().await;
         let (began, ended) = (text(now - TimeDelta::hours(1)), text(now - TimeDelta::seconds(1)));
@@ -154,8 +154,7 @@ impl TestDb {
         .await;
     }
 
-    /// Locks rows as another session would, until told to let go: on PostgreSQL the rows of a
-    /// table that meet a condition, on SQLite the file.
+    /// Locks the matching rows (PostgreSQL) or the whole file (SQLite) from another session until the blocker ends.
     pub async fn block(&self, table: &str, condition: &str) -> Blocker {
         match self {
             Self::Postgres(database) => {
@@ -166,7 +165,7 @@ impl TestDb {
         }
     }
 
-    /// What the server logged as an error about this database. SQLite has no log.
+    /// The errors that the server logged for this database. SQLite has no log.
     pub fn errors_logged(&self) -> Vec<String> {
         match self {
             Self::Postgres(database) => database.errors_logged(),
@@ -174,10 +173,10 @@ impl TestDb {
         }
     }
 
-    /// Lets calls wait for one another as long as a call may take. The half second of the functions is over where many meet
-    /// on a machine that stands still for that long; it has tests of its own, in `postgres_locking`.
+    /// Raises the SQL functions' lock timeouts to the call timeout. Under contention, a stalled machine can exceed the
+    /// normal 500 ms, which `postgres_locking` tests separately.
     ///
-    /// The 5 ms timeout of renewals stays: it is what keeps two batches from deadlocking.
+    /// The 5 ms timeout of renewals is unchanged, because it keeps two batches from deadlocking.
     pub async fn wait_for_rows_at_length(&self) {
         if let Self::Postgres(_) = self {
             self.sql(
@@ -191,8 +190,8 @@ impl TestDb {
         }
     }
 
-    /// Makes the server tell deadlocks from other waits for a lock: it looks before these give up.
-    /// Sessions that are open already don't take part.
+    /// Lowers `deadlock_timeout` so that the server detects a deadlock before the lock waits time out. Sessions that
+    /// are already open are unaffected.
     pub async fn look_for_deadlocks(&self) {
         if let Self::Postgres(database) = self {
             let name = database.name();
@@ -208,20 +207,20 @@ impl TestDb {
         }
     }
 
-    /// The PostgreSQL database, in cases that run there alone.
+    /// The PostgreSQL database, for PostgreSQL-only cases.
     pub fn as_postgres(&self) -> &PostgresDatabase {
-        let Self::Postgres(database) = self else { panic!("a case for PostgreSQL alone") };
+        let Self::Postgres(database) = self else { panic!("this case requires PostgreSQL") };
         database
     }
 
-    /// The file, in cases that run on SQLite alone.
+    /// The SQLite database, for SQLite-only cases.
     pub fn as_sqlite(&self) -> &SqliteDatabase {
-        let Self::Sqlite(database) = self else { panic!("a case for SQLite alone") };
+        let Self::Sqlite(database) = self else { panic!("this case requires SQLite") };
         database
     }
 }
 
-/// An instant as SQL text that both databases read.
-pub fn text(instant: DateTime<Utc>) -> String {
-    instant.to_rfc3339_opts(SecondsFormat::Millis, true)
+/// Formats a time as SQL text that both databases accept.
+pub fn text(time: DateTime<Utc>) -> String {
+    time.to_rfc3339_opts(SecondsFormat::Millis, true)
 }

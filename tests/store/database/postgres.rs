@@ -1,3 +1,5 @@
+//! PostgreSQL test databases, created in a dedicated cluster.
+
 use std::sync::OnceLock;
 
 use chrono::{DateTime, Utc};
@@ -7,22 +9,21 @@ use tokio::sync::OnceCell;
 
 use crate::support::postgres::{Cluster, Setup};
 
-/// Gives the least rights that hosts can do with. So the whole suite shows that they suffice.
+/// Grants the minimum privileges for hosts, so the whole suite checks that they are sufficient.
 const ROLES: &str = include_str!("../../../config/postgresql-roles.sql");
 
-/// Whom hosts log in as, where the tables are there before them.
+/// The role that hosts use to connect to an already migrated database.
 const HOST: &str = "a_host";
 
 /// A database of [`cluster`].
 pub struct PostgresDatabase {
-    /// As its owner.
+    /// The URL for connecting as the owner.
     url: String,
-    /// Whose the connections of hosts are; `None`: the owner's, for they make the tables.
+    /// The role that hosts connect as. With `None` they connect as the owner, because they must create the tables.
     user: Option<&'static str>,
 }
 
-/// Not the shared one: the log has to tell the databases apart, and fifty hosts at once have many
-/// connections.
+/// A dedicated cluster, because the log must identify each database and fifty concurrent hosts need many connections.
 pub fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Cluster> = OnceLock::new();
     CLUSTER.get_or_init(|| {
@@ -33,12 +34,12 @@ pub fn cluster() -> &'static Cluster {
 }
 
 impl PostgresDatabase {
-    /// Without tables.
+    /// Creates a database without tables.
     pub async fn empty() -> Self {
         Self { url: cluster().create_database().await, user: None }
     }
 
-    /// A copy of one that was migrated once for all tests.
+    /// Copies a template database that is migrated once for all tests.
     pub async fn migrated() -> Self {
         static TEMPLATE: OnceCell<String> = OnceCell::const_new();
         let template = TEMPLATE
@@ -52,23 +53,22 @@ impl PostgresDatabase {
         Self { url: cluster().create_database_from(template).await, user: Some(HOST) }
     }
 
-    /// What changes the tables themselves goes the direct way, as their owner.
+    /// The location for hosts. Schema changes use the direct URL, which connects as the owner.
     pub fn location(&self) -> Location {
         let url = self.user.map_or_else(|| self.url.clone(), |user| self.url_as(user));
         Location::Postgres { url, password: None, pooler: false, direct_url: Some(self.url.clone()) }
     }
 
-    /// As its owner.
+    /// The location for connecting as the owner.
     pub fn owners_location(&self) -> Location {
         Location::Postgres { url: self.url.clone(), password: None, pooler: false, direct_url: None }
     }
 
-    /// Its URL, for another user.
+    /// The URL for connecting as `user`.
     pub fn url_as(&self, user: &str) -> String {
         self.url.replacen("postgres@", &format!("{user}@"), 1)
     }
 
-    /// Its name.
     pub fn name(&self) -> &str {
         let path = self.url.split('?').next().unwrap();
         path.rsplit('/').next().unwrap()
@@ -88,7 +88,7 @@ impl PostgresDatabase {
         sqlx::query_scalar("SELECT cronlatch_now_v1()").fetch_one(&mut connection).await.unwrap()
     }
 
-    /// `now` is an SQL expression inside a quoted text.
+    /// `now` is an SQL expression, escaped for use inside a string literal.
     pub async fn set_clock(&self, now: &str) {
         let sql = format!(
             "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE AS 'SELECT {now}'"
@@ -97,8 +97,8 @@ impl PostgresDatabase {
     }
 
     pub fn errors_logged(&self) -> Vec<String> {
-        let ours = format!("<{}>", self.name());
-        cluster().errors_in_log().into_iter().filter(|line| line.contains(&ours)).collect()
+        let log_prefix = format!("<{}>", self.name());
+        cluster().errors_in_log().into_iter().filter(|line| line.contains(&log_prefix)).collect()
     }
 
     pub fn deadlocks_logged(&self) -> Vec<String> {

@@ -1,3 +1,5 @@
+//! SQLite test databases in temporary directories.
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -7,14 +9,14 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row, SqliteConnection, TypeInfo, ValueRef};
 use tempfile::TempDir;
 
-/// A file in a folder of its own.
+/// A database file in its own temporary directory.
 pub struct SqliteDatabase {
     path: PathBuf,
     _folder: TempDir,
 }
 
 impl SqliteDatabase {
-    /// Without tables, nor even the file.
+    /// Chooses a path without creating the file.
     pub fn empty() -> Self {
         let folder = TempDir::new().unwrap();
         Self { path: folder.path().join("cronlatch.db"), _folder: folder }
@@ -36,7 +38,7 @@ impl SqliteDatabase {
         let mut connection = self.connect().await;
         let rows = sqlx::raw_sql(AssertSqlSafe(sql.to_owned())).fetch_all(&mut connection).await;
         connection.close().await?;
-        Ok(rows?.iter().map(printed).collect())
+        Ok(rows?.iter().map(format_row).collect())
     }
 
     pub async fn now(&self) -> DateTime<Utc> {
@@ -52,20 +54,20 @@ impl SqliteDatabase {
     }
 }
 
-/// A session as another program would have it: it makes no file and waits for its turn.
+/// Connects as an external program would: it does not create the file, and waits if the file is locked.
 pub async fn connect(path: &Path) -> SqliteConnection {
     let options = SqliteConnectOptions::new().filename(path).busy_timeout(Duration::from_secs(20));
     options.connect().await.unwrap()
 }
 
-fn printed(row: &SqliteRow) -> String {
-    let column = |at| {
-        let value = row.try_get_raw(at).unwrap();
+fn format_row(row: &SqliteRow) -> String {
+    let column = |index| {
+        let value = row.try_get_raw(index).unwrap();
         match value.type_info().name() {
             _ if value.is_null() => String::new(),
-            "INTEGER" => row.get_unchecked::<i64, _>(at).to_string(),
-            "REAL" => row.get_unchecked::<f64, _>(at).to_string(),
-            _ => row.get_unchecked(at),
+            "INTEGER" => row.get_unchecked::<i64, _>(index).to_string(),
+            "REAL" => row.get_unchecked::<f64, _>(index).to_string(),
+            _ => row.get_unchecked(index),
         }
     };
     (0..row.len()).map(column).collect::<Vec<_>>().join("|")
