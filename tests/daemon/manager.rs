@@ -1,4 +1,4 @@
-//! What a service manager hears of a daemon, over a socket as systemd's.
+//! Notifications that the daemon sends to a service manager over a systemd-style socket.
 
 use std::fs;
 use std::os::linux::net::SocketAddrExt;
@@ -16,7 +16,7 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
 
-/// A manager that wants a sign of life every two seconds.
+/// A mock service manager. `launch` sets a watchdog timeout of two seconds.
 pub struct Manager {
     address: String,
     heard: Arc<Mutex<Vec<String>>>,
@@ -29,7 +29,7 @@ impl Manager {
         Self::listen(socket, path.display().to_string())
     }
 
-    fn abstractly(name: &str) -> Self {
+    fn at_abstract_address(name: &str) -> Self {
         let name = format!("cronlatch-{name}-{}", std::process::id());
         let address = SocketAddr::from_abstract_name(&name).unwrap();
         Self::listen(UnixDatagram::bind_addr(&address).unwrap(), format!("@{name}"))
@@ -51,7 +51,7 @@ impl Manager {
         fleet.launch_with(host, &[("NOTIFY_SOCKET", &self.address), ("WATCHDOG_USEC", "2000000")]);
     }
 
-    /// By which a daemon finds it.
+    /// The environment variable that tells a daemon where to send notifications.
     pub fn variable(&self) -> (&str, &str) {
         ("NOTIFY_SOCKET", &self.address)
     }
@@ -60,20 +60,20 @@ impl Manager {
         self.heard.lock().unwrap().clone()
     }
 
-    fn count(&self, word: &str) -> usize {
-        self.heard().iter().filter(|heard| *heard == word).count()
+    fn count(&self, message: &str) -> usize {
+        self.heard().iter().filter(|heard| *heard == message).count()
     }
 
-    /// Waits for a word that begins so after those that were heard already, and gives how many have been heard.
+    /// Waits for a message that starts with `prefix`, skipping the first `after`. Returns the index that follows it.
     #[track_caller]
-    pub fn wait_for(&self, after: usize, begin: &str) -> usize {
-        let found = || self.heard().iter().skip(after).position(|heard| heard.starts_with(begin));
-        after + 1 + eventually_some(format!("{begin} after {after} of {:?}", self.heard()), PATIENCE, found)
+    pub fn wait_for(&self, after: usize, prefix: &str) -> usize {
+        let found = || self.heard().iter().skip(after).position(|heard| heard.starts_with(prefix));
+        after + 1 + eventually_some(format!("{prefix} after {after} of {:?}", self.heard()), PATIENCE, found)
     }
 }
 
 #[test]
-fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
+fn the_manager_is_notified_of_start_status_reload_and_stop() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).drain(Duration::from_secs(1)).job(
@@ -93,10 +93,10 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     manager.wait_for(ready, "STATUS=1 job, 1 running on this host, 1 live daemon");
 
     fleet["a"].signal(Signal::STOP);
-    let fed = manager.count("WATCHDOG=1");
-    stays("a stopped daemon feeds no watchdog", Duration::from_secs(2), || manager.count("WATCHDOG=1") <= fed + 1);
+    let pings = manager.count("WATCHDOG=1");
+    stays("a stopped daemon sends no watchdog pings", Duration::from_secs(2), || manager.count("WATCHDOG=1") <= pings + 1);
     fleet["a"].signal(Signal::CONT);
-    eventually("it feeds it again", PATIENCE, || manager.count("WATCHDOG=1") > fed + 2);
+    eventually("watchdog pings resume", PATIENCE, || manager.count("WATCHDOG=1") > pings + 2);
 
     for text in [schedule.on("a"), "[jobs]\nwrong".to_owned()] {
         let mark = manager.heard().len();
@@ -109,19 +109,19 @@ fn the_manager_hears_of_the_start_of_progress_of_reloads_and_of_the_stop() {
     let stopping = manager.wait_for(ready, "STOPPING=1");
     manager.wait_for(stopping, "STATUS=Shutting down: waiting for 1 running job");
     let extended = manager.wait_for(stopping, "EXTEND_TIMEOUT_USEC=");
-    let asked: u64 = manager.heard()[extended - 1].rsplit('=').next().unwrap().parse().unwrap();
-    // The drain, the grace of the job, and what the kill and the goodbye may take.
-    assert!((16_000_000..30_000_000).contains(&asked), "{asked}");
+    let extension_usec: u64 = manager.heard()[extended - 1].rsplit('=').next().unwrap().parse().unwrap();
+    // The drain time, the job's kill grace, and an allowance for killing the job and deregistering the host.
+    assert!((16_000_000..30_000_000).contains(&extension_usec), "{extension_usec}");
     assert!(fleet["a"].wait_exit(PATIENCE).success());
 }
 
 #[test]
-fn nothing_that_the_daemon_starts_knows_of_the_manager() {
+fn child_processes_do_not_inherit_the_notify_socket() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "env > found; sleep 60", &[]);
     fleet.configure("a", &schedule.on("a"));
-    let manager = Manager::abstractly("inherited");
+    let manager = Manager::at_abstract_address("inherited");
     manager.launch(&mut fleet, "a");
     manager.wait_for(0, "READY=1");
     let found = fleet.folder().join("found");
@@ -139,7 +139,6 @@ fn nothing_that_the_daemon_starts_knows_of_the_manager() {
     assert!(seen >= 3, "fork server, shim and job: {seen}");
 }
 
-/// All processes below one.
 fn descendants(pid: i32) -> Vec<i32> {
     let children = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten().flat_map(|task| {
         let text = fs::read_to_string(task.path().join("children")).unwrap_or_default();
@@ -149,7 +148,7 @@ fn descendants(pid: i32) -> Vec<i32> {
 }
 
 #[test]
-fn a_database_that_is_away_fails_no_start_and_starves_no_watchdog() {
+fn an_unreachable_database_blocks_neither_readiness_nor_watchdog_pings() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -158,7 +157,7 @@ fn a_database_that_is_away_fails_no_start_and_starves_no_watchdog() {
     let schedule = Schedule::new(&fleet, &database).url(&url).job("idle", NEVER, "true", &[]);
     cluster.stop(Shutdown::Fast);
     fleet.configure("a", &schedule.on("a"));
-    let manager = Manager::abstractly("away");
+    let manager = Manager::at_abstract_address("away");
     manager.launch(&mut fleet, "a");
     let ready = manager.wait_for(0, "READY=1");
     assert!(manager.heard()[..ready].iter().any(|heard| heard.starts_with("STATUS=Waiting for the database: ")));
@@ -166,12 +165,12 @@ fn a_database_that_is_away_fails_no_start_and_starves_no_watchdog() {
     manager.wait_for(ready, "STATUS=1 job, ");
 
     let paused = cluster.pause_all();
-    let away =
+    let unreachable_at =
         manager.wait_for(ready, "STATUS=1 job, 0 running on this host, 1 live daemon. The database is unreachable.");
-    let fed = manager.count("WATCHDOG=1");
-    eventually("waiting for a database that hangs is progress", PATIENCE, || manager.count("WATCHDOG=1") > fed + 3);
+    let pings = manager.count("WATCHDOG=1");
+    eventually("watchdog pings continue while the database hangs", PATIENCE, || manager.count("WATCHDOG=1") > pings + 3);
     drop(paused);
-    eventually("it answers again", PATIENCE, || {
-        manager.heard().iter().skip(away).any(|heard| heard.starts_with("STATUS=") && !heard.contains("unreachable"))
+    eventually("the database is reachable again", PATIENCE, || {
+        manager.heard().iter().skip(unreachable_at).any(|heard| heard.starts_with("STATUS=") && !heard.contains("unreachable"))
     });
 }

@@ -1,7 +1,7 @@
-//! What a daemon promises, held by the real binary as processes, with real signals, on real databases.
+//! End-to-end tests of the daemon, using the real binary, real signals and real databases.
 //!
-//! One file a promise. Jobs write to a ledger what they do; the tables are read by SQL of the tests'
-//! own. `tests/fleet.rs` is the long run of three daemons.
+//! Each file covers one behaviour. Jobs record what they do in a ledger, and the tests read the database with their own
+//! SQL. `tests/fleet.rs` is the long-running test with three daemons.
 
 pub mod accounting;
 mod ahead;

@@ -1,4 +1,4 @@
-//! PostgreSQL is away while jobs run: shorter than they survive, longer, and for one session only.
+//! PostgreSQL outages while jobs run: shorter than a lease, longer than a lease, and limited to one session.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
 
 const HOSTS: [&str; 2] = ["a", "b"];
 
-/// Until the database says so, whatever the tests' machine does.
-const OVER: Duration = Duration::from_secs(1);
+/// Extra wait to ensure that the locks have also expired by the database's clock.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(1);
 
 #[test]
-fn a_restart_of_the_database_that_is_short_enough_stops_no_job() {
+fn a_short_database_restart_stops_no_job() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
@@ -38,20 +38,20 @@ fn a_restart_of_the_database_that_is_short_enough_stops_no_job() {
 
     let survived = LeaseTiming::new(schedule.ttl(), schedule.heartbeat(), schedule.kill_grace()).unwrap();
     let survived = survived.survived_outage();
-    let away = uptime();
+    let outage_start = uptime();
     cluster.stop(Shutdown::Immediate);
-    stays("the jobs go on without the database", survived / 3, all_live);
+    stays("the jobs keep running during the outage", survived / 3, all_live);
     cluster.start_again();
-    let away_for = uptime() - away;
-    assert!(away_for < survived, "the server took too long to start: away for {away_for:?} of {survived:?}");
-    let back_at = Utc::now();
+    let outage = uptime() - outage_start;
+    assert!(outage < survived, "the server took too long to start: down for {outage:?} of {survived:?}");
+    let recovered_at = Utc::now();
     for job in ["job:one", "job:two"] {
-        let renewed = || database.lock(job).is_some_and(|row| !row.is_released && row.renewed_at > back_at);
+        let renewed = || database.lock(job).is_some_and(|row| !row.is_released && row.renewed_at > recovered_at);
         eventually(format!("{job} is renewed"), PATIENCE, renewed);
     }
-    // Past any deadline from before.
-    let old_leases_are_over = back_at + TimeDelta::from_std(schedule.ttl()).unwrap();
-    stays("the jobs still go on", schedule.ttl(), || Utc::now() > old_leases_are_over || all_live());
+    // Later than every deadline set before the outage.
+    let old_leases_expired_at = recovered_at + TimeDelta::from_std(schedule.ttl()).unwrap();
+    stays("the jobs keep running after the outage", schedule.ttl(), || Utc::now() > old_leases_expired_at || all_live());
     let_go(&fleet);
 
     for entry in &running {
@@ -60,12 +60,12 @@ fn a_restart_of_the_database_that_is_short_enough_stops_no_job() {
         assert_eq!((run.state.as_str(), run.attempt, run.token), ("succeeded", 1, Some(entry.token)), "{run:#?}");
     }
     for daemon in fleet.daemons() {
-        assert_eq!(daemon.log().events("database.lost").len(), 1, "it is said once");
+        assert_eq!(daemon.log().events("database.lost").len(), 1, "it is logged once");
         daemon.wait_for_event("database.recovered", |_| true);
         assert!(daemon.log().events("run.lost").is_empty() && daemon.log().events("lock.lost").is_empty());
     }
     let later = database.wait_for_run("tick", "after the outage", |run| {
-        run.scheduled_at > old_leases_are_over && run.state == "succeeded"
+        run.scheduled_at > old_leases_expired_at && run.state == "succeeded"
     });
     wait_until_accounted(&database, "tick", later.scheduled_at);
     let entries = fleet.ledger().read();
@@ -75,7 +75,7 @@ fn a_restart_of_the_database_that_is_short_enough_stops_no_job() {
 }
 
 #[test]
-fn in_a_longer_outage_every_job_is_dead_before_its_lock_could_be_taken_and_then_all_goes_on() {
+fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
     let mut cluster = Cluster::start();
     let proxy = Proxy::to_port(cluster.port());
     let mut fleet = Fleet::new();
@@ -90,36 +90,36 @@ fn in_a_longer_outage_every_job_is_dead_before_its_lock_could_be_taken_and_then_
     let running = [wait_for_beat(&fleet, "one"), wait_for_beat(&fleet, "two")];
     wait_for_start(&fleet, "tick");
 
-    // First the way to the server is cut, so that the rows can be read after the last renewal.
+    // Cut the connections before stopping the server, so that the lock rows can be read after the last renewal.
     proxy.set(Mode::Reset);
     let sessions = "SELECT count(*)::text FROM pg_stat_activity WHERE application_name LIKE 'cronlatch %'";
     eventually("no daemon has a session", PATIENCE, || database.query(sessions) == ["0"]);
-    let away_at = Utc::now();
+    let outage_at = Utc::now();
     let expiries = running.each_ref().map(|entry| database.lock(&format!("job:{}", entry.job)).unwrap().expires_at);
     cluster.stop(Shutdown::Immediate);
     for (entry, expires_at) in running.iter().zip(expiries) {
         eventually(format!("{} is dead", entry.job), PATIENCE, || !is_alive(entry.pid));
-        check_end(&fleet, entry, expires_at, &schedule);
+        assert_killed_before_expiry(&fleet, entry, expires_at, &schedule);
     }
-    let all_expired = expiries.into_iter().max().unwrap() + TimeDelta::from_std(OVER).unwrap();
-    eventually("all leases are over", PATIENCE, || Utc::now() > all_expired);
+    let all_expired = expiries.into_iter().max().unwrap() + TimeDelta::from_std(EXPIRY_MARGIN).unwrap();
+    eventually("all locks have expired", PATIENCE, || Utc::now() > all_expired);
     cluster.start_again();
     proxy.set(Mode::Ok);
-    let back_at = Utc::now();
+    let recovered_at = Utc::now();
 
     for entry in &running {
         database.wait_for_run(&entry.job, "is lost", |run| run.id == entry.run && run.state == "lost");
-        database.wait_for_run(&entry.job, "runs again", |run| run.scheduled_at > back_at && run.state == "succeeded");
+        database.wait_for_run(&entry.job, "runs again", |run| run.scheduled_at > recovered_at && run.state == "succeeded");
     }
     let late = database.wait_for_run("tick", "after the outage", |run| {
-        run.scheduled_at > back_at + TimeDelta::seconds(6) && run.state == "succeeded"
+        run.scheduled_at > recovered_at + TimeDelta::seconds(6) && run.state == "succeeded"
     });
     let without_run = wait_until_accounted(&database, "tick", late.scheduled_at);
     assert!(!without_run.is_empty(), "triggers of the outage are missed");
     for job in ["one", "two", "tick"] {
-        let late: Vec<_> = database.runs_of(job).into_iter().filter(|run| is_late(run, away_at, back_at)).collect();
+        let late: Vec<_> = database.runs_of(job).into_iter().filter(|run| is_late(run, outage_at, recovered_at)).collect();
         let caught_up = late.iter().filter(|run| run.trigger == "catch_up").count();
-        // The newest that was pending on either host; what was given up before has been superseded.
+        // Each host retries only its newest pending trigger. Older ones were superseded.
         assert!(late.len() <= 2 && caught_up == 0, "a burst of {job}: {late:#?}");
     }
     let entries = fleet.ledger().read();
@@ -127,27 +127,27 @@ fn in_a_longer_outage_every_job_is_dead_before_its_lock_could_be_taken_and_then_
     entries.assert_each_trigger_ran_once();
 }
 
-/// Whether a run is of a trigger of the outage, and was granted after it.
-fn is_late(run: &Run, away_at: DateTime<Utc>, back_at: DateTime<Utc>) -> bool {
-    run.scheduled_at > away_at && run.scheduled_at < back_at && run.claimed_at > Some(back_at)
+/// Whether a run was scheduled during the outage and claimed after it.
+fn is_late(run: &Run, outage_at: DateTime<Utc>, recovered_at: DateTime<Utc>) -> bool {
+    run.scheduled_at > outage_at && run.scheduled_at < recovered_at && run.claimed_at > Some(recovered_at)
 }
 
-/// A job that ignores SIGTERM got it, and was killed before its lock expired.
-fn check_end(fleet: &Fleet, entry: &Entry, expires_at: DateTime<Utc>, schedule: &Schedule) {
+/// Asserts that a job that ignores SIGTERM received it and was killed before its lock expired.
+fn assert_killed_before_expiry(fleet: &Fleet, entry: &Entry, expires_at: DateTime<Utc>, schedule: &Schedule) {
     let entries = fleet.ledger().read();
-    let told = entries.of_run(&entry.run).find(|entry| entry.mark == Mark::Term).expect("TERM comes first");
+    let term = entries.of_run(&entry.run).find(|entry| entry.mark == Mark::Term).expect("TERM comes first");
     let last = entries.of_run(&entry.run).last().unwrap();
     let expiry = uptime_of(expires_at);
-    // Where the machine stood still over the expiry, a job may beat before its killer runs. One that lives on does so
-    // fifty times a second.
+    // If the machine stalls across the expiry, the job may write a beat before the shim gets to kill it. A job that
+    // survived would write fifty per second.
     let late: Vec<_> = entries.of_run(&entry.run).map(|entry| entry.at).filter(|at| *at >= expiry).collect();
     assert!(late.len() <= 2, "{} lived at {late:?}, its lock was free from {expiry:?} on", entry.job);
-    let grace = last.at.saturating_sub(told.at);
+    let grace = last.at.saturating_sub(term.at);
     assert!(grace >= schedule.kill_grace() / 4, "{} had a grace of only {grace:?}", entry.job);
 }
 
 #[test]
-fn an_outage_in_the_first_seconds_of_the_daemons_swallows_no_trigger() {
+fn an_outage_just_after_startup_loses_no_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -155,19 +155,19 @@ fn an_outage_in_the_first_seconds_of_the_daemons_swallows_no_trigger() {
         Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&HOSTS, |host| schedule.on(host));
     wait_for_start(&fleet, "tick");
-    // Over before the daemons look for what nobody ran before their start.
+    // The outage ends before the daemons' first catch-up scan.
     proxy.set(Mode::Reset);
-    let back_at = Utc::now() + TimeDelta::milliseconds(3_500);
-    eventually("the outage is over", PATIENCE, || Utc::now() > back_at);
+    let recovered_at = Utc::now() + TimeDelta::milliseconds(3_500);
+    eventually("the outage is over", PATIENCE, || Utc::now() > recovered_at);
     proxy.set(Mode::Ok);
-    let later = database.wait_for_run("tick", "after the outage", |run| run.scheduled_at > back_at && run.is_final());
+    let later = database.wait_for_run("tick", "after the outage", |run| run.scheduled_at > recovered_at && run.is_final());
     wait_until_accounted(&database, "tick", later.scheduled_at);
     let late = database.runs_of("tick").into_iter().filter(|run| run.trigger == "catch_up").count();
-    assert_eq!(late, 0, "a newer trigger has run: nothing is run after it");
+    assert_eq!(late, 0, "an older trigger must not run after a newer one");
 }
 
 #[test]
-fn leases_are_renewed_over_a_new_connection_when_the_one_of_the_heartbeats_hangs() {
+fn leases_are_renewed_on_a_new_connection_when_the_heartbeat_one_hangs() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();
     let database = Database::postgres_in(&cluster);
@@ -176,13 +176,13 @@ fn leases_are_renewed_over_a_new_connection_when_the_one_of_the_heartbeats_hangs
     let running = wait_for_beat(&fleet, "job");
     wait_for_renewals(&database, 1, &running);
 
-    let of_heartbeat = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
+    let heartbeat_session = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
                         AND state = 'idle' AND query LIKE '%cronlatch_renew%'";
-    // Stopped between two statements: in the middle of one it might hold the row itself.
-    let paused = eventually_some("the session of the heartbeats is idle", PATIENCE, || {
-        let pid = database.query(of_heartbeat).first()?.parse().ok()?;
+    // Pause the backend between statements. During a statement it might hold the row lock.
+    let paused = eventually_some("the heartbeat session is idle", PATIENCE, || {
+        let pid = database.query(heartbeat_session).first()?.parse().ok()?;
         let paused = cluster.pause_backend(pid);
-        let still_idle = database.query(of_heartbeat).iter().any(|idle| *idle == pid.to_string());
+        let still_idle = database.query(heartbeat_session).iter().any(|idle| *idle == pid.to_string());
         still_idle.then_some(paused)
     });
     let renewals = (schedule.ttl().as_millis() / schedule.heartbeat().as_millis()) as usize + 2;
@@ -195,7 +195,7 @@ fn leases_are_renewed_over_a_new_connection_when_the_one_of_the_heartbeats_hangs
 }
 
 #[test]
-fn no_session_of_a_daemon_is_needed_for_its_leases() {
+fn leases_survive_a_hang_in_any_one_session() {
     let mut fleet = Fleet::new();
     let cluster = Cluster::start();
     let database = Database::postgres_in(&cluster);
@@ -204,10 +204,10 @@ fn no_session_of_a_daemon_is_needed_for_its_leases() {
     let running = wait_for_beat(&fleet, "job");
     wait_for_renewals(&database, 1, &running);
 
-    let of_daemon = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a'";
-    for pid in database.query(of_daemon) {
-        // One that hangs for long makes the daemon give up others, too.
-        if !database.query(of_daemon).contains(&pid) {
+    let daemon_sessions = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a'";
+    for pid in database.query(daemon_sessions) {
+        // A long hang in one session makes the daemon close other sessions too.
+        if !database.query(daemon_sessions).contains(&pid) {
             continue;
         }
         let paused = cluster.pause_backend(pid.parse().unwrap());
@@ -221,7 +221,7 @@ fn no_session_of_a_daemon_is_needed_for_its_leases() {
     assert_eq!(run_of(&database, &running).attempt, 1);
 }
 
-/// Waits until the lock of a run was renewed so many times more.
+/// Waits for `times` more renewals of a run's lock.
 #[track_caller]
 fn wait_for_renewals(database: &Database, times: usize, entry: &Entry) {
     let mut last = None;

@@ -1,4 +1,4 @@
-//! What becomes of what jobs write, and what a job that writes without end costs others: nothing.
+//! Job output: logging, output files, and isolation of other jobs from a job that floods the log.
 
 use std::fs;
 
@@ -12,20 +12,20 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// How much a flood writes: more than the daemon's memory may grow, many times over.
+/// Bytes written by the flooding job: many times the allowed memory growth.
 const FLOOD: u64 = 120_000_000;
 
-/// How much the daemon may grow by it, in KiB.
+/// Allowed growth of the daemon's memory during the flood, in KiB.
 const GROWTH: u64 = 8 * 1024;
 
 #[test]
-fn a_flood_of_output_is_bounded_and_counted_and_takes_nothing_from_other_jobs() {
+fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database)
         .timing(12_000, 500, 300)
         .log_all()
-        // It begins when the long job has its lock, and the long job ends after it.
+        // The flood starts once the long job holds its lock, and the long job ends after the flood.
         .job(
             "flood",
             EVERY_SECOND,
@@ -36,15 +36,15 @@ fn a_flood_of_output_is_bounded_and_counted_and_takes_nothing_from_other_jobs() 
         .job("quiet", EVERY_SECOND, "echo a word", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
-    let before = resident(&fleet["a"]);
-    let mut most = before;
+    let before = resident_kib(&fleet["a"]);
+    let mut peak = before;
     eventually("the flood is over", PATIENCE * 4, || {
-        most = most.max(resident(&fleet["a"]));
+        peak = peak.max(resident_kib(&fleet["a"]));
         fleet.folder().join("flooded").exists()
     });
     let flood = database.wait_for_run("flood", "succeeds", |run| run.state == "succeeded");
     database.wait_for_run("long", "succeeds", |run| run.state == "succeeded");
-    assert!(most - before < GROWTH, "the daemon grew from {before} to {most} KiB");
+    assert!(peak - before < GROWTH, "the daemon grew from {before} to {peak} KiB");
     let tail = flood.row["output_tail"].as_str().unwrap();
     assert!(tail.len() <= 8_192 && tail.len() > 8_000 && tail.lines().rev().skip(1).all(|line| line == "y"));
     fleet.drain_and_keep(PATIENCE);
@@ -61,50 +61,50 @@ fn a_flood_of_output_is_bounded_and_counted_and_takes_nothing_from_other_jobs() 
     for run in database.runs_of("quiet").iter().filter(|run| run.state == "succeeded") {
         assert_eq!(lines_of(&fleet["a"], run), ["a word"], "{run:#?}");
         for event in ["run.started", "run.succeeded"] {
-            assert_eq!(of_run(&fleet["a"], event, run).len(), 1, "{event} of {run:#?}");
+            assert_eq!(run_events(&fleet["a"], event, run).len(), 1, "{event} of {run:#?}");
         }
     }
 }
 
-/// Each line that a flood wrote is in the log, or counted as dropped, which is said once a second at most.
+/// Asserts that every line was logged or counted as dropped, and that drops are reported at most once a second.
 #[track_caller]
 fn assert_accounted_for(daemon: &Daemon, flood: &Run) {
     let mut lines = lines_of(daemon, flood);
-    assert_eq!(lines.pop().as_deref(), Some("calm"), "what comes long after a flood is logged again");
+    assert_eq!(lines.pop().as_deref(), Some("calm"), "logging resumes after the flood");
     let logged = lines.len() as u64;
-    let dropped = of_run(daemon, "run.output_dropped", flood);
+    let dropped = run_events(daemon, "run.output_dropped", flood);
     let sum = |field: &str| dropped.iter().map(|event| event[field].as_u64().unwrap()).sum::<u64>();
     assert!(!dropped.is_empty() && logged > 1_000, "{logged} lines are logged");
     assert_eq!((logged + sum("count"), 2 * logged + sum("bytes")), (FLOOD / 2, FLOOD), "{dropped:#?}");
-    let said: Vec<DateTime<Utc>> =
+    let report_times: Vec<DateTime<Utc>> =
         dropped.iter().map(|event| event["timestamp"].as_str().unwrap().parse().unwrap()).collect();
-    // The last one is said at the end, whenever that is.
-    let gaps: Vec<_> = said[..said.len() - 1].windows(2).map(|two| two[1] - two[0]).collect();
+    // The last report is logged when the run ends, regardless of the rate limit.
+    let gaps: Vec<_> = report_times[..report_times.len() - 1].windows(2).map(|two| two[1] - two[0]).collect();
     assert!(gaps.iter().all(|gap| *gap >= TimeDelta::milliseconds(999)), "{gaps:?}");
 }
 
 #[test]
-fn odd_bytes_a_huge_line_and_a_last_line_without_end_are_logged() {
+fn invalid_bytes_a_huge_line_and_an_unterminated_line_are_logged() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    // 24,001 bytes: the cut at 16 KiB would part the two bytes of a character.
+    // 24,001 bytes: a cut at exactly 16 KiB would split a two-byte character.
     let huge = "printf x; yes é | head -n 12000 | tr -d '\\n'; echo";
     let line = format!("printf 'a\\033[2Jb\\000\\377 \\342\\200\\256c\\r\\n'; {huge}; echo word >&2; printf 'no end'");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
     fleet.drain_and_keep(PATIENCE);
-    let (odd, huge) = ("a\\u{1b}[2Jb\\u{0}\u{fffd} \\u{202e}c", format!("x{}", "é".repeat(12_000)));
-    let events = of_run(&fleet["a"], "run.output", &ended);
-    let said = |stream: &str| -> Vec<(&str, bool)> {
+    let (escaped, huge) = ("a\\u{1b}[2Jb\\u{0}\u{fffd} \\u{202e}c", format!("x{}", "é".repeat(12_000)));
+    let events = run_events(&fleet["a"], "run.output", &ended);
+    let logged_lines = |stream: &str| -> Vec<(&str, bool)> {
         let events = events.iter().filter(|event| event["stream"] == stream);
         events.map(|event| (event["line"].as_str().unwrap(), event["cut"].as_bool().unwrap())).collect()
     };
     let (first, rest) = huge.split_at(16_383);
-    assert_eq!(said("stdout"), [(odd, false), (first, true), (rest, false), ("no end", false)]);
-    assert_eq!(said("stderr"), [("word", false)]);
-    let is_said = |event: &Value| event["message"].as_str().unwrap().ends_with("[line continues]");
-    assert_eq!(events.iter().filter(|event| is_said(event)).count(), 1);
+    assert_eq!(logged_lines("stdout"), [(escaped, false), (first, true), (rest, false), ("no end", false)]);
+    assert_eq!(logged_lines("stderr"), [("word", false)]);
+    let is_continued = |event: &Value| event["message"].as_str().unwrap().ends_with("[line continues]");
+    assert_eq!(events.iter().filter(|event| is_continued(event)).count(), 1);
     let tail = ended.row["output_tail"].as_str().unwrap();
     assert!(tail.len() <= 8_192 && tail.contains("no end\n"), "{tail}");
 }
@@ -127,22 +127,22 @@ fn a_log_that_nobody_reads_stops_no_job() {
     drop(reader);
 }
 
-/// A line whose first run waits for a file and does something; the others do nothing.
-fn first_run(does: &str, after: &str) -> String {
-    format!("if mkdir $CRONLATCH_JOB.first; then until test -e {after}; do sleep 0.1; done; {does}; fi 2>/dev/null")
+/// A script whose first run waits for the file `after` and then runs `action`. Later runs do nothing.
+fn first_run(action: &str, after: &str) -> String {
+    format!("if mkdir $CRONLATCH_JOB.first; then until test -e {after}; do sleep 0.1; done; {action}; fi 2>/dev/null")
 }
 
-fn of_run(daemon: &Daemon, event: &str, run: &Run) -> Vec<Value> {
+fn run_events(daemon: &Daemon, event: &str, run: &Run) -> Vec<Value> {
     daemon.log().events(event).into_iter().filter(|event| event["run"] == run.id.as_str()).collect()
 }
 
 fn lines_of(daemon: &Daemon, run: &Run) -> Vec<String> {
-    let events = of_run(daemon, "run.output", run);
+    let events = run_events(daemon, "run.output", run);
     events.iter().map(|event| event["line"].as_str().unwrap().to_owned()).collect()
 }
 
-/// How much memory of its own a daemon has, in KiB: without pages of the program's file.
-fn resident(daemon: &Daemon) -> u64 {
+/// The daemon's resident memory in KiB, excluding file-backed pages.
+fn resident_kib(daemon: &Daemon) -> u64 {
     let status = fs::read_to_string(format!("/proc/{}/status", daemon.pid())).unwrap();
     let kib = |name: &str| -> u64 {
         let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
@@ -152,7 +152,7 @@ fn resident(daemon: &Daemon) -> u64 {
 }
 
 #[test]
-fn output_goes_to_files_of_the_jobs_own_user_that_are_rotated_while_it_runs() {
+fn output_files_belong_to_the_jobs_user_and_are_rotated_during_the_run() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let folder = fleet.folder().join("logs");
@@ -173,8 +173,8 @@ fn output_goes_to_files_of_the_jobs_own_user_that_are_rotated_while_it_runs() {
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
     assert_eq!(ended.state, "succeeded", "{ended:#?}");
     assert!(ended.row["output_tail"].as_str().unwrap().contains("line 999 of the output\n"), "the tail is kept");
-    let said = fleet["a"].wait_for_event("run.output_to_file", |_| true);
-    assert_eq!(said["path"], folder.join("job.log").display().to_string());
+    let logged = fleet["a"].wait_for_event("run.output_to_file", |_| true);
+    assert_eq!(logged["path"], folder.join("job.log").display().to_string());
     assert!(fleet["a"].log().events("run.output").is_empty(), "lines in files are not logged too");
     fleet.drain(PATIENCE);
     let mut names: Vec<_> =
@@ -192,7 +192,7 @@ fn output_goes_to_files_of_the_jobs_own_user_that_are_rotated_while_it_runs() {
 }
 
 #[test]
-fn that_output_is_lost_is_said_while_the_job_still_writes() {
+fn lost_output_is_logged_while_the_job_is_still_running() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     fs::write(fleet.folder().join("in-the-way"), "").unwrap();
@@ -200,13 +200,13 @@ fn that_output_is_lost_is_said_while_the_job_still_writes() {
     let line = "echo a word; until test -e go; do sleep 0.1; done";
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, line, &[&output]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let said = fleet["a"].wait_for_event("run.output_unwritten", |_| true);
-    assert!(said["reason"].as_str().unwrap().contains("it is being discarded: Not a directory"), "{said}");
-    let is_over = |run: &Run| said["run"] == run.id.as_str() && run.is_final();
-    assert!(!database.runs_of("job").iter().any(is_over), "it is said when it can still be mended");
+    let logged = fleet["a"].wait_for_event("run.output_unwritten", |_| true);
+    assert!(logged["reason"].as_str().unwrap().contains("it is being discarded: Not a directory"), "{logged}");
+    let is_over = |run: &Run| logged["run"] == run.id.as_str() && run.is_final();
+    assert!(!database.runs_of("job").iter().any(is_over), "the error is logged before the run ends");
     fs::write(fleet.folder().join("go"), "").unwrap();
     let ended = database.wait_for_run("job", "ends", is_over);
-    let sum = fleet["a"].wait_for_event("run.output_unwritten", |event| *event != said && event["run"] == said["run"]);
+    let sum = fleet["a"].wait_for_event("run.output_unwritten", |event| *event != logged && event["run"] == logged["run"]);
     assert!(sum["reason"].as_str().unwrap().contains("7 bytes of output were lost"), "{sum}");
     assert_eq!((ended.state.as_str(), &ended.row["output_tail"]), ("succeeded", &"a word\n".into()));
 }

@@ -1,4 +1,4 @@
-//! A trigger whose lock is still held when it comes.
+//! Triggers whose lock is still held at the scheduled time.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::support::wait::{PATIENCE, eventually, stays};
 const SHARED: &str = "lock = \"shared\"";
 
 #[test]
-fn a_held_lock_skips_the_trigger_and_tells_who_holds_it() {
+fn a_held_lock_skips_the_trigger_and_logs_the_holder() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
@@ -24,27 +24,27 @@ fn a_held_lock_skips_the_trigger_and_tells_who_holds_it() {
     let held = wait_for_beat(&fleet, "holder");
 
     let blocked = |run: &Run| run.blocked_by.as_ref() == Some(&held.run);
-    let skipped = database.wait_for_run("other", "is held off", blocked);
+    let skipped = database.wait_for_run("other", "is blocked", blocked);
     assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")), "{skipped:#?}");
     assert!(skipped.finished_at.is_some() && skipped.token.is_none());
     let host = skipped.host.as_deref().unwrap();
-    let said = fleet[host].wait_for_event("lock.contended", |event| event["run"] == skipped.id.as_str());
-    assert_eq!(said["level"], "WARN");
-    assert_eq!((&said["job"], &said["lock"]), (&"other".into(), &"shared".into()));
-    assert_eq!((&said["holder_host"], &said["holder_run"]), (&held.host.as_str().into(), &held.run.as_str().into()));
-    let holder = said["holder"].as_str().unwrap();
-    assert!(holder.starts_with(&format!("{}/", held.host)), "{said}");
+    let logged = fleet[host].wait_for_event("lock.contended", |event| event["run"] == skipped.id.as_str());
+    assert_eq!(logged["level"], "WARN");
+    assert_eq!((&logged["job"], &logged["lock"]), (&"other".into(), &"shared".into()));
+    assert_eq!((&logged["holder_host"], &logged["holder_run"]), (&held.host.as_str().into(), &held.run.as_str().into()));
+    let holder = logged["holder"].as_str().unwrap();
+    assert!(holder.starts_with(&format!("{}/", held.host)), "{logged}");
     let secret = database.query("SELECT owner FROM distributed_locks WHERE resource = 'shared'").remove(0);
-    assert!(secret.starts_with(holder) && secret.len() > holder.len(), "the owner's secret is told: {said}");
-    let (held_ms, remaining_ms) = (said["held_ms"].as_u64().unwrap(), said["remaining_ms"].as_u64().unwrap());
+    assert!(secret.starts_with(holder) && secret.len() > holder.len(), "the owner's secret was logged: {logged}");
+    let (held_ms, remaining_ms) = (logged["held_ms"].as_u64().unwrap(), logged["remaining_ms"].as_u64().unwrap());
     let ttl = schedule.ttl().as_millis() as u64;
-    assert!(remaining_ms > 0 && remaining_ms <= ttl, "{said}");
+    assert!(remaining_ms > 0 && remaining_ms <= ttl, "{logged}");
     let later = fleet[host].wait_for_event("lock.contended", |event| {
         event["holder_run"] == held.run.as_str() && event["held_ms"].as_u64().unwrap() > held_ms + 1_000
     });
     assert!(later["remaining_ms"].as_u64().unwrap() > 0, "{later}");
-    let said = fleet[host].wait_for_event("run.skipped", |event| event["run"] == skipped.id.as_str());
-    assert_eq!(said["level"], "INFO", "lock.contended is the one warning: {said:#}");
+    let logged = fleet[host].wait_for_event("run.skipped", |event| event["run"] == skipped.id.as_str());
+    assert_eq!(logged["level"], "INFO", "lock.contended is the one warning: {logged:#}");
 
     let_go(&fleet);
     database.wait_for_run("other", "after the holder's end", |run| {
@@ -54,19 +54,19 @@ fn a_held_lock_skips_the_trigger_and_tells_who_holds_it() {
 }
 
 #[test]
-fn one_trigger_of_a_job_that_waits_runs_when_the_holder_has_ended() {
+fn one_waiting_trigger_runs_when_the_holder_ends() {
     let fleet = Fleet::new();
-    wait_in_line(fleet, &Database::postgres());
+    one_trigger_waits_for_the_lock(fleet, &Database::postgres());
 }
 
 #[test]
-fn one_trigger_of_a_job_that_waits_on_sqlite_runs_when_the_holder_has_ended() {
+fn one_waiting_trigger_runs_when_the_holder_ends_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    wait_in_line(fleet, &database);
+    one_trigger_waits_for_the_lock(fleet, &database);
 }
 
-fn wait_in_line(mut fleet: Fleet, database: &Database) {
+fn one_trigger_waits_for_the_lock(mut fleet: Fleet, database: &Database) {
     let waits = [SHARED, "overlap = \"wait\"", "wait_for = \"60s\""];
     let schedule =
         Schedule::new(&fleet, database).job("holder", EVERY_SECOND, &first_run_holds(&fleet, "holder"), &[SHARED]);
@@ -86,7 +86,7 @@ fn wait_in_line(mut fleet: Fleet, database: &Database) {
         let runs = database.runs_of("patient");
         runs.iter().filter(|run| run.state == "waiting").map(|run| &run.id).eq([&waiting.id])
     };
-    stays("one trigger waits, always the same", Duration::from_secs(4), one_waits);
+    stays("the same single trigger keeps waiting", Duration::from_secs(4), one_waits);
     let skipped = |run: &Run| run.state == "skipped" && run.scheduled_at > waiting.scheduled_at;
     let skipped = database.wait_for_run("patient", "comes while another waits", skipped);
     assert_eq!(skipped.reason.as_deref(), Some("already_waiting"));
@@ -100,7 +100,7 @@ fn wait_in_line(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_trigger_that_has_waited_long_enough_is_skipped() {
+fn a_waiting_trigger_is_skipped_when_its_wait_times_out() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let waits = [SHARED, "overlap = \"wait\"", "wait_for = \"1s\""];
@@ -110,7 +110,7 @@ fn a_trigger_that_has_waited_long_enough_is_skipped() {
     fleet.start(&["a"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "holder");
     let overdue =
-        database.wait_for_run("patient", "waits in vain", |run| run.reason.as_deref() == Some("wait_timed_out"));
+        database.wait_for_run("patient", "times out while waiting", |run| run.reason.as_deref() == Some("wait_timed_out"));
     assert_eq!((overdue.state.as_str(), overdue.blocked_by.as_ref()), ("skipped", Some(&held.run)), "{overdue:#?}");
     fleet["a"].wait_for_event("run.skipped", |event| event["run"] == overdue.id.as_str());
     fleet["a"].signal(Signal::TERM);

@@ -1,4 +1,4 @@
-//! A panic while the daemon looks after a run, brought about on purpose: `CRONLATCH_TEST_PANIC=PLACE`.
+//! Panics while the daemon supervises a run, injected with `CRONLATCH_TEST_PANIC=PLACE`.
 
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
@@ -7,8 +7,8 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// The first end of a job's run under a daemon that panics at a place, and the daemon.
-fn end_of(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> (Fleet, Database, Run) {
+/// Starts a daemon that panics at `place`, and waits for the first run that reaches `state`.
+fn run_with_panic(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> (Fleet, Database, Run) {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line(&fleet), &[]);
@@ -20,11 +20,11 @@ fn end_of(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> (Fleet, 
 }
 
 #[test]
-fn a_panic_beside_a_run_kills_its_whole_tree_and_is_told_as_its_end() {
-    let (fleet, database, run) = end_of("while it runs", "failed", |fleet| fleet.ledger().stubborn_job());
+fn a_panic_during_a_run_kills_its_process_tree_and_fails_the_run() {
+    let (fleet, database, run) = run_with_panic("while it runs", "failed", |fleet| fleet.ledger().stubborn_job());
     let reason = "the daemon panicked, which is a bug: on purpose, while it runs";
     assert_eq!((run.reason.as_deref(), run.signal), (Some(reason), Some(9)), "{run:#?}");
-    // Its lock was free at once, and nothing of it was alive by then.
+    // The lock was released without waiting for expiry, and only after all the run's processes had exited.
     let next = database.wait_for_run("job", "is the next", |next| next.token > run.token);
     assert!(next.claimed_at.unwrap() < run.claimed_at.unwrap() + Schedule::new(&fleet, &database).ttl());
     database.wait_for_run("job", "has ended, too", |next| next.token > run.token && next.state == "failed");
@@ -32,16 +32,16 @@ fn a_panic_beside_a_run_kills_its_whole_tree_and_is_told_as_its_end() {
 }
 
 #[test]
-fn a_run_whose_start_panicked_before_there_was_a_process_has_failed() {
-    let (fleet, _, run) = end_of("before the start", "failed", short);
+fn a_panic_before_the_process_starts_fails_the_run() {
+    let (fleet, _, run) = run_with_panic("before the start", "failed", short);
     let reason = "the daemon panicked, which is a bug: on purpose, before the start";
     assert_eq!((run.reason.as_deref(), run.started_at), (Some(reason), None), "{run:#?}");
     assert_eq!(fleet.ledger().read().marked(Mark::Start).count(), 0);
 }
 
 #[test]
-fn a_run_of_which_a_panic_leaves_nobody_who_knows_its_end_is_killed_and_its_lock_runs_out() {
-    let (fleet, _, run) = end_of("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
+fn a_panic_that_loses_the_result_kills_the_job_and_lets_its_lock_expire() {
+    let (fleet, _, run) = run_with_panic("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
     fleet["a"].wait_for_event("run.abandoned", |event| event["run"] == run.id.as_str());
     let starts = || fleet.ledger().read().marked(Mark::Start).count() > 1;
     eventually("the next run has started", PATIENCE, starts);

@@ -1,4 +1,4 @@
-//! A job that is paused and resumed.
+//! Pausing and resuming a job.
 
 use std::path::Path;
 use std::time::Duration;
@@ -33,7 +33,7 @@ fn store_of(database: &Database) -> SharedStore {
     .unwrap()
 }
 
-fn pausing_and_resuming_fire_nothing_at_once(fleet: &mut Fleet, database: &Database) {
+fn resuming_does_not_run_paused_triggers(fleet: &mut Fleet, database: &Database) {
     let keys = ["catch_up_max_age = \"1h\"", "overlap = \"wait\""];
     let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, &short(fleet), &keys);
     fleet.start(&["a", "b"], |host| schedule.on(host));
@@ -45,21 +45,21 @@ fn pausing_and_resuming_fire_nothing_at_once(fleet: &mut Fleet, database: &Datab
     let pausing = PauseRequest { by: "tester".to_owned(), reason: Some("a test".to_owned()), until: None };
     runtime.block_on(store.pause(&job, &pausing)).unwrap();
     let paused_at = Utc::now();
-    // A claim that was on its way is over by then.
+    // Any claim that was in flight has completed by then.
     let settled = paused_at + TimeDelta::seconds(4);
-    eventually("some triggers have come in the pause", PATIENCE, || Utc::now() > settled);
+    eventually("several triggers fell within the pause", PATIENCE, || Utc::now() > settled);
     let before = database.runs_of("tick");
     let resumed_at = Utc::now();
     runtime.block_on(store.resume(&job)).unwrap();
 
     let after = database.wait_for_run("tick", "is on time again", |run| run.scheduled_at > resumed_at);
-    // Of catch-up, too, which looks for what is missing some seconds after a start or an outage.
+    // Restart a daemon to check catch-up too, which scans a few seconds after a start or an outage.
     fleet["a"].kill9();
     fleet.launch("a");
     let later = Utc::now() + TimeDelta::seconds(15);
     let paused = || database.missed_ranges("tick").into_iter().find(|range| range.kind == "paused");
-    let paused = eventually_some("what the pause took is recorded", PATIENCE, paused);
-    database.wait_for_run("tick", "goes on", |run| run.scheduled_at > later && run.is_final());
+    let paused = eventually_some("the paused triggers are recorded", PATIENCE, paused);
+    database.wait_for_run("tick", "continues", |run| run.scheduled_at > later && run.is_final());
     let last_before = before.last().unwrap().scheduled_at;
     assert!(last_before <= paused_at + CLAIM_LEAD, "it ran in the pause: {before:#?}");
     assert!(last_before < paused.from && paused.to < after.scheduled_at, "{paused:?}");
@@ -67,19 +67,19 @@ fn pausing_and_resuming_fire_nothing_at_once(fleet: &mut Fleet, database: &Datab
     assert!(paused.to <= resumed_at && paused.count >= 3, "{paused:?}");
     let in_pause = |at| last_before < at && at < resumed_at - TimeDelta::seconds(1);
     let runs = database.runs_of("tick");
-    assert!(!runs.iter().any(|run| in_pause(run.scheduled_at)), "it ran for an instant of the pause: {runs:#?}");
+    assert!(!runs.iter().any(|run| in_pause(run.scheduled_at)), "a trigger scheduled during the pause ran: {runs:#?}");
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
 #[test]
-fn pausing_and_resuming_fire_nothing_at_once_on_postgres() {
+fn resuming_does_not_run_paused_triggers_on_postgres() {
     let mut fleet = Fleet::new();
-    pausing_and_resuming_fire_nothing_at_once(&mut fleet, &Database::postgres());
+    resuming_does_not_run_paused_triggers(&mut fleet, &Database::postgres());
 }
 
 #[test]
-fn pausing_and_resuming_fire_nothing_at_once_on_sqlite() {
+fn resuming_does_not_run_paused_triggers_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    pausing_and_resuming_fire_nothing_at_once(&mut fleet, &database);
+    resuming_does_not_run_paused_triggers(&mut fleet, &database);
 }

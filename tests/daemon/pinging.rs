@@ -1,4 +1,4 @@
-//! The daemon's own sign of life: `[daemon] ping_url`.
+//! The daemon's health pings: `[daemon] ping_url`.
 
 use std::time::Duration;
 
@@ -13,22 +13,22 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// Longer than the time between two pings.
-const CALM: Duration = Duration::from_secs(4);
+/// Longer than the ping interval.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
-/// The text of a host that pings.
-fn text(schedule: &Schedule, url: &str) -> String {
+/// Returns the configuration of a host that pings `url`.
+fn config_with_ping(schedule: &Schedule, url: &str) -> String {
     let keys = format!("[daemon]\nping_url = {url:?}\nping_interval = \"1s\"\n");
     schedule.on("a").replacen("[daemon]\n", &keys, 1)
 }
 
 #[test]
-fn a_daemon_pings_while_its_database_is_reachable_and_its_files_are_fit() {
+fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let (service, proxy) = (Service::start(), Proxy::to_port(Cluster::shared().port()));
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("job", NEVER, "true", &[]);
-    fleet.start(&["a"], |_| text(&schedule, &service.url));
+    fleet.start(&["a"], |_| config_with_ping(&schedule, &service.url));
     let pings = || service.requests().len();
     eventually("it pings", PATIENCE, || pings() >= 3);
     // The service answered 500 to the first one.
@@ -37,39 +37,39 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_files_are_fit() {
     fleet["a"].wait_for_event("daemon.ping_recovered", |event| event["count"] == 1);
     assert!(service.requests().iter().all(|(path, body)| path == "/ping/secret" && body.is_empty()));
 
-    let silent = |why: &str, mark: usize| {
-        let said = fleet["a"].wait_for_event_after(mark, "daemon.ping_withheld", |_| true);
-        assert!(said["reason"].as_str().unwrap().contains(why), "{said}");
+    let assert_withheld = |why: &str, mark: usize| {
+        let logged = fleet["a"].wait_for_event_after(mark, "daemon.ping_withheld", |_| true);
+        assert!(logged["reason"].as_str().unwrap().contains(why), "{logged}");
         let before = pings();
-        stays("it says nothing", CALM, || pings() == before);
-        assert_eq!(fleet["a"].log().events_after(mark, "daemon.ping_withheld").len(), 1, "said once");
+        stays("no ping is sent", QUIET_PERIOD, || pings() == before);
+        assert_eq!(fleet["a"].log().events_after(mark, "daemon.ping_withheld").len(), 1, "it is logged once");
     };
     let mark = fleet["a"].log().mark();
     proxy.set(Mode::Reset);
-    silent("the database is unreachable", mark);
+    assert_withheld("the database is unreachable", mark);
     proxy.set(Mode::Ok);
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
     let mark = fleet["a"].log().mark();
-    fleet.configure("a", &text(&schedule, &service.url).replace(NEVER, "odd"));
+    fleet.configure("a", &config_with_ping(&schedule, &service.url).replace(NEVER, "odd"));
     fleet["a"].signal(Signal::HUP);
-    silent("the configuration files have problems", mark);
-    fleet.configure("a", &text(&schedule, &service.url));
+    assert_withheld("the configuration files have problems", mark);
+    fleet.configure("a", &config_with_ping(&schedule, &service.url));
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
     let log = fleet["a"].log().clone();
     fleet.drain(PATIENCE);
-    assert!(log.lines().iter().all(|line| !line.to_string().contains("secret")), "the address is said");
+    assert!(log.lines().iter().all(|line| !line.to_string().contains("secret")), "the URL was logged");
 }
 
 #[test]
-fn a_daemon_whose_bad_file_of_jobs_was_there_at_the_start_does_not_ping() {
+fn a_daemon_that_starts_with_an_invalid_job_file_does_not_ping() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let service = Service::start();
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
-    fleet.configure("a", &text(&schedule, &service.url));
+    fleet.configure("a", &config_with_ping(&schedule, &service.url));
     let jobs = fleet.config_path("a").with_file_name("jobs.d");
     std::fs::create_dir(&jobs).unwrap();
     std::fs::write(jobs.join("odd.toml"), "[jobs.odd]\nschedule = \"odd\"\nshell = \"true\"\n").unwrap();
@@ -79,25 +79,25 @@ fn a_daemon_whose_bad_file_of_jobs_was_there_at_the_start_does_not_ping() {
 }
 
 #[test]
-fn a_service_that_hangs_or_is_away_delays_no_run_and_is_said_once() {
+fn a_hanging_or_unreachable_service_delays_no_run_and_is_logged_once() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let silent = Silent::start();
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "true", &[]);
-    fleet.start(&["a"], |_| text(&schedule, &silent.url));
-    eventually("it hangs", PATIENCE, || silent.connections() == 1);
+    fleet.start(&["a"], |_| config_with_ping(&schedule, &silent.url));
+    eventually("the ping hangs", PATIENCE, || silent.connections() == 1);
     let succeeded = || database.runs_of("job").iter().filter(|run| run.state == "succeeded").count();
     let before = succeeded();
-    eventually("the job goes on", PATIENCE, || succeeded() >= before + 4);
+    eventually("the job keeps running", PATIENCE, || succeeded() >= before + 4);
     assert_eq!(silent.connections(), 1, "one at a time");
     let runs = database.runs_of("job");
     let odd = odd_runs(&runs, |run| run.is_final() && run.state != "succeeded");
     assert!(odd.is_empty(), "{odd:#?}");
     fleet.drain(PATIENCE);
 
-    fleet.configure("a", &text(&schedule, "http://127.0.0.1:9/ping/secret"));
+    fleet.configure("a", &config_with_ping(&schedule, "http://127.0.0.1:9/ping/secret"));
     fleet.launch("a");
-    let said = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
-    assert_eq!(said["service"], "127.0.0.1:9", "{said}");
-    stays("it is said once", CALM, || fleet["a"].log().events("daemon.ping_failed").len() == 1);
+    let logged = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
+    assert_eq!(logged["service"], "127.0.0.1:9", "{logged}");
+    stays("it is logged once", QUIET_PERIOD, || fleet["a"].log().events("daemon.ping_failed").len() == 1);
 }

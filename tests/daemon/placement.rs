@@ -12,7 +12,7 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn a_job_runs_only_on_hosts_that_it_names_and_that_have_its_labels() {
+fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
@@ -25,8 +25,8 @@ fn a_job_runs_only_on_hosts_that_it_names_and_that_have_its_labels() {
     let hosts = |job: &str| -> BTreeSet<String> {
         database.runs_of(job).into_iter().filter(|run| run.state == "succeeded").filter_map(|run| run.host).collect()
     };
-    eventually("all hosts have had a share", PATIENCE, || hosts("anywhere").len() == 3 && hosts("named").len() == 2);
-    eventually("the labelled host has had some", PATIENCE, || {
+    eventually("every eligible host has run a trigger", PATIENCE, || hosts("anywhere").len() == 3 && hosts("named").len() == 2);
+    eventually("the labelled job has run several times", PATIENCE, || {
         database.runs_of("labelled").iter().filter(|run| run.state == "succeeded").count() >= 5
     });
     assert_eq!(hosts("named"), BTreeSet::from(["web-1", "web-2"].map(str::to_owned)));
@@ -36,10 +36,10 @@ fn a_job_runs_only_on_hosts_that_it_names_and_that_have_its_labels() {
 }
 
 #[test]
-fn a_job_of_every_host_runs_once_on_each_under_a_lock_of_its_own() {
+fn an_every_host_job_runs_once_per_host_under_a_per_host_lock() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    // Longer than the time between two starts of one trigger: the hosts' runs would exclude one another.
+    // Long enough for both hosts' runs of a trigger to overlap, so a shared lock would block one of them.
     let line = format!("{}; mark start; sleep 0.5; mark end", fleet.ledger().prelude());
     let schedule = Schedule::new(&fleet, &database).job("each", EVERY_SECOND, &line, &["run_on = \"every\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
@@ -62,7 +62,7 @@ fn a_job_of_every_host_runs_once_on_each_under_a_lock_of_its_own() {
 }
 
 #[test]
-fn a_host_that_was_away_catches_up_on_its_own_triggers_of_a_job_of_every_host() {
+fn a_restarted_host_accounts_for_its_own_triggers_of_an_every_host_job() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let keys = ["run_on = \"every\"", "catch_up = \"none\"", "overlap = \"wait\""];
@@ -89,18 +89,18 @@ fn a_host_that_was_away_catches_up_on_its_own_triggers_of_a_job_of_every_host() 
 }
 
 #[test]
-fn a_job_that_no_live_host_may_run_is_named_and_runs_when_one_comes() {
+fn a_job_without_an_eligible_host_is_logged_and_runs_when_one_joins() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("bound", EVERY_SECOND, &short(&fleet), &["labels = [\"gpu\"]"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let said = fleet["a"].wait_for_event("job.stranded", |_| true);
-    assert_eq!((&said["job"], &said["asks"]), (&"bound".into(), &"labels gpu".into()), "{said}");
+    let logged = fleet["a"].wait_for_event("job.stranded", |_| true);
+    assert_eq!((&logged["job"], &logged["asks"]), (&"bound".into(), &"labels gpu".into()), "{logged}");
     assert!(database.runs_of("bound").is_empty());
 
     fleet.configure("b", &schedule.on_labelled("b", &["gpu"]));
     fleet.launch("b");
-    let run = database.wait_for_run("bound", "on the host that came", |run| run.state == "succeeded");
+    let run = database.wait_for_run("bound", "on the new host", |run| run.state == "succeeded");
     assert_eq!(run.host.as_deref(), Some("b"));
     fleet["a"].wait_for_event("job.placed", |event| event["job"] == "bound");
 }

@@ -1,4 +1,4 @@
-//! What becomes of a job's process, and what it is told.
+//! A job's process: its environment, its termination and its recorded result.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually_some};
 
 #[test]
-fn a_job_that_takes_longer_than_its_timeout_gets_term_then_kill_and_has_failed() {
+fn a_timed_out_job_gets_sigterm_then_sigkill_and_fails() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = first_run_endures(&fleet, "job");
@@ -22,18 +22,18 @@ fn a_job_that_takes_longer_than_its_timeout_gets_term_then_kill_and_has_failed()
     let running = wait_for_beat(&fleet, "job");
     let ended = database.wait_for_run("job", "is stopped", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.reason.as_deref(), ended.signal), ("failed", Some("timeout"), Some(9)));
-    let said = fleet["a"].wait_for_event("run.timed_out", |event| event["run"] == running.run.as_str());
-    assert!(said["duration_ms"].as_u64().unwrap() >= 1_000, "{said}");
+    let logged = fleet["a"].wait_for_event("run.timed_out", |event| event["run"] == running.run.as_str());
+    assert!(logged["duration_ms"].as_u64().unwrap() >= 1_000, "{logged}");
     assert!(!is_alive(running.pid));
     let entries = fleet.ledger().read();
     let term = entries.of_run(&running.run).find(|entry| entry.mark == Mark::Term).unwrap().at;
     let grace = entries.of_run(&running.run).last().unwrap().at.saturating_sub(term);
     assert!(grace >= schedule.kill_grace() / 4, "KILL came after {grace:?}");
-    database.wait_for_run("job", "goes on ticking", |run| run.state == "succeeded");
+    database.wait_for_run("job", "succeeds after the timeout", |run| run.state == "succeeded");
 }
 
 #[test]
-fn a_job_ends_with_its_process_and_what_it_left_in_the_background_is_dead() {
+fn background_processes_are_killed_when_the_main_process_exits() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job(
@@ -47,14 +47,14 @@ fn a_job_ends_with_its_process_and_what_it_left_in_the_background_is_dead() {
     assert_eq!((ended.state.as_str(), ended.exit_code), ("succeeded", Some(0)));
     let lines = output_of(&fleet, &ended.id, 2);
     assert_eq!(lines[1], "done");
-    assert!(!is_alive(lines[0].parse().unwrap()), "what it left behind lives");
+    assert!(!is_alive(lines[0].parse().unwrap()), "the background process is still alive");
     assert_eq!(ended.row["output_tail"], format!("{}\ndone\n", lines[0]));
-    // It would be 600 s otherwise; the next trigger has had the lock since.
+    // The next trigger gets the lock without waiting 600 s for the background process.
     database.wait_for_run("job", "runs again", |run| run.token > ended.token && run.is_final());
 }
 
 #[test]
-fn a_missing_program_has_failed_with_its_path_and_the_cause() {
+fn a_missing_program_or_directory_fails_the_run_with_its_path_and_the_cause() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let missing = "command = [\"/opt/backup/no-such-program\", \"--full\"]";
@@ -69,15 +69,15 @@ fn a_missing_program_has_failed_with_its_path_and_the_cause() {
         assert_eq!((failed.state.as_str(), failed.exit_code, failed.signal), ("failed", None, None), "{failed:#?}");
         let reason = failed.reason.unwrap();
         assert!(reason.contains(path) && reason.contains("No such file or directory"), "{reason}");
-        let said = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
-        assert_eq!(said["reason"], reason.as_str());
+        let logged = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
+        assert_eq!(logged["reason"], reason.as_str());
         assert!(failed.row["started_at"].is_null());
     }
     assert_eq!(fleet["a"].log().stray_lines(), Vec::<String>::new());
 }
 
 #[test]
-fn an_exit_code_other_than_zero_and_a_signal_of_somebody_else_have_failed() {
+fn a_nonzero_exit_code_or_an_external_signal_fails_the_run() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("code", EVERY_SECOND, "echo so far; exit 3", &[]).job(
@@ -90,17 +90,17 @@ fn an_exit_code_other_than_zero_and_a_signal_of_somebody_else_have_failed() {
     for (job, code, signal) in [("code", Some(3), None), ("signal", None, Some(10))] {
         let failed = database.wait_for_run(job, "fails", |run| run.has_run());
         assert_eq!((failed.state.as_str(), failed.exit_code, failed.signal), ("failed", code, signal), "{failed:#?}");
-        let said = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
+        let logged = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
         let named =
-            ["exit code 3.", "signal 10 (SIGUSR1)."].iter().any(|how| said["message"].as_str().unwrap().ends_with(how));
-        assert!(named && said["signal"].as_i64() == signal, "{said}");
+            ["exit code 3.", "signal 10 (SIGUSR1)."].iter().any(|how| logged["message"].as_str().unwrap().ends_with(how));
+        assert!(named && logged["signal"].as_i64() == signal, "{logged}");
         let table = cronlatch(&fleet.config_path("a"), &["runs", "signal"]).stdout;
         assert!(signal.is_none() || table.contains("signal 10 (SIGUSR1)"), "{table}");
     }
 }
 
 #[test]
-fn a_job_is_told_which_run_it_is_and_not_what_the_daemon_knows() {
+fn a_job_gets_its_run_variables_but_not_the_daemons_environment() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job(
@@ -113,7 +113,7 @@ fn a_job_is_told_which_run_it_is_and_not_what_the_daemon_knows() {
     fleet.launch_with("a", &[("PGPASSWORD", "secret"), ("TZ", "Asia/Tokyo"), ("CRONLATCH_RUN_ID", "odd")]);
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
     let lines = output_of(&fleet, &ended.id, 16);
-    let told: BTreeMap<_, _> = lines.iter().filter_map(|line| line.split_once('=')).collect();
+    let environment: BTreeMap<_, _> = lines.iter().filter_map(|line| line.split_once('=')).collect();
     let at = ended.scheduled_at.to_rfc3339_opts(chrono::SecondsFormat::AutoSi, true);
     let token = ended.token.unwrap().to_string();
     let folder = fleet.folder().to_string_lossy().into_owned();
@@ -132,16 +132,16 @@ fn a_job_is_told_which_run_it_is_and_not_what_the_daemon_knows() {
         ("LANG", "C.UTF-8"),
         ("directory", &folder),
     ] {
-        assert_eq!(told.get(name).copied(), Some(value), "{name} in {told:#?}");
+        assert_eq!(environment.get(name).copied(), Some(value), "{name} in {environment:#?}");
     }
-    assert_eq!(told.get("USER"), told.get("LOGNAME"));
+    assert_eq!(environment.get("USER"), environment.get("LOGNAME"));
     for name in ["PGPASSWORD", "TZ", "CRONLATCH_LOG_FORMAT", "CRONLATCH_CONFIG"] {
-        assert!(!told.contains_key(name), "{name} leaks: {told:#?}");
+        assert!(!environment.contains_key(name), "{name} leaks: {environment:#?}");
     }
     assert!(lines.iter().any(|line| line == "0022"), "{lines:?}");
 }
 
-/// The lines that a run on host `a` wrote, once there are so many.
+/// Waits for at least `count` output lines of a run on host `a`, and returns them.
 #[track_caller]
 fn output_of(fleet: &Fleet, run: &str, count: usize) -> Vec<String> {
     let lines = || {

@@ -1,4 +1,4 @@
-//! SIGHUP, and a file that is not fit.
+//! Reloading on SIGHUP, and invalid configuration files.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -16,27 +16,27 @@ use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, NEVER, Schedule, once_i
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
-/// Three faults in three places.
+/// A configuration with three separate errors.
 const BROKEN: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[lock]\nttl = \"1s\"\n\
                       [jobs.one]\nschedule = \"61 * * * *\"\ncommand = [\"true\"]\n\
                       [jobs.two]\nschedule = \"* * * * *\"\ncomand = [\"true\"]\n";
 
 #[test]
-fn a_broken_file_at_the_start_is_refused_with_all_of_its_problems() {
+fn an_invalid_config_at_startup_is_refused_with_all_its_problems() {
     let fleet = Fleet::new();
     fleet.configure("a", BROKEN);
     let mut daemon = Command::new(BINARY);
     daemon.args(["daemon", "--config"]).arg(fleet.config_path("a")).stdin(Stdio::null());
-    let said = daemon.output().unwrap();
-    assert_eq!(said.status.code(), Some(78));
-    let stderr = String::from_utf8(said.stderr).unwrap();
+    let output = daemon.output().unwrap();
+    assert_eq!(output.status.code(), Some(78));
+    let stderr = String::from_utf8(output.stderr).unwrap();
     for part in ["lock.ttl = \"1s\"", "jobs.one.schedule = \"61 * * * *\"", "jobs.two.comand"] {
         assert!(stderr.contains(part), "{part} is missing in:\n{stderr}");
     }
 }
 
 #[test]
-fn a_broken_file_at_sighup_changes_nothing_and_is_told() {
+fn an_invalid_config_at_sighup_is_logged_and_changes_nothing() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
@@ -52,7 +52,7 @@ fn a_broken_file_at_sighup_changes_nothing_and_is_told() {
     database
         .wait_for_run("tick", "by the old schedule", |run| run.scheduled_at > refused_at && run.state == "succeeded");
 
-    // As well when there is no file at all.
+    // A missing file is refused too.
     fs::remove_file(fleet.config_path("a")).unwrap();
     let mark = fleet["a"].log().mark();
     fleet["a"].signal(Signal::HUP);
@@ -64,7 +64,7 @@ fn a_broken_file_at_sighup_changes_nothing_and_is_told() {
 }
 
 #[test]
-fn a_good_file_at_sighup_is_taken_and_running_jobs_go_on() {
+fn a_valid_config_at_sighup_is_applied_and_running_jobs_continue() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let empty = Schedule::new(&fleet, &database);
@@ -82,22 +82,22 @@ fn a_good_file_at_sighup_is_taken_and_running_jobs_go_on() {
     let past = (Utc::now() - TimeDelta::minutes(1)).format("%-S %-M %-H %-d %-m *").to_string();
     let after = empty.job("new", EVERY_SECOND, &short(&fleet), &[]).job("past", &past, &short(&fleet), &[]);
     fleet.configure("a", &after.on("a"));
-    let asked_at = Utc::now();
+    let requested_at = Utc::now();
     fleet["a"].signal(Signal::HUP);
     let reloaded = fleet["a"].wait_for_event("daemon.reloaded", |_| true);
     let reloaded_at = Utc::now();
     assert_eq!(reloaded["jobs"], 2);
 
-    // Longer than catch-up takes to find something.
+    // Long enough for a catch-up scan.
     let enough = reloaded_at + TimeDelta::seconds(9);
     database.wait_for_run("new", "some time after the reload", |run| run.scheduled_at > enough && run.is_final());
     let new = database.runs_of("new");
-    assert!(new.iter().all(|run| run.scheduled_at >= asked_at), "fired for the time before: {new:#?}");
+    assert!(new.iter().all(|run| run.scheduled_at >= requested_at), "ran for a time before the reload: {new:#?}");
     assert!(database.runs_of("past").is_empty());
     let gone =
         |job| database.runs_of(job).into_iter().filter(|run| run.scheduled_at > reloaded_at + CLAIM_LEAD).count();
     assert_eq!((gone("old"), gone("long")), (0, 0), "jobs that were removed");
-    let running = database.wait_for_run("long", "goes on", |run| run.id == long.run);
+    let running = database.wait_for_run("long", "continues", |run| run.id == long.run);
     assert_eq!(running.state, "running");
     let_go(&fleet);
     let ended = database.wait_for_run("long", "ends", |run| run.id == long.run && run.is_final());
@@ -111,29 +111,29 @@ fn an_edit_records_no_trigger_that_the_job_never_had() {
     let common = Schedule::new(&fleet, &database).job("other", EVERY_SECOND, "true", &[]);
     let before =
         common.clone().job("moved", NEVER, "true", &[]).job("enabled", EVERY_SECOND, "true", &["enabled = false"]);
-    // From now on each second is an instant, those of the last minutes, too.
+    // The new definitions match every second, including those before the reload.
     let after = common.job("moved", EVERY_SECOND, "true", &[]).job("enabled", EVERY_SECOND, "true", &[]);
     fleet.start(&["a"], |host| before.on(host));
     let first = database.wait_for_run("other", "ends", |run| run.is_final()).scheduled_at;
-    // So that the seconds which are left to claims on their way lie within this daemon's time.
+    // Catch-up leaves the latest seconds to in-flight claims. Wait until that window begins after the daemon's start.
     database.wait_for_run("other", "some seconds later", |run| run.scheduled_at > first + TimeDelta::seconds(12));
     fleet.configure("a", &after.on("a"));
-    let asked_at = Utc::now();
+    let requested_at = Utc::now();
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event("daemon.reloaded", |_| true);
-    // Longer than catch-up takes to find something.
+    // Long enough for a catch-up scan.
     let enough = Utc::now() + TimeDelta::seconds(12);
     for job in ["moved", "enabled"] {
         database.wait_for_run(job, "some time after the reload", |run| run.scheduled_at > enough && run.is_final());
-        let false_ones: Vec<_> =
-            database.missed_ranges(job).into_iter().filter(|range| range.from < asked_at).collect();
-        assert!(false_ones.is_empty(), "{job}: {false_ones:#?}");
+        let spurious: Vec<_> =
+            database.missed_ranges(job).into_iter().filter(|range| range.from < requested_at).collect();
+        assert!(spurious.is_empty(), "{job}: {spurious:#?}");
     }
     fleet.drain(PATIENCE);
 }
 
 #[test]
-fn what_an_outage_took_is_told_though_the_job_was_edited_before_the_daemon_came_back() {
+fn missed_triggers_are_recorded_for_a_job_edited_while_the_daemon_was_down() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let each_minute = format!("{} * * * * *", (Utc::now() + TimeDelta::seconds(40)).format("%-S"));
@@ -142,7 +142,7 @@ fn what_an_outage_took_is_told_though_the_job_was_edited_before_the_daemon_came_
     fleet.start(&["a"], |host| before.on(host));
     fleet.wait_until_up();
     fleet.drain(PATIENCE);
-    // An hour goes by.
+    // Simulate an hour of downtime.
     database.query("UPDATE job_progress SET caught_up_through = caught_up_through - interval '1 hour'");
     fleet.configure("a", &after.on("a"));
     fleet.launch("a");
@@ -156,7 +156,7 @@ fn what_an_outage_took_is_told_though_the_job_was_edited_before_the_daemon_came_
 }
 
 #[test]
-fn a_job_that_is_new_in_an_outage_is_accounted_for_from_the_reload_on() {
+fn a_job_added_during_an_outage_is_accounted_for_from_the_reload() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -164,9 +164,9 @@ fn a_job_that_is_new_in_an_outage_is_accounted_for_from_the_reload_on() {
     fleet.start(&["a"], |host| before.on(host));
     fleet.wait_until_up();
     proxy.set(Mode::Reset);
-    let (instant, at) = once_in(Duration::ZERO);
+    let (once, at) = once_in(Duration::ZERO);
     let lost = ["catch_up = \"none\"", "start_deadline = \"1s\""];
-    fleet.configure("a", &before.job("new", &instant, "true", &lost).on("a"));
+    fleet.configure("a", &before.job("new", &once, "true", &lost).on("a"));
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event("daemon.reloaded", |_| true);
     eventually("it is too late to start", PATIENCE, || Utc::now() > at + TimeDelta::seconds(2));

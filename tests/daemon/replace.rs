@@ -1,4 +1,4 @@
-//! `overlap = "replace"`: the newest trigger stops the run that is under way and takes its place.
+//! `overlap = "replace"`: the newest trigger stops the active run and takes its place.
 
 use std::time::Duration;
 
@@ -17,13 +17,13 @@ fn is_replaced(run: &Run) -> bool {
 }
 
 #[test]
-fn the_next_trigger_stops_the_run_by_term_and_runs_in_its_place() {
+fn the_next_trigger_stops_the_run_with_sigterm_and_replaces_it() {
     let fleet = Fleet::new();
     replace_by_term(fleet, &Database::postgres());
 }
 
 #[test]
-fn on_sqlite_the_next_trigger_stops_the_run_by_term_and_runs_in_its_place() {
+fn on_sqlite_the_next_trigger_stops_the_run_with_sigterm_and_replaces_it() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     replace_by_term(fleet, &database);
@@ -36,15 +36,15 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
     let beat = wait_for_beat(&fleet, "job");
     let replaced = database.wait_for_run("job", "is replaced", |run| run.id == beat.run && run.is_final());
     assert!(is_replaced(&replaced) && replaced.signal == Some(15), "{replaced:#?}");
-    let by = |run: &Run| run.scheduled_at > replaced.scheduled_at && run.state == "succeeded";
-    let next = database.wait_for_run("job", "runs in its place", by);
+    let is_successor = |run: &Run| run.scheduled_at > replaced.scheduled_at && run.state == "succeeded";
+    let next = database.wait_for_run("job", "runs in its place", is_successor);
     assert!(next.token > replaced.token, "{next:#?}");
-    let said = fleet
+    let logged = fleet
         .daemons()
         .flat_map(|daemon| daemon.log().events("lock.contended"))
         .find(|event| event["holder_run"] == replaced.id.as_str())
-        .expect("a trigger was held off");
-    assert!(said["became"].as_str().unwrap().starts_with("it replaces that run, and waits for its end"), "{said}");
+        .expect("a trigger was blocked");
+    assert!(logged["became"].as_str().unwrap().starts_with("it replaces that run, and waits for its end"), "{logged}");
     fleet.drain(PATIENCE);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
@@ -52,7 +52,7 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_run_that_ignores_term_is_killed_and_of_the_triggers_meanwhile_the_newest_runs() {
+fn a_run_that_ignores_sigterm_is_killed_and_only_the_newest_trigger_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let line = first_run_endures(&fleet, "job");
@@ -76,17 +76,17 @@ fn a_run_that_ignores_term_is_killed_and_of_the_triggers_meanwhile_the_newest_ru
     assert!(between.len() >= 3, "{between:#?}");
     let superseded = |run: &Run| (run.state.as_str(), run.reason.as_deref()) == ("skipped", Some("superseded"));
     assert!(between.iter().all(superseded), "{between:#?}");
-    let said = |run: &Run| {
+    let skip_events = |run: &Run| {
         let is_end = |event: &&serde_json::Value| event["run"] == run.id.as_str() && event["reason"] == "superseded";
         fleet.daemons().map(|daemon| daemon.log().events("run.skipped").iter().filter(is_end).count()).sum::<usize>()
     };
-    eventually("each is said to be over", PATIENCE, || between.iter().all(|run| said(run) == 1));
+    eventually("each superseded run is logged once", PATIENCE, || between.iter().all(|run| skip_events(run) == 1));
     fleet.drain(PATIENCE);
     fleet.ledger().read().assert_locks_held();
 }
 
 #[test]
-fn on_a_full_host_a_trigger_replaces_the_run_that_has_its_room() {
+fn on_a_full_host_a_trigger_replaces_the_run_that_holds_the_slot() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = first_run_holds(&fleet, "job");
@@ -101,7 +101,7 @@ fn on_a_full_host_a_trigger_replaces_the_run_that_has_its_room() {
 }
 
 #[test]
-fn a_foreign_holder_is_left_alone_and_the_trigger_is_skipped() {
+fn another_jobs_run_is_not_replaced_and_the_trigger_is_skipped() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let shared = "lock = \"shared\"";
@@ -110,11 +110,11 @@ fn a_foreign_holder_is_left_alone_and_the_trigger_is_skipped() {
         .job("other", EVERY_SECOND, &format!("test -d holder.first && {}", short(&fleet)), &[shared, REPLACE]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "holder");
-    let held_off = |run: &Run| run.blocked_by.as_ref() == Some(&beat.run);
-    let skipped = database.wait_for_run("other", "is held off", held_off);
+    let is_blocked = |run: &Run| run.blocked_by.as_ref() == Some(&beat.run);
+    let skipped = database.wait_for_run("other", "is blocked", is_blocked);
     assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")));
     let lives = || is_alive(beat.pid) && database.rows("requests").is_empty();
-    stays("nobody stops the holder", Duration::from_secs(3), lives);
+    stays("the holder keeps running", Duration::from_secs(3), lives);
     let_go(&fleet);
     database.wait_for_run("other", "runs after the holder's end", |run| run.state == "succeeded");
     fleet.ledger().read().assert_locks_held();
@@ -126,20 +126,20 @@ fn a_trigger_that_cannot_replace_in_time_is_skipped() {
     let database = Database::postgres();
     let line = first_run_holds(&fleet, "job");
     let keys = [REPLACE, "wait_for = \"1s\""];
-    // Far enough apart that none is superseded by the next before its time is up.
+    // The triggers are far enough apart that each times out before the next one supersedes it.
     let schedule =
         Schedule::new(&fleet, &database).timing(12_000, 2_000, 1_000).job("job", "*/4 * * * * *", &line, &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "job");
-    // Its host stands still: it sees no request, and renews nothing.
+    // The stopped daemon sees no cancellation request and renews no lock.
     fleet["a"].signal(rustix::process::Signal::STOP);
     fleet.start(&["b"], |host| schedule.on(host));
     let waits =
         |run: &Run| run.reason.as_deref() == Some("wait_timed_out") && run.blocked_by.as_ref() == Some(&beat.run);
-    let overdue = database.wait_for_run("job", "waits in vain", waits);
+    let overdue = database.wait_for_run("job", "times out while waiting", waits);
     assert_eq!(overdue.state, "skipped", "{overdue:#?}");
     fleet["a"].signal(rustix::process::Signal::CONT);
-    database.wait_for_run("job", "runs when the lease is over", |run| run.state == "succeeded");
+    database.wait_for_run("job", "runs after the lease expires", |run| run.state == "succeeded");
     let entries = || fleet.ledger().read();
     eventually("the first run is gone", PATIENCE, || !is_alive(beat.pid));
     assert!(entries().marked(Mark::Beat).all(|entry| entry.run == beat.run));

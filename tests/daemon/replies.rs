@@ -1,4 +1,4 @@
-//! The database does what it was asked for, and its answer is lost.
+//! The database commits a request, but its response is delayed or lost.
 
 use chrono::{TimeDelta, Timelike, Utc};
 
@@ -11,33 +11,33 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// Enough that some of them are claimed first by either host at each second.
+/// Enough jobs that each host ranks first for some of them every second.
 const JOBS: [&str; 6] = ["one", "two", "three", "four", "five", "six"];
 
 #[test]
-fn a_claim_whose_answer_comes_late_runs_all_the_same() {
-    let (database, granted) = lose_answers(TimeDelta::zero());
+fn a_claim_with_a_delayed_response_still_runs() {
+    let (database, granted) = withhold_claim_response(TimeDelta::zero());
     let run = database.wait_for_run(&granted.job, "ends", |run| run.id == granted.id && run.is_final());
     assert_eq!(run.state, "succeeded", "{run:#?}");
 }
 
 #[test]
-fn claims_whose_answers_are_lost_for_longer_than_a_lock_lives_neither_run_twice_nor_are_lost_in_silence() {
-    // Longer than a call may take, too.
-    let (database, granted) = lose_answers(TimeDelta::seconds(10));
+fn a_claim_with_no_response_for_longer_than_the_ttl_is_recorded_as_lost() {
+    // Longer than both the lock's TTL and the call timeout.
+    let (database, granted) = withhold_claim_response(TimeDelta::seconds(10));
     let run = database.wait_for_run(&granted.job, "is over", |run| run.id == granted.id && run.is_final());
     assert_eq!(run.state, "lost", "{run:#?}");
 }
 
-/// Two daemons, one of which is granted a claim whose answer it gets only after a while, if at all.
-fn lose_answers(for_more_than: TimeDelta) -> (Database, Run) {
+/// Starts two daemons and withholds the response to a claim granted to one of them. Returns that claim's run.
+fn withhold_claim_response(for_more_than: TimeDelta) -> (Database, Run) {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
     let schedule = JOBS
         .iter()
         .fold(Schedule::new(&fleet, &database), |schedule, job| schedule.job(job, EVERY_SECOND, &short(&fleet), &[]));
-    // Idle connections enough that a claim need not wait for one that hangs.
+    // Enough idle connections that a claim does not wait for one that hangs.
     let more = "[database]\nmax_connections = 20\n";
     let through_proxy = schedule.clone().url(proxy.url(database.url()));
     fleet.start(&["a", "b"], |host| {
@@ -52,7 +52,7 @@ fn lose_answers(for_more_than: TimeDelta) -> (Database, Run) {
 
     let granted = eventually_some("a claim was granted without an answer", 2 * PATIENCE, || {
         proxy.set(Mode::Ok);
-        // Right before the claims, which go ahead of the second: what asks in between would use the idle connections up.
+        // Stall just before the early claims. Any other queries in between would use up the idle connections.
         eventually("the end of a second", PATIENCE, || (840_000_000..890_000_000).contains(&Utc::now().nanosecond()));
         proxy.set(Mode::StallDown);
         let stalled_at = Utc::now();
@@ -62,7 +62,7 @@ fn lose_answers(for_more_than: TimeDelta) -> (Database, Run) {
     });
     assert!(fleet["a"].log().events("run.started").iter().all(|event| event["run"] != granted.id.as_str()));
     let enough = granted.claimed_at.unwrap() + for_more_than;
-    eventually("the answers stay away", PATIENCE, || Utc::now() > enough);
+    eventually("the responses have been withheld long enough", PATIENCE, || Utc::now() > enough);
     proxy.set(Mode::Ok);
     let later = Utc::now() + TimeDelta::seconds(3);
     let last = wait_for_any(&database, "ran on the host that is back", |run| {
@@ -84,7 +84,7 @@ fn wait_for_any(database: &Database, what: &str, pred: impl Fn(&Run) -> bool) ->
 }
 
 #[test]
-fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
+fn a_waiting_run_taken_without_a_response_still_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -103,9 +103,9 @@ fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
     database.wait_for_run("job", "waits", |run| run.state == "waiting");
     fleet["b"].kill9();
 
-    // What is asked of the job waits for this, until its answer can be held back.
+    // Requests for this job block on this advisory lock, which gives the test time to stall the response.
     let gate = "1668246382, hashtext('job')";
-    let asked = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
+    let blocked_take = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
                  AND datname = current_database() AND wait_event_type = 'Lock' AND query LIKE '%cronlatch_take%'";
     database.query(&format!("SELECT pg_advisory_lock({gate})::text"));
     database.query(&format!(
@@ -114,11 +114,11 @@ fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
         running.token
     ));
     let taken = eventually_some("a run was taken without an answer", 2 * PATIENCE, || {
-        eventually("it is asked for", PATIENCE, || !database.query(asked).is_empty());
+        eventually("the request to take the run is blocked", PATIENCE, || !database.query(blocked_take).is_empty());
         proxy.set(Mode::StallDown);
         database.query(&format!("SELECT pg_advisory_unlock({gate})::text"));
-        eventually("it is done", PATIENCE, || database.query(asked).is_empty());
-        // Nothing of the job moves from here on, so what is not taken now is not being taken.
+        eventually("the request has completed", PATIENCE, || database.query(blocked_take).is_empty());
+        // Block the job's requests again, so that no run is taken after the check below.
         database.query(&format!("SELECT pg_advisory_lock({gate})::text"));
         let is_taken = |run: &Run| run.state == "claimed" && run.id != running.run;
         let taken = database.runs_of("job").into_iter().find(is_taken);
@@ -129,7 +129,7 @@ fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
     });
     database.query(&format!("SELECT pg_advisory_unlock({gate})::text"));
     let given_up = Utc::now() + TimeDelta::seconds(6);
-    eventually("nobody waits for the answer any more", PATIENCE, || Utc::now() > given_up);
+    eventually("the call has timed out", PATIENCE, || Utc::now() > given_up);
     assert!(fleet["a"].log().events("run.started").iter().all(|event| event["run"] != taken.id.as_str()));
     proxy.set(Mode::Ok);
     let ended = database.wait_for_run("job", "ends", |run| run.id == taken.id && run.is_final());
@@ -138,7 +138,7 @@ fn a_waiting_run_that_was_taken_without_an_answer_runs_all_the_same() {
 }
 
 #[test]
-fn connections_that_break_at_any_byte_let_no_trigger_run_twice_or_be_lost() {
+fn connections_cut_at_any_byte_neither_duplicate_nor_lose_a_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let proxy = Proxy::to_port(Cluster::shared().port());
@@ -150,7 +150,7 @@ fn connections_that_break_at_any_byte_let_no_trigger_run_twice_or_be_lost() {
     fleet.wait_until_up();
     for bytes in [0, 1, 60, 150, 300, 500, 900, 1_500, 2_500, 4_000] {
         proxy.set(Mode::CutAfter(bytes));
-        eventually("so many bytes have passed", PATIENCE, || proxy.mode() == Mode::Reset);
+        eventually("the proxy has cut the connection", PATIENCE, || proxy.mode() == Mode::Reset);
         let cut_at = Utc::now();
         proxy.set(Mode::Ok);
         for job in ["tick", "tock"] {
@@ -164,7 +164,7 @@ fn connections_that_break_at_any_byte_let_no_trigger_run_twice_or_be_lost() {
     fleet.drain(PATIENCE);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
-    // A lost run of the other job may run again: that is what it asks for.
+    // The other job may run twice, because it has `on_crash = "rerun"`.
     let twice: Vec<_> =
         entries.runs_per_trigger().into_iter().filter(|((job, _), n)| job == "tick" && *n > 1).collect();
     assert!(twice.is_empty(), "{twice:?}");

@@ -1,4 +1,4 @@
-//! Runs that somebody has run again.
+//! `cronlatch rerun`: manual reruns of finished runs.
 
 use serde_json::Value;
 
@@ -9,15 +9,15 @@ use crate::support::schedule::{NEVER, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// Writes what the job was told, a line a run, and fails until a file is there.
-const TELLS: &str = "echo \"$CRONLATCH_SCHEDULED_AT $CRONLATCH_RERUN_OF\" >> told; test -e mended";
+/// Appends one line of variables per run, and fails until the file `mended` exists.
+const RECORDS_VARIABLES: &str = "echo \"$CRONLATCH_SCHEDULED_AT $CRONLATCH_RERUN_OF\" >> told; test -e mended";
 
-fn told(fleet: &Fleet) -> Vec<String> {
+fn recorded_lines(fleet: &Fleet) -> Vec<String> {
     let text = std::fs::read_to_string(fleet.folder().join("told")).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }
 
-fn shown(fleet: &Fleet, run: &str) -> Value {
+fn show_run(fleet: &Fleet, run: &str) -> Value {
     cronlatch(&fleet.config_path("a"), &["runs", "show", run, "--json"]).objects().remove(0)
 }
 
@@ -25,8 +25,8 @@ fn newest(database: &Database, job: &str) -> Run {
     database.runs_of(job).into_iter().max_by_key(|run| run.scheduled_at).unwrap()
 }
 
-fn a_failed_run_is_run_again_for_its_own_instant(fleet: &mut Fleet, database: &Database) {
-    let schedule = Schedule::new(fleet, database).job("report", NEVER, TELLS, &[]);
+fn a_rerun_gets_the_original_scheduled_time(fleet: &mut Fleet, database: &Database) {
+    let schedule = Schedule::new(fleet, database).job("report", NEVER, RECORDS_VARIABLES, &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
@@ -34,44 +34,44 @@ fn a_failed_run_is_run_again_for_its_own_instant(fleet: &mut Fleet, database: &D
     let failed = newest(database, "report");
     std::fs::write(fleet.folder().join("mended"), "").unwrap();
 
-    let said = cronlatch(&config, &["rerun", &failed.id, "--wait", "--reason", "the disk was full"]);
-    assert!(said.code == 0 && said.stderr.contains("succeeded on "), "{said:?}");
+    let output = cronlatch(&config, &["rerun", &failed.id, "--wait", "--reason", "the disk was full"]);
+    assert!(output.code == 0 && output.stderr.contains("succeeded on "), "{output:?}");
     let again = newest(database, "report");
     assert_eq!((again.trigger.as_str(), again.attempt, again.state.as_str()), ("manual", 1, "succeeded"), "{again:#?}");
     assert!(again.scheduled_at > failed.scheduled_at && again.token > failed.token, "{again:#?}");
-    let object = shown(fleet, &again.id);
+    let object = show_run(fleet, &again.id);
     assert_eq!(object["rerun_of"], failed.id.as_str());
     assert_eq!(object["asked_reason"], "the disk was full");
-    let first = shown(fleet, &failed.id);
+    let first = show_run(fleet, &failed.id);
     assert_eq!((&first["rerun_of"], &first["rerun_scheduled_at"]), (&Value::Null, &Value::Null));
     assert_eq!(object["rerun_scheduled_at"], first["scheduled_at"]);
     let text = cronlatch(&config, &["runs", "show", &again.id]).stdout;
     assert!(text.contains(&format!("rerun of     {}, scheduled for ", failed.id)), "{text}");
 
-    // A rerun of the rerun is told the same instant; a job's name means its newest run.
+    // A rerun of a rerun gets the same scheduled time. A job name refers to the job's newest run.
     assert_eq!(cronlatch(&config, &["rerun", "report", "--wait"]).code, 0);
     let third = newest(database, "report");
-    assert_eq!(shown(fleet, &third.id)["rerun_of"], again.id.as_str());
-    let lines = told(fleet);
-    let instant = lines[0].trim_end();
-    assert_eq!(lines[1..], [format!("{instant} {}", failed.id), format!("{instant} {}", again.id)]);
+    assert_eq!(show_run(fleet, &third.id)["rerun_of"], again.id.as_str());
+    let lines = recorded_lines(fleet);
+    let scheduled_at = lines[0].trim_end();
+    assert_eq!(lines[1..], [format!("{scheduled_at} {}", failed.id), format!("{scheduled_at} {}", again.id)]);
     fleet.drain(PATIENCE);
 }
 
 #[test]
-fn a_failed_run_is_run_again_for_its_own_instant_on_postgres() {
-    a_failed_run_is_run_again_for_its_own_instant(&mut Fleet::new(), &Database::postgres());
+fn a_rerun_gets_the_original_scheduled_time_on_postgres() {
+    a_rerun_gets_the_original_scheduled_time(&mut Fleet::new(), &Database::postgres());
 }
 
 #[test]
-fn a_failed_run_is_run_again_for_its_own_instant_on_sqlite() {
+fn a_rerun_gets_the_original_scheduled_time_on_sqlite() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    a_failed_run_is_run_again_for_its_own_instant(&mut fleet, &database);
+    a_rerun_gets_the_original_scheduled_time(&mut fleet, &database);
 }
 
 #[test]
-fn what_is_still_going_on_is_not_run_again() {
+fn an_unfinished_run_cannot_be_rerun() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]).job(
@@ -87,17 +87,17 @@ fn what_is_still_going_on_is_not_run_again() {
     wait_for_beat(&fleet, "job");
     let run = newest(&database, "job");
     let refused = |what: &str, parts: &[&str]| {
-        let said = cronlatch(&config, &["rerun", what]);
-        assert_eq!((said.code, said.stdout.as_str()), (64, ""), "{said:?}");
-        assert!(parts.iter().all(|part| said.stderr.contains(part)), "{said:?}");
+        let output = cronlatch(&config, &["rerun", what]);
+        assert_eq!((output.code, output.stdout.as_str()), (64, ""), "{output:?}");
+        assert!(parts.iter().all(|part| output.stderr.contains(part)), "{output:?}");
     };
     refused(&run.id, &["it has not finished", &format!("cronlatch cancel {}", run.id)]);
     refused("typo", &["no run or job \"typo\""]);
     let_go(&fleet);
 
-    // An attempt that is over, of a trigger that is not.
+    // A finished attempt whose trigger is still being retried.
     assert_eq!(cronlatch(&config, &["start", "tries"]).code, 0);
-    eventually("it is tried again", PATIENCE, || database.runs_of("tries").len() == 2);
+    eventually("the run is retried", PATIENCE, || database.runs_of("tries").len() == 2);
     let first = database.runs_of("tries").into_iter().find(|run| run.attempt == 1).unwrap();
     assert_eq!(first.state, "failed");
     refused(&first.id, &["is being retried", "attempt 2"]);
@@ -105,12 +105,12 @@ fn what_is_still_going_on_is_not_run_again() {
 }
 
 #[test]
-fn a_rerun_that_waits_for_its_lock_is_a_rerun_all_the_same() {
+fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let hold = first_run_holds(&fleet, "holder");
     let schedule =
-        Schedule::new(&fleet, &database).job("report", NEVER, TELLS, &["lock = \"one\"", "overlap = \"wait\""]);
+        Schedule::new(&fleet, &database).job("report", NEVER, RECORDS_VARIABLES, &["lock = \"one\"", "overlap = \"wait\""]);
     let schedule = schedule.job("holder", NEVER, &hold, &["lock = \"one\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
@@ -122,13 +122,13 @@ fn a_rerun_that_waits_for_its_lock_is_a_rerun_all_the_same() {
     let waits = cronlatch(&config, &["rerun", &failed.id]);
     assert!(waits.code == 0 && waits.stderr.contains("is waiting (lock_held)"), "{waits:?}");
     let_go(&fleet);
-    eventually("it runs", PATIENCE, || told(&fleet).len() == 2);
-    let lines = told(&fleet);
+    eventually("it runs", PATIENCE, || recorded_lines(&fleet).len() == 2);
+    let lines = recorded_lines(&fleet);
     assert_eq!(lines[1], format!("{} {}", lines[0].trim_end(), failed.id));
 }
 
 #[test]
-fn a_rerun_is_no_trigger_of_the_schedule_and_runs_on_the_host_of_the_first() {
+fn a_rerun_targets_the_original_host_and_does_not_move_the_watermark() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("rotate", NEVER, &short(&fleet), &["run_on = \"every\""]);

@@ -1,4 +1,4 @@
-//! Attempts after a failure, under the same lease; which codes are none; a job that outlives its lease.
+//! Retries under the same lease, `success_codes`, and jobs that continue after losing their lease.
 
 use std::fs;
 
@@ -13,8 +13,8 @@ use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually};
 
-/// A job with one trigger whose attempts fail until there is a file `well`.
-fn fragile(fleet: &Fleet) -> String {
+/// A script that fails until the file `well` exists.
+fn failing_script(fleet: &Fleet) -> String {
     fleet.ledger().job_then(std::time::Duration::ZERO, "test -e well || exit 4")
 }
 
@@ -31,7 +31,7 @@ fn wait_for_attempt(database: &Database, attempt: i64, state: &str) -> Run {
 }
 
 #[test]
-fn a_failed_run_is_tried_again_under_the_same_lease_until_it_succeeds() {
+fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let (first, _) = once_in(std::time::Duration::from_secs(2));
@@ -51,9 +51,9 @@ fn a_failed_run_is_tried_again_under_the_same_lease_until_it_succeeds() {
     let pause = attempts[1].started_at.unwrap() - attempts[0].finished_at.unwrap();
     assert!(pause >= chrono::TimeDelta::milliseconds(2_100), "it paused {pause}");
     let host = last.host.clone().unwrap();
-    let said = fleet[&*host].wait_for_event("run.retrying", |event| event["attempt"] == 3);
-    assert_eq!(said["run"], last.id.as_str());
-    // Whoever waited for the lock had it after the last attempt.
+    let logged = fleet[&*host].wait_for_event("run.retrying", |event| event["attempt"] == 3);
+    assert_eq!(logged["run"], last.id.as_str());
+    // The waiting job got the lock only after the last attempt.
     let other = database.wait_for_run("other", "runs", |run| run.state == "succeeded");
     assert!(other.token != last.token);
     assert!(other.token > last.token && other.started_at > last.finished_at, "{other:#?}");
@@ -61,12 +61,12 @@ fn a_failed_run_is_tried_again_under_the_same_lease_until_it_succeeds() {
 }
 
 #[test]
-fn retries_end_when_there_is_none_left_and_the_last_failure_stands() {
+fn a_run_stays_failed_when_its_retries_are_exhausted() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (schedule, _) = once_in(std::time::Duration::from_secs(2));
     let keys = ["retries = 1", "retry_delay = \"1s\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &fragile(&fleet), &keys);
+    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     wait_for_attempt(&database, 2, "failed");
     eventually("the lock is free", PATIENCE, || database.held_locks().is_empty());
@@ -74,19 +74,19 @@ fn retries_end_when_there_is_none_left_and_the_last_failure_stands() {
     assert_eq!(attempts_of(&database).len(), 2);
 }
 
-/// Its pause is longer than the time that the job has for its start.
+/// The retry delay is longer than the job's start deadline.
 #[test]
-fn a_retry_that_waits_is_given_back_by_a_drain_and_run_by_another_host_after_its_pause() {
+fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let (schedule, _) = once_in(std::time::Duration::from_secs(2));
     let keys = ["retries = 1", "retry_delay = \"16s\"", "start_deadline = \"6s\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &fragile(&fleet), &keys);
+    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     wait_for_attempt(&database, 2, "claimed");
     let start_deadline_over = std::time::Instant::now() + std::time::Duration::from_secs(6);
     fs::write(fleet.folder().join("well"), "").unwrap();
-    eventually("its start deadline would be over", PATIENCE, || std::time::Instant::now() >= start_deadline_over);
+    eventually("the start deadline has passed", PATIENCE, || std::time::Instant::now() >= start_deadline_over);
     fleet["a"].signal(Signal::TERM);
     assert!(fleet["a"].wait_exit(PATIENCE).success());
     fleet.start(&["b"], |host| schedule.on(host));
@@ -98,7 +98,7 @@ fn a_retry_that_waits_is_given_back_by_a_drain_and_run_by_another_host_after_its
 }
 
 #[test]
-fn a_retry_that_can_not_be_recorded_keeps_no_daemon_from_stopping() {
+fn a_retry_that_cannot_be_recorded_does_not_block_shutdown() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let (schedule, _) = once_in(std::time::Duration::from_secs(2));
@@ -106,7 +106,7 @@ fn a_retry_that_can_not_be_recorded_keeps_no_daemon_from_stopping() {
     let schedule = Schedule::new(&fleet, &database).job("job", &schedule, line, &["retries = 1"]);
     fleet.start(&["a"], |host| schedule.on(host));
     eventually("it runs", PATIENCE, || fleet.folder().join("up").exists());
-    // All else is allowed, renewals for one.
+    // Break only the retry functions. Other calls, such as renewals, still work.
     let names = database.query("SELECT oid::regprocedure::text FROM pg_proc WHERE proname LIKE 'cronlatch_retry%'");
     for (number, name) in names.iter().enumerate() {
         database.query(&format!("ALTER FUNCTION {name} RENAME TO taken_away_{number}"));
@@ -123,18 +123,18 @@ fn a_retry_that_can_not_be_recorded_keeps_no_daemon_from_stopping() {
 }
 
 #[test]
-fn a_retry_that_waits_can_be_cancelled() {
+fn a_pending_retry_can_be_cancelled() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (schedule, _) = once_in(std::time::Duration::from_secs(2));
     let keys = ["retries = 1", "retry_delay = \"60s\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &fragile(&fleet), &keys);
+    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     let waiting = wait_for_attempt(&database, 2, "claimed");
     let config = fleet.config_path("a");
-    for word in [&["status"][..], &["runs"], &["runs", "show", "job"]] {
-        let said = cronlatch(&config, word);
-        assert!(said.stdout.contains("retry starts in "), "{said:?}");
+    for arguments in [&["status"][..], &["runs"], &["runs", "show", "job"]] {
+        let output = cronlatch(&config, arguments);
+        assert!(output.stdout.contains("retry starts in "), "{output:?}");
     }
     let cancel = cronlatch(&config, &["cancel", &waiting.id, "--reason", "enough"]);
     assert_eq!(cancel.code, 0, "{cancel:?}");
@@ -145,7 +145,7 @@ fn a_retry_that_waits_can_be_cancelled() {
 }
 
 #[test]
-fn codes_that_the_job_names_are_successes() {
+fn an_exit_code_in_success_codes_is_a_success() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job(
@@ -161,7 +161,7 @@ fn codes_that_the_job_names_are_successes() {
 }
 
 #[test]
-fn a_job_that_goes_on_without_its_lease_is_not_killed_and_its_result_is_recorded() {
+fn a_job_that_continues_without_its_lease_survives_and_records_its_result() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);

@@ -126,7 +126,7 @@ fn a_full_host_skips_a_trigger_whose_lock_is_held() {
 }
 
 #[test]
-fn a_trigger_that_waits_for_its_lock_is_cancelled_when_its_time_leaves_the_schedule() {
+fn a_waiting_run_is_cancelled_when_its_time_leaves_the_schedule() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let base = Schedule::new(&fleet, &database).job("long", NEVER, &first_run_holds(&fleet, "long"), &["lock = \"x\""]);
@@ -144,7 +144,7 @@ fn a_trigger_that_waits_for_its_lock_is_cancelled_when_its_time_leaves_the_sched
 }
 
 #[test]
-fn a_host_that_has_not_reloaded_leaves_the_waiting_runs_of_the_new_schedule_alone() {
+fn a_host_that_has_not_reloaded_keeps_the_new_schedules_waiting_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     // No heartbeat announces the reload during the test.

@@ -1,4 +1,4 @@
-//! `splay`: runs that start later than their instant.
+//! `splay`: runs that start later than their scheduled time.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, instant};
 
 #[test]
-fn a_splayed_job_starts_later_under_its_nominal_instant_and_is_not_late_by_that() {
+fn a_splayed_run_keeps_its_scheduled_time_and_does_not_count_as_late() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let splay = Duration::from_secs(8);
@@ -24,11 +24,11 @@ fn a_splayed_job_starts_later_under_its_nominal_instant_and_is_not_late_by_that(
     let later = started + TimeDelta::seconds(2);
     let run = database.wait_for_run(&name, "ends", |run| run.scheduled_at > later && run.state == "succeeded");
     let waited = instant(&run.row["started_at"]).unwrap() - run.scheduled_at;
-    assert!(waited >= TimeDelta::seconds(4), "it started {waited} after its instant");
-    let said = fleet["a"].wait_for_event("run.started", |event| event["run"] == run.id.as_str());
-    let late = said["late_ms"].as_i64().unwrap();
+    assert!(waited >= TimeDelta::seconds(4), "it started {waited} after its scheduled time");
+    let logged = fleet["a"].wait_for_event("run.started", |event| event["run"] == run.id.as_str());
+    let late = logged["late_ms"].as_i64().unwrap();
     assert!(late < waited.num_milliseconds() - 3_900, "late by {late} ms of {waited}");
-    // A job that is new does not run for the time before it was known.
+    // A new job does not run for times before it was registered.
     let early = started - TimeDelta::seconds(1);
     assert!(database.runs_of(&name).iter().all(|run| run.scheduled_at > early), "{:#?}", database.runs_of(&name));
 }

@@ -35,7 +35,7 @@ fn as_other_user(fleet: &Fleet, subcommand: &str) -> Command {
     command
 }
 
-fn give_away(fleet: &Fleet, names: &[&str]) {
+fn chown_to_other_user(fleet: &Fleet, names: &[&str]) {
     for file in names.iter().map(|name| fleet.folder().join(name)).filter(|file| file.exists()) {
         chown(file, Some(OTHER_USER), None).unwrap();
     }
@@ -61,7 +61,7 @@ fn a_daemon_refuses_to_start_on_files_of_another_user_and_names_the_file() {
         let mut daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
         assert_eq!(daemon.wait_exit(PATIENCE).code(), Some(78));
         assert_explains(&fleet, name, &daemon.log().stray_lines().join("\n"));
-        give_away(&fleet, &[name, "cronlatch.db-wal", "cronlatch.db-shm"]);
+        chown_to_other_user(&fleet, &[name, "cronlatch.db-wal", "cronlatch.db-shm"]);
     }
     Daemon::from_command("a", &as_other_user(&fleet, "daemon")).wait_for_event("run.succeeded", |_| true);
 }
@@ -75,7 +75,7 @@ fn a_daemon_with_offline_jobs_runs_them_and_logs_which_file_it_cannot_open() {
     assert_explains(&fleet, "cronlatch.db-gate", event["message"].as_str().unwrap());
     daemon.wait_for_event("run.succeeded", |_| true);
 
-    give_away(&fleet, &["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal", "cronlatch.db-shm"]);
+    chown_to_other_user(&fleet, &["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal", "cronlatch.db-shm"]);
     daemon.wait_for_event("daemon.started", |_| true);
 }
 
@@ -91,7 +91,7 @@ fn a_daemon_waits_for_an_unwritable_directory_which_may_be_a_mount_point() {
     let event = daemon.wait_for_event("database.not_reached", |_| true);
     assert_explains(&fleet, "mount", event["message"].as_str().unwrap());
 
-    give_away(&fleet, &["mount"]);
+    chown_to_other_user(&fleet, &["mount"]);
     daemon.wait_for_event("run.succeeded", |_| true);
 }
 

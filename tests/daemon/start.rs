@@ -1,4 +1,4 @@
-//! The start of a daemon, whatever it finds.
+//! Daemon startup with an unreachable, empty or incomplete database, and the SIGUSR1 state report.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::tables::{Database, instant};
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// Some tries of whoever goes on trying.
-const A_WHILE: Duration = Duration::from_secs(3);
+/// Long enough for several connection attempts.
+const SEVERAL_RETRIES: Duration = Duration::from_secs(3);
 
 #[test]
-fn a_daemon_whose_database_is_down_at_its_start_waits_and_says_so_once() {
+fn a_daemon_waits_for_a_database_that_is_down_at_startup_and_logs_once() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
@@ -27,7 +27,7 @@ fn a_daemon_whose_database_is_down_at_its_start_waits_and_says_so_once() {
     fleet.start(&["a"], |host| schedule.on(host));
     let lost = fleet["a"].wait_for_event("database.not_reached", |_| true);
     assert!(!lost["reason"].as_str().unwrap().is_empty());
-    stays_alive(&mut fleet["a"]);
+    assert_keeps_retrying(&mut fleet["a"]);
     assert!(fleet["a"].log().events("daemon.started").is_empty());
 
     cluster.start_again();
@@ -53,19 +53,19 @@ fn sigterm_ends_a_daemon_that_still_waits_for_its_database() {
 }
 
 #[test]
-fn daemons_that_start_at_once_on_an_empty_postgresql_make_the_tables_once() {
+fn concurrent_daemons_create_the_schema_once_on_postgresql() {
     let fleet = Fleet::new();
-    start_at_once(fleet, &Database::postgres());
+    start_concurrently(fleet, &Database::postgres());
 }
 
 #[test]
-fn daemons_that_start_at_once_on_an_empty_sqlite_make_the_tables_once() {
+fn concurrent_daemons_create_the_schema_once_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    start_at_once(fleet, &database);
+    start_concurrently(fleet, &database);
 }
 
-fn start_at_once(mut fleet: Fleet, database: &Database) {
+fn start_concurrently(mut fleet: Fleet, database: &Database) {
     let hosts = ["a", "b", "c"];
     let schedule = Schedule::new(&fleet, database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&hosts, |host| schedule.on(host));
@@ -83,32 +83,32 @@ fn start_at_once(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_daemon_that_takes_a_while_to_begin_claims_what_is_due_meanwhile() {
+fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["catch_up = \"none\""]);
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
-    // Some answers lie between the moment in which its job is known and that in which it has begun.
+    // Several round trips separate registering the job from starting to schedule. The delay widens that gap.
     let proxy = Proxy::to_port(Cluster::shared().port());
     proxy.set(Mode::Delay(Duration::from_millis(100)));
     let schedule = schedule.url(proxy.url(database.url()));
     fleet.start(&["a"], |host| schedule.on(host));
     let known = || database.rows("job_progress").iter().find_map(|row| instant(&row["caught_up_through"]));
-    eventually("the job is known", PATIENCE, || known().is_some());
+    eventually("the job is registered", PATIENCE, || known().is_some());
     let first = known().unwrap().trunc_subsecs(0) + TimeDelta::seconds(1);
     database.wait_for_run("tick", &format!("at {first}"), |run| run.scheduled_at == first);
 }
 
 #[test]
-fn a_daemon_that_may_not_make_the_tables_waits_until_somebody_has() {
+fn a_daemon_with_manual_migration_waits_for_the_schema() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host).replace("[database]\n", "[database]\nmigrate = \"manual\"\n"));
     let lost = fleet["a"].wait_for_event("database.not_reached", |_| true);
     assert!(lost["reason"].as_str().unwrap().contains("cronlatch migrate"), "{lost}");
-    stays_alive(&mut fleet["a"]);
+    assert_keeps_retrying(&mut fleet["a"]);
     assert!(database.rows("runs").is_empty());
     let migrated = crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]);
     assert_eq!(migrated.code, 0, "{migrated:?}");
@@ -116,21 +116,21 @@ fn a_daemon_that_may_not_make_the_tables_waits_until_somebody_has() {
 }
 
 #[test]
-fn a_daemon_indexes_a_history_that_is_not() {
+fn a_daemon_builds_a_missing_history_index() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
-    let whole = "SELECT indisvalid::text FROM pg_index WHERE indexrelid = to_regclass('runs_by_creation')";
-    eventually("new tables have the index", PATIENCE, || database.query(whole) == ["true"]);
+    let index_is_valid = "SELECT indisvalid::text FROM pg_index WHERE indexrelid = to_regclass('runs_by_creation')";
+    eventually("new tables have the index", PATIENCE, || database.query(index_is_valid) == ["true"]);
     database.query("DROP INDEX runs_by_creation");
     fleet.start(&["b"], |host| schedule.on(host));
-    eventually("the next daemon has built it", PATIENCE, || database.query(whole) == ["true"]);
+    eventually("the next daemon has built it", PATIENCE, || database.query(index_is_valid) == ["true"]);
 }
 
 #[test]
-fn sigusr1_tells_what_the_daemon_is_at() {
+fn sigusr1_logs_the_daemons_state() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
@@ -138,15 +138,15 @@ fn sigusr1_tells_what_the_daemon_is_at() {
     fleet.trigger("a", "job");
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::USR1);
-    let said = fleet["a"].wait_for_event("daemon.state", |_| true);
-    assert_eq!((&said["running"], &said["queued"], &said["live_hosts"]), (&1.into(), &1.into(), &1.into()), "{said}");
-    assert_eq!(said["database"], "reachable");
-    assert!(said["clock_offset_ms"].as_i64().unwrap().abs() < 1_000, "{said}");
-    // It asks for nothing else.
-    database.wait_for_run("job", "goes on", |run| run.id == running.run && !run.is_final());
+    let logged = fleet["a"].wait_for_event("daemon.state", |_| true);
+    assert_eq!((&logged["running"], &logged["queued"], &logged["live_hosts"]), (&1.into(), &1.into(), &1.into()), "{logged}");
+    assert_eq!(logged["database"], "reachable");
+    assert!(logged["clock_offset_ms"].as_i64().unwrap().abs() < 1_000, "{logged}");
+    // The signal has no other effect.
+    database.wait_for_run("job", "continues", |run| run.id == running.run && !run.is_final());
 }
 
-fn stays_alive(daemon: &mut Daemon) {
-    stays("the daemon goes on trying", A_WHILE, || daemon.is_running());
-    assert_eq!(daemon.log().events("database.not_reached").len(), 1, "it is said once");
+fn assert_keeps_retrying(daemon: &mut Daemon) {
+    stays("the daemon keeps retrying", SEVERAL_RETRIES, || daemon.is_running());
+    assert_eq!(daemon.log().events("database.not_reached").len(), 1, "it is logged once");
 }

@@ -1,5 +1,4 @@
-//! A wall clock that is set while the daemon runs, for real: libfaketime shifts what the daemon's
-//! CLOCK_REALTIME says, and nothing else.
+//! Wall clock steps while the daemon runs. libfaketime shifts only the daemon's `CLOCK_REALTIME`.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +14,7 @@ use crate::support::tables::{Database, Run};
 
 /// Starts a daemon whose wall clock can be set.
 fn launch(fleet: &mut Fleet, offset_file: &Path) {
-    set(offset_file, "+0s");
+    set_clock(offset_file, "+0s");
     let library = libfaketime();
     fleet.launch_with(
         "a",
@@ -29,14 +28,13 @@ fn launch(fleet: &mut Fleet, offset_file: &Path) {
     );
 }
 
-/// Sets the daemon's wall clock.
-fn set(offset_file: &Path, offset: &str) {
+fn set_clock(offset_file: &Path, offset: &str) {
     let new = offset_file.with_extension("new");
     fs::write(&new, offset).unwrap();
     fs::rename(&new, offset_file).unwrap();
 }
 
-/// A run that ended well and whose instant lies `offset` from the real time, later than `after`.
+/// Waits for a successful run whose scheduled time, minus `offset`, is near the real time and later than `after`.
 fn run_near(database: &Database, offset: TimeDelta, after: DateTime<Utc>) -> Run {
     database.wait_for_run("tick", &format!("at {offset} from now"), |run| {
         let real = run.scheduled_at - offset;
@@ -44,19 +42,19 @@ fn run_near(database: &Database, offset: TimeDelta, after: DateTime<Utc>) -> Run
     })
 }
 
-/// How many triggers a step may bring at once: one a second since the last look, and one late run.
+/// The most runs allowed since `begun`: one per elapsed second, plus an allowance for late runs after steps.
 fn most_runs_since(begun: DateTime<Utc>) -> usize {
     usize::try_from((Utc::now() - begun).num_seconds()).unwrap() + 3
 }
 
-fn stepped(daemon: &Daemon, mark: usize, forwards: bool) {
+fn wait_for_step(daemon: &Daemon, mark: usize, forwards: bool) {
     daemon.wait_for_event_after(mark, "clock.stepped", |event| {
         event["offset_ms"].as_i64().is_some_and(|off| (off > 0) == forwards)
     });
 }
 
 #[test]
-fn on_sqlite_a_step_of_a_day_forward_and_an_hour_back_bring_no_burst_no_double_run_and_no_stall() {
+fn on_sqlite_clock_steps_cause_no_burst_duplicate_or_stall() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
@@ -67,15 +65,15 @@ fn on_sqlite_a_step_of_a_day_forward_and_an_hour_back_bring_no_burst_no_double_r
     run_near(&database, TimeDelta::zero(), begun);
 
     let mark = fleet["a"].log().mark();
-    set(&offset_file, "+1d");
-    stepped(&fleet["a"], mark, true);
+    set_clock(&offset_file, "+1d");
+    wait_for_step(&fleet["a"], mark, true);
     run_near(&database, TimeDelta::days(1), Utc::now());
     let mark = fleet["a"].log().mark();
-    set(&offset_file, "+23h");
-    stepped(&fleet["a"], mark, false);
+    set_clock(&offset_file, "+23h");
+    wait_for_step(&fleet["a"], mark, false);
     run_near(&database, TimeDelta::hours(23), Utc::now());
-    // A clock that was wrong is put right, to where it is believed: the day between was never lived through.
-    set(&offset_file, "+0s");
+    // Correct the clock to the real time. The skipped day never actually elapsed.
+    set_clock(&offset_file, "+0s");
     run_near(&database, TimeDelta::zero(), Utc::now());
 
     let runs = database.runs_of("tick");
@@ -86,7 +84,7 @@ fn on_sqlite_a_step_of_a_day_forward_and_an_hour_back_bring_no_burst_no_double_r
 }
 
 #[test]
-fn on_postgres_a_host_whose_wall_clock_is_set_goes_on_as_before() {
+fn on_postgres_host_clock_steps_do_not_affect_scheduling() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["overlap = \"wait\""]);
@@ -96,7 +94,7 @@ fn on_postgres_a_host_whose_wall_clock_is_set_goes_on_as_before() {
     launch(&mut fleet, &offset_file);
     run_near(&database, TimeDelta::zero(), begun);
     for offset in ["+1d", "-1h", "+0s"] {
-        set(&offset_file, offset);
+        set_clock(&offset_file, offset);
         run_near(&database, TimeDelta::zero(), Utc::now() + TimeDelta::seconds(2));
     }
     let runs = database.runs_of("tick");

@@ -1,4 +1,4 @@
-//! SIGTERM, once and twice.
+//! Shutdown after one SIGTERM, and immediate exit after a second.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ use crate::support::wait::{PATIENCE, eventually, stays};
 const EXIT_BOUND: Duration = Duration::from_secs(5);
 
 #[test]
-fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
+fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database)
@@ -35,27 +35,27 @@ fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
 
     between_two_ticks();
-    let told_up = uptime();
+    let signalled_uptime = uptime();
     fleet["a"].signal(Signal::TERM);
-    let said = fleet["a"].wait_for_event("daemon.draining", |_| true);
-    assert_eq!((&said["signal"], &said["drain_ms"]), (&"SIGTERM".into(), &3_000.into()));
+    let logged = fleet["a"].wait_for_event("daemon.draining", |_| true);
+    assert_eq!((&logged["signal"], &logged["drain_ms"]), (&"SIGTERM".into(), &3_000.into()));
     assert!(fleet["a"].wait_exit(PATIENCE).success());
 
     assert!(!is_alive(stubborn.pid) && !is_alive(obedient.pid));
     assert_eq!(database.held_locks(), Vec::<String>::new());
-    assert_eq!(database.rows("hosts"), Vec::<serde_json::Value>::new(), "it said goodbye");
+    assert_eq!(database.rows("hosts"), Vec::<serde_json::Value>::new(), "the host has deregistered");
     let entries = fleet.ledger().read();
     let of_stubborn =
         |mark| entries.of_run(&stubborn.run).filter(|entry| entry.mark == mark).map(|entry| entry.at).last();
     let (term, last_beat) = (of_stubborn(Mark::Term).unwrap(), of_stubborn(Mark::Beat).unwrap());
-    let drained = term.saturating_sub(told_up);
-    // The ledger's hundredths, and the clock of the timer.
+    let drained = term.saturating_sub(signalled_uptime);
+    // Allow for the ledger's 10 ms resolution and for the timer's clock.
     assert!(drained + Duration::from_millis(20) >= Duration::from_secs(3), "TERM came after {drained:?}");
     let grace = last_beat.saturating_sub(term);
     assert!(grace >= schedule.kill_grace() / 4, "KILL came after {grace:?}");
-    let told_at: DateTime<Utc> = said["timestamp"].as_str().unwrap().parse().unwrap();
-    let late = entries.marked(Mark::Start).find(|entry| entry.scheduled_at.parse::<DateTime<Utc>>().unwrap() > told_at);
-    assert!(late.is_none(), "{late:?} started after the SIGTERM of {told_at}");
+    let draining_at: DateTime<Utc> = logged["timestamp"].as_str().unwrap().parse().unwrap();
+    let late = entries.marked(Mark::Start).find(|entry| entry.scheduled_at.parse::<DateTime<Utc>>().unwrap() > draining_at);
+    assert!(late.is_none(), "{late:?} started after the SIGTERM of {draining_at}");
     for (entry, signal) in [(&stubborn, Signal::KILL), (&obedient, Signal::TERM)] {
         let run = run_of(&database, entry);
         assert_eq!((run.state.as_str(), run.reason.as_deref()), ("cancelled", Some("drained")), "{run:#?}");
@@ -63,10 +63,10 @@ fn after_sigterm_nothing_starts_and_jobs_get_their_drain_then_term_then_kill() {
     }
 }
 
-/// The server goes on with what a client doesn't wait for any more.
+/// The server completes a statement even after the client has stopped waiting for it.
 #[test]
-fn a_beat_that_is_under_way_at_the_end_does_not_make_the_host_alive_again() {
-    const UNDER_WAY: &str =
+fn an_in_flight_heartbeat_does_not_mark_a_stopped_host_as_alive() {
+    const IN_FLIGHT: &str =
         "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'";
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -77,15 +77,15 @@ fn a_beat_that_is_under_way_at_the_end_does_not_make_the_host_alive_again() {
         "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.5); RETURN new; END'",
     );
     database.query("CREATE TRIGGER slow BEFORE INSERT ON hosts FOR EACH ROW EXECUTE FUNCTION slow()");
-    eventually("a beat is under way", PATIENCE, || !database.query(UNDER_WAY).is_empty());
+    eventually("a heartbeat is in flight", PATIENCE, || !database.query(IN_FLIGHT).is_empty());
     fleet["a"].signal(Signal::TERM);
     assert!(fleet["a"].wait_exit(PATIENCE).success());
-    eventually("the server has done it", PATIENCE, || database.query(UNDER_WAY).is_empty());
-    assert_eq!(database.rows("hosts"), Vec::<serde_json::Value>::new(), "it said goodbye");
+    eventually("the heartbeat has completed", PATIENCE, || database.query(IN_FLIGHT).is_empty());
+    assert_eq!(database.rows("hosts"), Vec::<serde_json::Value>::new(), "the host has deregistered");
 }
 
 #[test]
-fn a_job_that_ends_within_the_drain_is_succeeded() {
+fn a_job_that_ends_during_the_drain_succeeds() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).drain(2 * PATIENCE).job(
@@ -100,7 +100,7 @@ fn a_job_that_ends_within_the_drain_is_succeeded() {
     fleet["a"].wait_for_event("daemon.draining", |_| true);
     let beats = || fleet.ledger().read().of_run(&running.run).count();
     let before = beats();
-    eventually("the job goes on", PATIENCE, || beats() > before + 10);
+    eventually("the job keeps running", PATIENCE, || beats() > before + 10);
     let_go(&fleet);
     assert!(fleet["a"].wait_exit(PATIENCE).success());
     let run = run_of(&database, &running);
@@ -109,7 +109,7 @@ fn a_job_that_ends_within_the_drain_is_succeeded() {
 }
 
 #[test]
-fn a_restart_of_every_daemon_in_turn_eats_no_trigger() {
+fn a_rolling_restart_loses_no_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["overlap = \"wait\""]);
@@ -136,20 +136,20 @@ fn a_second_sigterm_ends_daemon_and_job_within_five_seconds() {
     let fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database);
-    end_at_once(fleet, schedule, || {});
+    stop_with_two_sigterms(fleet, schedule, || {});
 }
 
 #[test]
-fn a_second_sigterm_ends_daemon_and_job_within_five_seconds_when_the_database_hangs_too() {
+fn a_second_sigterm_ends_daemon_and_job_in_time_while_the_database_hangs() {
     let cluster = Cluster::shared();
     let proxy = Proxy::to_port(cluster.port());
     let fleet = Fleet::new();
     let database = Database::postgres();
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(60_000, 10_000, 5_000);
-    end_at_once(fleet, schedule, || proxy.set(Mode::Stall));
+    stop_with_two_sigterms(fleet, schedule, || proxy.set(Mode::Stall));
 }
 
-fn end_at_once(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
+fn stop_with_two_sigterms(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
     let schedule = schedule.drain(2 * PATIENCE).job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
@@ -157,10 +157,10 @@ fn end_at_once(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
     fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert!(is_alive(running.pid));
     fault();
-    let told = Instant::now();
+    let signalled = Instant::now();
     fleet["a"].signal(Signal::TERM);
     let status = fleet["a"].wait_exit(PATIENCE);
-    let took = told.elapsed();
+    let took = signalled.elapsed();
     assert!(status.success(), "{status}");
     assert!(took < EXIT_BOUND, "it took {took:?}");
     fleet["a"].wait_for_event("daemon.hurried", |_| true);
@@ -170,11 +170,11 @@ fn end_at_once(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
 }
 
 #[test]
-fn a_daemon_whose_database_is_away_ends_its_jobs_and_itself_all_the_same() {
+fn shutdown_completes_while_the_database_is_unreachable() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
-    // A lease that outlives the drain: the end comes by the signal.
+    // The lease outlasts the drain, so the job is stopped by the shutdown and not by lease expiry.
     let schedule = Schedule::new(&fleet, &database).timing(60_000, 10_000, 500).drain(Duration::from_millis(500)).job(
         "job",
         EVERY_SECOND,
@@ -205,18 +205,18 @@ fn sigterm_is_obeyed_while_the_database_hangs() {
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
     proxy.set(Mode::Stall);
-    // By then every kind of call that the daemon repeats is under way, and none has timed out.
+    // By then every periodic call is in flight, and none has timed out.
     stays("the daemon waits for answers", 3 * schedule.heartbeat(), || fleet["a"].is_running());
     fleet["a"].signal(Signal::TERM);
     fleet["a"].wait_for_event("run.cancelled", |event| event["run"] == running.run.as_str());
     assert!(!is_alive(running.pid));
-    // It would still try to write that down.
+    // Without a second signal, the daemon would keep trying to record the result.
     fleet["a"].signal(Signal::TERM);
     assert!(fleet["a"].wait_exit(PATIENCE).success());
 }
 
 #[test]
-fn a_daemon_that_drains_as_long_as_it_takes_ends_while_the_database_is_away() {
+fn an_infinite_drain_ends_while_the_database_is_unreachable() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
@@ -227,14 +227,14 @@ fn a_daemon_that_drains_as_long_as_it_takes_ends_while_the_database_is_away() {
     cluster.stop(Shutdown::Immediate);
     fleet["a"].wait_for_event("database.lost", |_| true);
     fleet["a"].signal(Signal::TERM);
-    let said = fleet["a"].wait_for_event("daemon.draining", |_| true);
-    assert!(said["drain_ms"].is_null(), "{said}");
+    let logged = fleet["a"].wait_for_event("daemon.draining", |_| true);
+    assert!(logged["drain_ms"].is_null(), "{logged}");
     assert!(fleet["a"].wait_exit(PATIENCE).success());
     fleet["a"].wait_for_event("daemon.stopped", |_| true);
 }
 
-/// Waits until no trigger is on its way, and gives that instant.
+/// Waits for the middle of a second, when no claim is in flight.
 fn between_two_ticks() {
-    let calm = || (400..600).contains(&(Utc::now().nanosecond() / 1_000_000));
-    eventually("the middle of a second", PATIENCE, calm);
+    let is_mid_second = || (400..600).contains(&(Utc::now().nanosecond() / 1_000_000));
+    eventually("the middle of a second", PATIENCE, is_mid_second);
 }

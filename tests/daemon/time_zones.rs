@@ -106,7 +106,7 @@ fn an_update_on_one_host_moves_jobs_later_on_all_hosts_and_outlives_that_host() 
 }
 
 #[test]
-fn an_update_across_a_restart_moves_jobs_earlier_and_why_finds_a_run_under_the_old_rules() {
+fn an_update_across_a_restart_moves_jobs_earlier_and_why_finds_old_runs() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     start(&mut fleet, &database, &["a"]);
@@ -134,8 +134,8 @@ fn a_host_that_has_not_polled_since_the_update_claims_nothing_by_the_old_rules()
     let directory = tzdir(&fleet, "b");
     fleet.launch_with("b", &[("TZDIR", directory.to_str().unwrap())]);
     fleet.wait_until_up();
-    let has_beaten_again = "SELECT name FROM hosts WHERE name = 'b' AND seen_at > started_at";
-    eventually("b has sent its last heartbeat", PATIENCE, || !database.query(has_beaten_again).is_empty());
+    let second_heartbeat = "SELECT name FROM hosts WHERE name = 'b' AND seen_at > started_at";
+    eventually("b has sent its last heartbeat", PATIENCE, || !database.query(second_heartbeat).is_empty());
     // Without its row, the other host does not delay the switch for it, as after a network partition.
     database.execute("DELETE FROM hosts WHERE name = 'b'");
     install_tzdata(&tzdir(&fleet, "a"), "9000b", LATER);
@@ -160,7 +160,7 @@ fn a_reload_reads_the_update_and_moves_a_one_off_job() {
 }
 
 #[test]
-fn rules_read_from_a_half_installed_update_are_corrected_when_the_update_completes_during_the_offer() {
+fn rules_from_a_half_installed_update_are_corrected_when_it_completes() {
     let (mut fleet, database) = (Fleet::new(), Database::postgres());
     install_tzdata(&tzdir(&fleet, "a"), "9000a", 0);
     let schedule = Schedule::new(&fleet, &database).job("daily", "0 9 * * *", "true", &[TOKYO]);

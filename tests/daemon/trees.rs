@@ -1,5 +1,5 @@
-//! No overlap when a daemon is killed or stopped: whatever tree its job has grown is gone before another
-//! host can have the lock.
+//! Runs do not overlap when a daemon is killed or stopped: the job's whole process tree is gone before another host can
+//! acquire the lock.
 
 use nix::sys::ptrace;
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
@@ -14,10 +14,10 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// The first run endures, and so do a child in a session of its own, one that was forked twice, and one
-/// that is immune to hang-ups. All of them note SIGTERM and go on; only KILL ends them: they write nothing to
-/// the daemon, whose end would break the pipe.
-fn stubborn_family(fleet: &Fleet) -> String {
+/// A script whose first run has three children: one in its own session, one double-forked, and one under `nohup`. All
+/// four processes record SIGTERM and keep running, so only SIGKILL ends them. They write no output, because the
+/// daemon's death would break the pipe.
+fn stubborn_tree(fleet: &Fleet) -> String {
     format!(
         "{prelude}; mark start; if mkdir first 2>/dev/null; then exec >/dev/null 2>&1; offspring; (offspring &); \
          nohup setsid /bin/sh -c '. ./ledger.sh; endure' & endure; fi; mark end",
@@ -26,16 +26,16 @@ fn stubborn_family(fleet: &Fleet) -> String {
 }
 
 /// The processes of a run that have written to the ledger.
-fn family_of(fleet: &Fleet, run: &str) -> Vec<i32> {
+fn pids_of(fleet: &Fleet, run: &str) -> Vec<i32> {
     let mut pids: Vec<i32> = fleet.ledger().read().of_run(run).map(|entry| entry.pid).collect();
     pids.sort_unstable();
     pids.dedup();
     pids
 }
 
-fn wait_for_family(fleet: &Fleet) -> Entry {
+fn wait_for_tree(fleet: &Fleet) -> Entry {
     let first = wait_for_beat(fleet, "job");
-    eventually("the family is up", PATIENCE, || family_of(fleet, &first.run).len() >= 4);
+    eventually("all four processes have started", PATIENCE, || pids_of(fleet, &first.run).len() >= 4);
     first
 }
 
@@ -45,29 +45,29 @@ fn wait_for_successor(database: &Database, held: &Entry) -> chrono::DateTime<chr
 }
 
 #[test]
-fn a_killed_daemon_leaves_no_process_of_its_job_when_its_lock_can_be_taken() {
+fn a_killed_daemons_job_is_gone_before_its_lock_expires() {
     let fleet = Fleet::new();
-    killed(fleet, &Database::postgres());
+    check_killed_daemon(fleet, &Database::postgres());
 }
 
 #[test]
-fn a_killed_daemon_on_sqlite_leaves_no_process_of_its_job_when_its_lock_can_be_taken() {
+fn a_killed_daemons_job_is_gone_before_its_lock_expires_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    killed(fleet, &database);
+    check_killed_daemon(fleet, &database);
 }
 
-fn killed(mut fleet: Fleet, database: &Database) {
-    // Time enough between TERM and KILL for each of the family to write.
+fn check_killed_daemon(mut fleet: Fleet, database: &Database) {
+    // Leave enough time between SIGTERM and SIGKILL for every process to write to the ledger.
     let schedule = Schedule::new(&fleet, database).timing(12_000, 2_000, 4_000);
-    let schedule = schedule.job("job", EVERY_SECOND, &stubborn_family(&fleet), &[]);
+    let schedule = schedule.job("job", EVERY_SECOND, &stubborn_tree(&fleet), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let held = wait_for_family(&fleet);
+    let held = wait_for_tree(&fleet);
     fleet[&*held.host].kill9();
     wait_for_successor(database, &held);
     let entries = fleet.ledger().read();
-    let told = entries.of_run(&held.run).filter(|entry| entry.mark == Mark::Term).count();
-    assert!(told >= 4, "each of the family gets TERM, {told} did");
+    let terms = entries.of_run(&held.run).filter(|entry| entry.mark == Mark::Term).count();
+    assert!(terms >= 4, "every process must get SIGTERM, but only {terms} did");
     let survivor = if held.host == "a" { "b" } else { "a" };
     fleet[survivor].signal(Signal::TERM);
     assert!(fleet[survivor].wait_exit(PATIENCE).success());
@@ -76,32 +76,32 @@ fn killed(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_stopped_daemon_leaves_no_process_of_its_job_and_writes_nothing_over_its_successor() {
+fn a_stopped_daemon_loses_its_job_and_overwrites_no_successor() {
     let fleet = Fleet::new();
-    stopped(fleet, &Database::postgres());
+    check_stopped_daemon(fleet, &Database::postgres());
 }
 
 #[test]
-fn a_stopped_daemon_on_sqlite_leaves_no_process_of_its_job_and_writes_nothing_over_its_successor() {
+fn a_stopped_daemon_loses_its_job_and_overwrites_no_successor_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    stopped(fleet, &database);
+    check_stopped_daemon(fleet, &database);
 }
 
-fn stopped(mut fleet: Fleet, database: &Database) {
-    let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &stubborn_family(&fleet), &[]);
+fn check_stopped_daemon(mut fleet: Fleet, database: &Database) {
+    let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &stubborn_tree(&fleet), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let held = wait_for_family(&fleet);
+    let held = wait_for_tree(&fleet);
     let row = database.lock("job:job").unwrap();
     database.stop_between_writes(fleet[&*held.host].pid());
     let taken_at = wait_for_successor(database, &held);
     assert!(taken_at >= row.expires_at, "taken at {taken_at}, but it was held until {}", row.expires_at);
     // Three TTLs in all.
-    stays("the other host goes on", 2 * schedule.ttl(), || database.lock("job:job").unwrap().token > held.token);
+    stays("the lock stays with newer runs", 2 * schedule.ttl(), || database.lock("job:job").unwrap().token > held.token);
     let before = database.runs_of("job").len();
     fleet[&*held.host].signal(Signal::CONT);
     let mark = fleet[&*held.host].log().mark();
-    // It goes on serving: in its turn it runs triggers again, under later tokens.
+    // The resumed daemon runs triggers again, with newer tokens.
     fleet[&*held.host].wait_for_event_after(mark, "run.started", |event| event["token"].as_i64() > Some(held.token));
     database.wait_for_run("job", "after it came back", |run| {
         run.token > Some(held.token) && run.state == "succeeded" && run.host.as_deref() == Some(&held.host)
@@ -123,21 +123,21 @@ fn stopped(mut fleet: Fleet, database: &Database) {
 }
 
 #[test]
-fn a_shim_that_stands_still_is_killed_with_its_tree_before_its_lock_can_be_taken() {
+fn a_frozen_shim_is_killed_with_its_tree_before_its_lock_expires() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let schedule =
-        Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &stubborn_family(&fleet), &["timeout = \"2s\""]);
+        Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &stubborn_tree(&fleet), &["timeout = \"2s\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let held = wait_for_family(&fleet);
+    let held = wait_for_tree(&fleet);
     let shim = nix::unistd::Pid::from_raw(shim_of(held.pid));
-    // As a debugger does: a shim that is only stopped is let go on.
+    // Freeze the shim as a debugger would. A shim that is merely stopped is resumed by the fork server.
     ptrace::seize(shim, ptrace::Options::empty()).unwrap();
     ptrace::interrupt(shim).unwrap();
-    // Its time-out comes, and nothing follows: the daemon doesn't renew for ever what it can't end.
-    let said = fleet[&*held.host].wait_for_event("run.abandoned", |event| event["run"] == held.run.as_str());
-    assert_eq!(said["job"], "job");
-    // Its parent hears of its end once the debugger has.
+    // The frozen shim cannot enforce the timeout. The daemon must not renew the lock of such a run forever.
+    let logged = fleet[&*held.host].wait_for_event("run.abandoned", |event| event["run"] == held.run.as_str());
+    assert_eq!(logged["job"], "job");
+    // The parent can reap the shim only after the tracer has waited for it.
     while !matches!(waitpid(shim, None).unwrap(), WaitStatus::Signaled(..)) {}
     wait_for_successor(&database, &held);
     fleet.drain(PATIENCE);
@@ -146,25 +146,25 @@ fn a_shim_that_stands_still_is_killed_with_its_tree_before_its_lock_can_be_taken
 }
 
 #[test]
-fn a_run_whose_killed_process_does_not_go_keeps_its_lock_until_it_has() {
+fn a_run_keeps_its_lock_until_an_unkillable_process_is_gone() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let line = crate::daemon::jobs::first_run_endures(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &["timeout = \"2s\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "job");
-    // Whoever traces a process hears of its end first, and until then it is there for its parent.
+    // The tracer is notified of the exit first. Until it waits, the parent cannot reap the process.
     let process = nix::unistd::Pid::from_raw(held.pid);
     ptrace::seize(process, ptrace::Options::empty()).unwrap();
-    let look = WaitPidFlag::WNOWAIT | WaitPidFlag::WEXITED | WaitPidFlag::WSTOPPED | WaitPidFlag::__WALL;
-    while !matches!(waitid(Id::Pid(process), look).unwrap(), WaitStatus::Signaled(..)) {
+    let flags = WaitPidFlag::WNOWAIT | WaitPidFlag::WEXITED | WaitPidFlag::WSTOPPED | WaitPidFlag::__WALL;
+    while !matches!(waitid(Id::Pid(process), flags).unwrap(), WaitStatus::Signaled(..)) {
         waitpid(process, None).unwrap();
         ptrace::cont(process, None).unwrap();
     }
     let host = &fleet[&*held.host];
     let unkillable = host.wait_for_event("run.unkillable", |event| event["run"] == held.run.as_str());
     assert_eq!((&unkillable["processes"], &unkillable["names"]), (&1.into(), &"sh".into()), "{unkillable}");
-    // Long after a shim that doesn't answer would have been killed.
+    // Long after an unresponsive shim would have been killed.
     let renewed = chrono::Utc::now() + schedule.ttl() + std::time::Duration::from_secs(6);
     let is_renewed =
         || database.lock("job:job").is_some_and(|lock| lock.token == held.token && lock.expires_at > renewed);
@@ -179,7 +179,7 @@ fn a_run_whose_killed_process_does_not_go_keeps_its_lock_until_it_has() {
 }
 
 #[test]
-fn a_killed_fork_server_costs_no_running_job_and_no_trigger() {
+fn a_killed_fork_server_loses_no_running_job_and_no_trigger() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = crate::daemon::jobs::first_run_holds(&fleet, "long");
@@ -205,22 +205,22 @@ fn a_killed_fork_server_costs_no_running_job_and_no_trigger() {
     assert!(odd.is_empty(), "{odd:#?}");
 }
 
-/// The fork server and the shim of a run are killed, in the way that `kill` does it; the daemon lives.
-fn bereft(kill: impl FnOnce(&Fleet, &Entry, [rustix::process::Pid; 2])) {
+/// Calls `kill` to kill a run's fork server and shim, then checks that the daemon cleans up the orphans.
+fn check_orphans_are_killed(kill: impl FnOnce(&Fleet, &Entry, [rustix::process::Pid; 2])) {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &stubborn_family(&fleet), &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &stubborn_tree(&fleet), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
-    let held = wait_for_family(&fleet);
+    let held = wait_for_tree(&fleet);
     let shim = shim_of(held.pid);
     kill(&fleet, &held, [parent_of(shim), shim].map(|pid| rustix::process::Pid::from_raw(pid).unwrap()));
     let host = &fleet[&*held.host];
     host.wait_for_event("run.abandoned", |event| event["run"] == held.run.as_str());
-    let said = host.wait_for_event("orphans.killed", |_| true);
-    assert!(said["processes"].as_i64().unwrap() >= 4, "{said}");
+    let logged = host.wait_for_event("orphans.killed", |_| true);
+    assert!(logged["processes"].as_i64().unwrap() >= 4, "{logged}");
     wait_for_successor(&database, &held);
-    // It goes on as any other, and nobody is left in the list of processes.
-    eventually("all are reaped", PATIENCE, || family_of(&fleet, &held.run).into_iter().all(|pid| !exists(pid)));
+    // The daemon keeps running and leaves no zombies.
+    eventually("all are reaped", PATIENCE, || pids_of(&fleet, &held.run).into_iter().all(|pid| !exists(pid)));
     fleet.drain(PATIENCE);
     fleet.ledger().read().assert_locks_held();
     fleet.ledger().read().assert_each_trigger_ran_once();
@@ -228,7 +228,7 @@ fn bereft(kill: impl FnOnce(&Fleet, &Entry, [rustix::process::Pid; 2])) {
 
 #[test]
 fn a_shim_that_is_killed_after_its_fork_server_leaves_no_process() {
-    bereft(|fleet, held, [server, shim]| {
+    check_orphans_are_killed(|fleet, held, [server, shim]| {
         rustix::process::kill_process(server, Signal::KILL).unwrap();
         fleet[&*held.host].wait_for_event("fork_server.died", |_| true);
         rustix::process::kill_process(shim, Signal::KILL).unwrap();
@@ -237,15 +237,15 @@ fn a_shim_that_is_killed_after_its_fork_server_leaves_no_process() {
 
 #[test]
 fn a_fork_server_that_is_killed_right_after_a_shim_leaves_no_process() {
-    bereft(|_, _, [server, shim]| {
-        // So that it has no time to see to what the shim leaves.
+    check_orphans_are_killed(|_, _, [server, shim]| {
+        // Stop the fork server first, so that it cannot clean up the shim's processes.
         rustix::process::kill_process(server, Signal::STOP).unwrap();
         rustix::process::kill_process(shim, Signal::KILL).unwrap();
         rustix::process::kill_process(server, Signal::KILL).unwrap();
     });
 }
 
-/// The shim above a process, which may be the job's own or any below it.
+/// Returns the shim that is an ancestor of `pid`.
 fn shim_of(pid: i32) -> i32 {
     let is_shim = |pid: i32| std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap() == "cronlatch-shim\n";
     std::iter::successors(Some(pid), |pid| Some(parent_of(*pid))).find(|pid| is_shim(*pid)).unwrap()

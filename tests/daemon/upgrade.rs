@@ -1,4 +1,4 @@
-//! A daemon becomes its next version in place: same process, same runs, same locks.
+//! In-place upgrades: the daemon re-executes and keeps its process, runs and locks.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,7 +20,7 @@ use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually, stays};
 
-/// A daemon from a program of its own.
+/// Starts a daemon from its own copy of the binary.
 pub fn launch(fleet: &Fleet, host: &str, config: &str) -> Daemon {
     launch_with(fleet, host, config, &[])
 }
@@ -31,7 +31,7 @@ fn launch_with(fleet: &Fleet, host: &str, config: &str, env: &[(&str, &str)]) ->
     fleet.start_installed(host, env)
 }
 
-/// Upgrades a daemon to a program of the same version in another file.
+/// Upgrades a daemon to a new copy of the same binary, and returns the `daemon.upgraded` event.
 #[track_caller]
 pub fn upgrade(fleet: &Fleet, daemon: &Daemon) -> Value {
     fleet.install(daemon.host(), Path::new(BINARY));
@@ -45,24 +45,24 @@ fn lines_of(daemon: &Daemon, run: &str) -> Vec<String> {
     events.filter(|event| event["run"] == run).map(|event| event["line"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Counts to the log, in two writes a line, until it is let go; then ends with code 3.
+/// Prints numbered lines, each in two writes, until the file `go` exists. Then exits with code 3.
 const COUNTS: &str = "i=0; until test -e go; do i=$((i + 1)); printf 'line '; mark beat; sleep 0.005; echo $i; done; \
                       echo last; mark end; exit 3";
 
 #[test]
-fn a_job_goes_on_over_upgrades_with_its_lock_and_all_of_its_output() {
+fn a_job_keeps_its_lock_and_output_across_upgrades() {
     let fleet = Fleet::new();
-    goes_on(&fleet, &Database::postgres());
+    check_job_survives_upgrades(&fleet, &Database::postgres());
 }
 
 #[test]
-fn a_job_goes_on_over_upgrades_on_sqlite_with_its_lock_and_all_of_its_output() {
+fn a_job_keeps_its_lock_and_output_across_upgrades_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    goes_on(&fleet, &database);
+    check_job_survives_upgrades(&fleet, &database);
 }
 
-fn goes_on(fleet: &Fleet, database: &Database) {
+fn check_job_survives_upgrades(fleet: &Fleet, database: &Database) {
     let line = format!("{}; mkdir first || exit 0; mark start; {COUNTS}", fleet.ledger().prelude());
     let schedule = Schedule::new(fleet, database).job("job", EVERY_SECOND, &line, &[]);
     let a = launch(fleet, "a", &schedule.on("a"));
@@ -70,11 +70,11 @@ fn goes_on(fleet: &Fleet, database: &Database) {
     let b = launch(fleet, "b", &schedule.on("b"));
     let before = run_of(database, &running);
     for _ in 0..2 {
-        let said = upgrade(fleet, &a);
-        assert_eq!((&said["runs"], &said["from"]), (&1.into(), &said["to"]), "{said}");
-        assert_eq!(said["instance"], a.log().events("daemon.started")[0]["instance"], "it is the same daemon");
+        let logged = upgrade(fleet, &a);
+        assert_eq!((&logged["runs"], &logged["from"]), (&1.into(), &logged["to"]), "{logged}");
+        assert_eq!(logged["instance"], a.log().events("daemon.started")[0]["instance"], "it is the same daemon");
     }
-    // Longer than any lock lives that is not renewed.
+    // Long enough for the lock to expire if it were not renewed.
     stays("it has its lock", 2 * schedule.ttl(), || {
         database.lock("job:job").is_some_and(|lock| lock.token == running.token && lock.expires_at > Utc::now())
     });
@@ -93,13 +93,13 @@ fn goes_on(fleet: &Fleet, database: &Database) {
     assert!(a.log().events("run.abandoned").is_empty() && b.log().events("run.lost").is_empty());
     assert!(a.log().stray_lines().is_empty(), "{:?}", a.log().stray_lines());
     let shown = fs::read_to_string(format!("/proc/{}/comm", a.pid())).unwrap();
-    assert_eq!(shown, "cronlatch\n", "lists of processes show its name");
+    assert_eq!(shown, "cronlatch\n", "the process name is unchanged");
     fleet.ledger().read().assert_locks_held();
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
 #[test]
-fn output_in_files_is_whole_over_an_upgrade() {
+fn an_output_file_is_complete_across_an_upgrade() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = format!("{}; mkdir first || exit 0; mark start; {COUNTS}", fleet.ledger().prelude());
@@ -109,7 +109,7 @@ fn output_in_files_is_whole_over_an_upgrade() {
     let running = wait_for_beat(&fleet, "job");
     upgrade(&fleet, &a);
     let beats = fleet.ledger().read().of_run(&running.run).count();
-    eventually("it goes on", PATIENCE, || fleet.ledger().read().of_run(&running.run).count() > beats + 20);
+    eventually("the job keeps running", PATIENCE, || fleet.ledger().read().of_run(&running.run).count() > beats + 20);
     let_go(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     let written = || fs::read_to_string(fleet.folder().join(format!("{}.log", running.run))).unwrap();
@@ -122,7 +122,7 @@ fn output_in_files_is_whole_over_an_upgrade() {
 }
 
 #[test]
-fn a_timeout_counts_from_the_start_of_the_run_whatever_version_has_started_it() {
+fn an_upgrade_does_not_restart_a_runs_timeout() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = first_run_endures(&fleet, "job");
@@ -140,7 +140,7 @@ fn a_timeout_counts_from_the_start_of_the_run_whatever_version_has_started_it() 
 }
 
 #[test]
-fn a_stop_after_an_upgrade_drains_and_ends_the_job_in_peace() {
+fn a_shutdown_after_an_upgrade_drains_and_stops_the_inherited_job() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let line = first_run_endures(&fleet, "job");
@@ -157,7 +157,7 @@ fn a_stop_after_an_upgrade_drains_and_ends_the_job_in_peace() {
 }
 
 #[test]
-fn a_version_that_is_killed_leaves_no_process_of_a_job_that_it_took_over_when_its_lock_can_be_taken() {
+fn an_inherited_job_dies_before_its_lock_expires_if_the_daemon_is_killed() {
     let fleet = Fleet::new();
     let database = Database::postgres();
     let prelude = fleet.ledger().prelude();
@@ -175,7 +175,7 @@ fn a_version_that_is_killed_leaves_no_process_of_a_job_that_it_took_over_when_it
 }
 
 #[test]
-fn what_a_fork_server_of_the_version_before_leaves_is_killed() {
+fn orphans_of_the_previous_versions_fork_server_are_killed() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let prelude = fleet.ledger().prelude();
@@ -192,12 +192,12 @@ fn what_a_fork_server_of_the_version_before_leaves_is_killed() {
     }
     let pids: BTreeSet<i32> = fleet.ledger().read().of_run(&running.run).map(|entry| entry.pid).collect();
     assert_eq!(pids.len(), 2, "the job and its child");
-    eventually("nothing of it is left", PATIENCE, || pids.iter().all(|pid| !is_alive(*pid)));
+    eventually("the job's processes are gone", PATIENCE, || pids.iter().all(|pid| !is_alive(*pid)));
     database.wait_for_run("job", "runs again", |run| run.token > Some(running.token) && run.state == "succeeded");
 }
 
 #[test]
-fn the_fork_server_of_the_version_before_goes_with_its_last_job() {
+fn the_previous_versions_fork_server_exits_after_its_last_job() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_holds(&fleet, "job"), &[]);
@@ -215,19 +215,19 @@ fn the_fork_server_of_the_version_before_goes_with_its_last_job() {
 }
 
 #[test]
-fn no_instant_is_lost_or_runs_twice_over_upgrades_in_a_row() {
+fn repeated_upgrades_neither_lose_nor_duplicate_a_trigger() {
     let fleet = Fleet::new();
-    in_a_row(&fleet, &Database::postgres());
+    check_repeated_upgrades(&fleet, &Database::postgres());
 }
 
 #[test]
-fn no_instant_is_lost_or_runs_twice_on_sqlite_over_upgrades_in_a_row() {
+fn repeated_upgrades_neither_lose_nor_duplicate_a_trigger_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    in_a_row(&fleet, &database);
+    check_repeated_upgrades(&fleet, &database);
 }
 
-fn in_a_row(fleet: &Fleet, database: &Database) {
+fn check_repeated_upgrades(fleet: &Fleet, database: &Database) {
     const UPGRADES: usize = 6;
     let keys = ["overlap = \"wait\""];
     let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, &short(fleet), &keys).job(
@@ -248,28 +248,28 @@ fn in_a_row(fleet: &Fleet, database: &Database) {
     a.signal(Signal::TERM);
     assert!(a.wait_exit(PATIENCE).success());
     let runs = database.runs_of("tick");
-    let there: BTreeSet<_> = runs.iter().map(|run| run.scheduled_at).collect();
-    assert_eq!(there.len(), runs.len(), "an instant has one row");
-    let mut held_off = 0;
+    let scheduled_times: BTreeSet<_> = runs.iter().map(|run| run.scheduled_at).collect();
+    assert_eq!(scheduled_times.len(), runs.len(), "each scheduled time has one run");
+    let mut blocked = 0;
     let mut at = first;
     while at <= until {
         let run = runs.iter().find(|run| run.scheduled_at == at);
         if run.is_some_and(|run| run.is_behind_itself(&runs)) {
-            held_off += 1;
+            blocked += 1;
         } else {
             assert_eq!(run.map(|run| run.state.as_str()), Some("succeeded"), "{at}: {run:?}");
         }
         at += TimeDelta::seconds(1);
     }
-    // Of what comes at once after a slow one, one runs, one waits, and a third does neither.
-    assert!(held_off <= UPGRADES, "{runs:#?}");
+    // When several triggers are due together after a slow upgrade, one runs, one waits and a third is skipped.
+    assert!(blocked <= UPGRADES, "{runs:#?}");
     fleet.ledger().read().assert_each_trigger_ran_once();
     fleet.ledger().read().assert_locks_held();
     assert!(a.log().events("triggers.missed").is_empty());
 }
 
 #[test]
-fn a_trigger_that_waits_for_room_goes_on_waiting_in_the_next_version() {
+fn a_trigger_keeps_waiting_for_a_run_slot_across_an_upgrade() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (once, at) = once_in(Duration::from_secs(5));
@@ -281,15 +281,15 @@ fn a_trigger_that_waits_for_room_goes_on_waiting_in_the_next_version() {
     let running = wait_for_beat(&fleet, "long");
     eventually("it is due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
     upgrade(&fleet, &a);
-    assert!(fleet.ledger().read().marked(Mark::Start).all(|entry| entry.job == "long"), "there is no room");
+    assert!(fleet.ledger().read().marked(Mark::Start).all(|entry| entry.job == "long"), "no run slot is free");
     let_go(&fleet);
     database.wait_for_run("long", "ends", |run| run.id == running.run && run.state == "succeeded");
-    let late = database.wait_for_run("late", "has room", |run| run.is_final());
+    let late = database.wait_for_run("late", "gets a run slot", |run| run.is_final());
     assert_eq!((late.state.as_str(), late.scheduled_at), ("succeeded", at));
 }
 
 #[test]
-fn a_run_between_two_attempts_has_the_next_one_in_the_next_version() {
+fn a_pending_retry_runs_after_an_upgrade() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let (once, _) = once_in(Duration::from_secs(5));
@@ -299,16 +299,16 @@ fn a_run_between_two_attempts_has_the_next_one_in_the_next_version() {
     let a = launch(&fleet, "a", &schedule.on("a"));
     a.wait_for_event("run.retrying", |_| true);
     upgrade(&fleet, &a);
-    let second = database.wait_for_run("job", "is tried again", |run| run.attempt == 2 && run.is_final());
+    let second = database.wait_for_run("job", "is retried", |run| run.attempt == 2 && run.is_final());
     assert_eq!(second.state, "succeeded");
     let first = database.runs_of("job").into_iter().find(|run| run.attempt == 1).unwrap();
     assert_eq!(first.state, "failed");
-    assert!(second.started_at.unwrap() - first.finished_at.unwrap() > TimeDelta::seconds(4), "the pause is kept");
+    assert!(second.started_at.unwrap() - first.finished_at.unwrap() > TimeDelta::seconds(4), "the retry delay is preserved");
     assert_eq!(database.runs_of("job").len(), 2);
 }
 
 #[test]
-fn the_service_manager_hears_of_a_reload_and_its_end_and_nothing_of_a_stop() {
+fn the_service_manager_sees_an_upgrade_as_a_reload_and_not_a_stop() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, &first_run_holds(&fleet, "job"), &[]);
@@ -323,11 +323,11 @@ fn the_service_manager_hears_of_a_reload_and_its_end_and_nothing_of_a_stop() {
     let reloading = manager.wait_for(before, "RELOADING=1\nMONOTONIC_USEC=");
     manager.wait_for(reloading, "READY=1");
     manager.wait_for(reloading, "STATUS=1 job, 1 running on this host, 1 live daemon");
-    assert!(manager.heard().iter().all(|word| !word.starts_with("STOPPING")), "{:?}", manager.heard());
+    assert!(manager.heard().iter().all(|message| !message.starts_with("STOPPING")), "{:?}", manager.heard());
 }
 
 #[test]
-fn a_stop_that_comes_at_any_moment_of_an_upgrade_is_obeyed() {
+fn sigterm_is_obeyed_at_any_point_of_an_upgrade() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]);
@@ -335,7 +335,7 @@ fn a_stop_that_comes_at_any_moment_of_an_upgrade_is_obeyed() {
     for moment in moments {
         let mut a = launch(&fleet, "a", &schedule.on("a"));
         a.signal(Signal::USR2);
-        stays("it is under way", Duration::from_millis(moment % 40 * 35), || true);
+        stays("the upgrade is in progress", Duration::from_millis(moment % 40 * 35), || true);
         a.signal(Signal::TERM);
         assert!(a.wait_exit(PATIENCE).success(), "after {moment} steps");
         assert_eq!(a.log().events("daemon.stopped").len(), 1, "after {moment} steps");

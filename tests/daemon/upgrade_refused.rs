@@ -1,4 +1,4 @@
-//! An upgrade that can't be leaves everything as it was.
+//! A refused or failed upgrade leaves the daemon and its runs unchanged.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -17,31 +17,31 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::tables::{Database, Run};
 use crate::support::wait::{PATIENCE, eventually, eventually_some};
 
-/// Puts a script in the place of the program.
+/// Replaces the daemon's binary with a shell script.
 fn replace_by_script(fleet: &Fleet, text: &str) {
     let script = fleet.folder().join("script");
     fs::write(&script, format!("#!/bin/sh\n{text}\n")).unwrap();
     fleet.install("a", &script);
 }
 
-/// Asks for an upgrade, and gives why it is refused.
+/// Requests an upgrade and returns the reason why it was refused.
 #[track_caller]
-fn refused(daemon: &Daemon) -> String {
+fn refusal_reason(daemon: &Daemon) -> String {
     let mark = daemon.log().mark();
     daemon.signal(Signal::USR2);
-    let said = daemon.wait_for_event_after(mark, "daemon.upgrade_refused", |_| true);
-    said["reason"].as_str().unwrap().to_owned()
+    let logged = daemon.wait_for_event_after(mark, "daemon.upgrade_refused", |_| true);
+    logged["reason"].as_str().unwrap().to_owned()
 }
 
-/// That all goes on: the job under way, and the clock.
+/// Asserts that the running job is still alive and that scheduling continues.
 #[track_caller]
-fn assert_goes_on(fleet: &Fleet, database: &Database, running: &Entry) {
+fn assert_still_running(fleet: &Fleet, database: &Database, running: &Entry) {
     let last = database.runs_of("tick").into_iter().map(|run| run.scheduled_at).max().unwrap();
-    database.wait_for_run("tick", "goes on", |run| run.scheduled_at > last && run.state == "succeeded");
+    database.wait_for_run("tick", "continues", |run| run.scheduled_at > last && run.state == "succeeded");
     assert!(is_alive(running.pid));
     let beats = fleet.ledger().read().of_run(&running.run).count();
     let more = || (fleet.ledger().read().of_run(&running.run).count() > beats).then_some(());
-    eventually_some("the job beats", PATIENCE, more);
+    eventually_some("the job writes another beat", PATIENCE, more);
 }
 
 /// Pauses a short job and waits for its last run, so that the next upgrade hands over a known number of runs.
@@ -51,7 +51,7 @@ fn pause(fleet: &Fleet, database: &Database, job: &str) {
     eventually("the paused job has no active run", PATIENCE, || database.runs_of(job).iter().all(Run::is_final));
 }
 
-struct Stage {
+struct Fixture {
     fleet: Fleet,
     database: Database,
     schedule: Schedule,
@@ -59,8 +59,8 @@ struct Stage {
     running: Entry,
 }
 
-/// A daemon with a job under way.
-fn stage() -> Stage {
+/// Starts a daemon and waits until it has a running job.
+fn fixture() -> Fixture {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &[]).job(
@@ -72,32 +72,33 @@ fn stage() -> Stage {
     let daemon = launch(&fleet, "a", &schedule.on("a"));
     let running = wait_for_beat(&fleet, "job");
     database.wait_for_run("tick", "runs", |run| run.state == "succeeded");
-    Stage { fleet, database, schedule, daemon, running }
+    Fixture { fleet, database, schedule, daemon, running }
 }
 
 #[test]
-fn a_program_that_is_broken_does_not_take_over_and_a_good_one_does_after_it() {
-    let Stage { fleet, database, schedule, daemon, running } = stage();
+fn a_broken_binary_is_refused_and_a_later_upgrade_succeeds() {
+    let Fixture { fleet, database, schedule, daemon, running } = fixture();
     replace_by_script(&fleet, "echo starting; echo 'no good' >&2; exit 1");
-    let reason = refused(&daemon);
+    let reason = refusal_reason(&daemon);
     assert!(
         reason.contains(&fleet.program("a").display().to_string()) && reason.contains("exit code 1: no good"),
         "{reason}"
     );
-    assert_goes_on(&fleet, &database, &running);
+    assert_still_running(&fleet, &database, &running);
     fs::remove_file(fleet.program("a")).unwrap();
-    assert!(refused(&daemon).contains("No such file"), "a program that is gone");
+    assert!(refusal_reason(&daemon).contains("No such file"), "a program that is gone");
     fleet.configure("a", &schedule.job("new", EVERY_SECOND, &short(&fleet), &[]).on("a"));
     daemon.signal(Signal::HUP);
     daemon.wait_for_event("daemon.reloaded", |_| true);
-    // It passes, and can't be executed: the daemon has let go of all then, and takes it up again, by the newest schedule.
+    // This script passes the check but cannot be executed. By then the daemon has detached its runs, so it must resume
+    // them and continue with the reloaded schedule.
     replace_by_script(&fleet, "exit 0");
-    let reason = refused(&daemon);
+    let reason = refusal_reason(&daemon);
     let refused_at = Utc::now();
     assert!(reason.contains("cannot execute the new binary"), "{reason}");
-    assert_goes_on(&fleet, &database, &running);
-    database.wait_for_run("new", "goes on", |run| run.scheduled_at > refused_at && run.state == "succeeded");
-    assert!(daemon.log().events("daemon.upgraded").is_empty(), "nobody has taken over");
+    assert_still_running(&fleet, &database, &running);
+    database.wait_for_run("new", "continues", |run| run.scheduled_at > refused_at && run.state == "succeeded");
+    assert!(daemon.log().events("daemon.upgraded").is_empty(), "no upgrade has completed");
     pause(&fleet, &database, "tick");
     pause(&fleet, &database, "new");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 1);
@@ -108,20 +109,20 @@ fn a_program_that_is_broken_does_not_take_over_and_a_good_one_does_after_it() {
 }
 
 #[test]
-fn a_program_that_hangs_holds_nothing_up_and_a_stop_is_obeyed_meanwhile() {
-    let Stage { fleet, database, mut daemon, running, .. } = stage();
+fn a_hanging_binary_blocks_neither_runs_nor_shutdown() {
+    let Fixture { fleet, database, mut daemon, running, .. } = fixture();
     replace_by_script(&fleet, "echo $$ >hangs; exec sleep 600");
     let hangs = || fs::read_to_string(fleet.folder().join("hangs")).ok()?.trim().parse::<i32>().ok();
     daemon.signal(Signal::USR2);
-    let first = eventually_some("it hangs", PATIENCE, hangs);
-    assert_goes_on(&fleet, &database, &running);
+    let first = eventually_some("the new binary hangs", PATIENCE, hangs);
+    assert_still_running(&fleet, &database, &running);
     let mark = daemon.log().mark();
     kill_process(Pid::from_raw(first).unwrap(), Signal::KILL).unwrap();
-    let said = daemon.wait_for_event_after(mark, "daemon.upgrade_refused", |_| true);
-    assert!(said["reason"].as_str().unwrap().contains("signal 9"), "{said}");
+    let logged = daemon.wait_for_event_after(mark, "daemon.upgrade_refused", |_| true);
+    assert!(logged["reason"].as_str().unwrap().contains("signal 9"), "{logged}");
     fs::remove_file(fleet.folder().join("hangs")).unwrap();
     daemon.signal(Signal::USR2);
-    let second = eventually_some("it hangs", PATIENCE, hangs);
+    let second = eventually_some("the new binary hangs", PATIENCE, hangs);
     daemon.signal(Signal::TERM);
     daemon.wait_for_event("daemon.draining", |_| true);
     let_go(&fleet);
@@ -131,26 +132,26 @@ fn a_program_that_hangs_holds_nothing_up_and_a_stop_is_obeyed_meanwhile() {
 }
 
 #[test]
-fn what_is_the_running_daemons_own_can_not_change_by_an_upgrade() {
-    let Stage { fleet, database, schedule, daemon, running } = stage();
+fn an_upgrade_is_refused_if_the_config_is_invalid_or_changes_database_or_host() {
+    let Fixture { fleet, database, schedule, daemon, running } = fixture();
     let other = Database::sqlite_in(&fleet.folder().join("a"));
-    for (config, word) in [
+    for (config, expected) in [
         (schedule.clone().url(other.url()).on("a"), "database.url"),
         (schedule.on("other"), "daemon.host"),
         (schedule.on("a").replace("* * * * * *", "61 * * * * *"), "the configuration on disk is invalid"),
     ] {
         fleet.configure("a", &config);
-        let reason = refused(&daemon);
-        assert!(reason.contains(word), "{word} is missing in: {reason}");
+        let reason = refusal_reason(&daemon);
+        assert!(reason.contains(expected), "{expected} is missing in: {reason}");
     }
-    assert_goes_on(&fleet, &database, &running);
+    assert_still_running(&fleet, &database, &running);
     fleet.configure("a", &schedule.on("a"));
     upgrade(&fleet, &daemon);
 }
 
 #[test]
-fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
-    let Stage { fleet, database, schedule, daemon, running } = stage();
+fn detached_runs_are_resumed_if_another_run_cannot_be_detached() {
+    let Fixture { fleet, database, schedule, daemon, running } = fixture();
     let path = fleet.folder().join("{job}.log");
     let line = "mkdir stuck || exit 0; echo $$ >stuck/pid; until test -e go; do echo a line that is not short at all; echo >>stuck/n; done";
     let schedule = schedule.job("stuck", EVERY_SECOND, line, &[&format!("output = {path:?}")]);
@@ -158,7 +159,7 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
     daemon.signal(Signal::HUP);
     let pid = || fs::read_to_string(fleet.folder().join("stuck/pid")).ok()?.trim().parse::<i32>().ok();
     let job = eventually_some("it runs", PATIENCE, pid);
-    // Whoever writes its file takes nothing any more, and so what reads its output can't come to rest.
+    // Stop the process that writes the output file, so that the output reader blocks and cannot quiesce.
     let fork_server = parent_of(parent_of(job));
     let is_writer = |pid: &i32| {
         let mut descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
@@ -175,10 +176,10 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
         }
         (lines > 0 && since.elapsed() > Duration::from_millis(500)).then_some(())
     };
-    eventually_some("it waits for its output to be taken", PATIENCE, waits);
-    let reason = refused(&daemon);
+    eventually_some("the job blocks on its output", PATIENCE, waits);
+    let reason = refusal_reason(&daemon);
     assert!(reason.contains("within 3s"), "{reason}");
-    assert_goes_on(&fleet, &database, &running);
+    assert_still_running(&fleet, &database, &running);
     kill_process(writer, Signal::CONT).unwrap();
     pause(&fleet, &database, "tick");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 2);
@@ -191,7 +192,7 @@ fn what_was_let_go_of_is_taken_up_again_if_not_all_can_be() {
 }
 
 #[test]
-fn a_run_that_is_being_stopped_holds_an_upgrade_up_and_not_for_long() {
+fn an_upgrade_is_refused_while_a_run_is_being_stopped() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database)
@@ -201,12 +202,12 @@ fn a_run_that_is_being_stopped_holds_an_upgrade_up_and_not_for_long() {
         .job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &["timeout = \"2s\""]);
     let daemon = launch(&fleet, "a", &schedule.on("a"));
     let (running, other) = (wait_for_beat(&fleet, "job"), wait_for_beat(&fleet, "other"));
-    let told =
+    let got_term =
         || fleet.ledger().read().of_run(&running.run).any(|entry| entry.mark == crate::support::ledger::Mark::Term);
-    eventually_some("it is told to end", PATIENCE, || told().then_some(()));
-    let reason = refused(&daemon);
+    eventually_some("the job has received SIGTERM", PATIENCE, || got_term().then_some(()));
+    let reason = refusal_reason(&daemon);
     assert!(reason.contains("1 run still starting, stopping or being recorded"), "{reason}");
-    assert_goes_on(&fleet, &database, &other);
+    assert_still_running(&fleet, &database, &other);
     database.wait_for_run("job", "is killed", |run| run.id == running.run && run.is_final());
     upgrade(&fleet, &daemon);
     let_go(&fleet);

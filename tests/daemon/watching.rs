@@ -36,7 +36,7 @@ impl Terminal {
         Self { child, shown }
     }
 
-    /// What is on the screen: everything since it was cleared last.
+    /// Returns everything printed since the screen was last cleared.
     fn screen(&self) -> String {
         let shown = self.shown.lock().unwrap();
         shown.rsplit("\x1b[H\x1b[2J").next().unwrap_or_default().to_owned()
@@ -54,14 +54,14 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // Errors mean that it is gone already.
+        // An error means that the process has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
 }
 
 #[test]
-fn status_is_shown_again_and_again_while_the_database_comes_and_goes() {
+fn status_watch_keeps_refreshing_through_a_database_outage() {
     let mut cluster = Cluster::start();
     let mut fleet = Fleet::new();
     let database = Database::postgres_in(&cluster);
@@ -73,7 +73,7 @@ fn status_is_shown_again_and_again_while_the_database_comes_and_goes() {
     assert!(piped.code == 64 && piped.stderr.contains("terminal"), "{piped:?}");
     assert_eq!(cronlatch(&config, &["status", "--watch", "--json"]).code, 64);
 
-    // A shell that stood between would end by the Ctrl-C itself.
+    // Use `exec`, because an intermediate shell would itself be killed by Ctrl-C.
     let mut terminal = Terminal::open(&format!("exec {BINARY} status --watch --config {}", config.display()));
     terminal.wait_for("Press Ctrl-C to exit");
     terminal.wait_for("HOST");

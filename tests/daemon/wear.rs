@@ -1,4 +1,4 @@
-//! What thousands of runs, stops at any instant, and jobs that fail leave behind: nothing.
+//! Thousands of runs, shutdowns at any moment and failing jobs leak no resources and do not affect other jobs.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::support::tables::Database;
 use crate::support::wait::{PATIENCE, eventually};
 
 #[test]
-fn two_thousand_runs_leave_no_zombie_no_descriptor_and_no_memory() {
+fn two_thousand_runs_leak_no_zombies_descriptors_or_memory() {
     const JOBS: usize = 60;
     const RUNS: usize = 2_000;
-    /// Up to 64 free shims are kept for the next runs, each with a channel and a descriptor of its process.
+    /// Up to 64 idle shims are kept for reuse, each with a channel and a process descriptor.
     const FREE_SHIMS: usize = 2 * 64 + 8;
     let mut fleet = Fleet::new();
     let database = Database::postgres();
@@ -31,19 +31,19 @@ fn two_thousand_runs_leave_no_zombie_no_descriptor_and_no_memory() {
     fleet.wait_until_up();
     let ended =
         || -> usize { database.query("SELECT count(*)::text FROM runs WHERE state = 'succeeded'")[0].parse().unwrap() };
-    // Everything that is made once has been made, the room for the most runs at once, too. Seen: 21.9 MB after 1,500 runs
-    // and 22.2 after 9,000.
+    // Warm up until one-time allocations are done, including those for peak concurrency. Measured: 21.9 MB after 1,500
+    // runs and 22.2 MB after 9,000.
     eventually("the first runs have ended", 2 * PATIENCE, || ended() >= 1_000);
     let pid = fleet["a"].pid();
     let first = belongings(pid);
-    // More runs at once than ever before, as after a stall of the machine, make new room once. What leaks grows each time.
+    // A new concurrency peak, for example after a machine stall, grows memory once. A leak grows it in every round.
     let grows = |_| {
         let before = belongings(pid);
         let target = ended() + RUNS;
         eventually("2,000 more have ended", 6 * PATIENCE, || ended() >= target);
-        // Runs that are under way have descriptors of their own: a moment without any.
+        // Active runs hold descriptors, so wait for a moment without any.
         let mut after = belongings(pid);
-        eventually("nothing is left of them", PATIENCE, || {
+        eventually("no zombies or extra descriptors remain", PATIENCE, || {
             after = belongings(pid);
             after.zombies == 0 && after.descriptors <= first.descriptors + FREE_SHIMS
         });
@@ -54,7 +54,7 @@ fn two_thousand_runs_leave_no_zombie_no_descriptor_and_no_memory() {
 }
 
 #[test]
-fn a_term_at_any_instant_lets_no_job_start_after_the_end_and_leaves_no_lock_held() {
+fn sigterm_at_any_moment_leaves_no_held_lock_and_no_late_start() {
     let rounds = if is_long() { 500 } else { 12 };
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
@@ -71,12 +71,12 @@ fn a_term_at_any_instant_lets_no_job_start_after_the_end_and_leaves_no_lock_held
         let mark = fleet["a"].log().mark();
         fleet["a"].wait_for_event("daemon.started", |_| true);
         fleet["a"].wait_for_event_after(mark.min(1), "run.started", |_| true);
-        // From a little before a second to some time after it, where claims and starts are.
+        // From just before a full second to just after it, when runs are claimed and started.
         let offset = Duration::from_millis(930 + u64::from(round_robin(round, 17)) * 10);
         let now = Duration::from_millis(Utc::now().timestamp_subsec_millis().into());
         let wait = (offset + Duration::from_secs(1)).saturating_sub(now);
         let until = std::time::Instant::now() + Duration::from_millis((wait.as_millis() % 1_000) as u64);
-        eventually("the instant", PATIENCE, || std::time::Instant::now() >= until);
+        eventually("the time to send SIGTERM", PATIENCE, || std::time::Instant::now() >= until);
         fleet["a"].signal(Signal::TERM);
         assert!(fleet["a"].wait_exit(PATIENCE).success());
         let started = fleet.ledger().read().marked(Mark::Start).count();
@@ -91,7 +91,7 @@ fn a_term_at_any_instant_lets_no_job_start_after_the_end_and_leaves_no_lock_held
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
-/// Spreads rounds over so many places, neighbours apart.
+/// Maps rounds to `places` positions, keeping consecutive rounds far apart.
 fn round_robin(round: u32, places: u32) -> u32 {
     round * 7 % places
 }
@@ -125,7 +125,7 @@ fn jobs_that_fail_in_any_way_neither_delay_nor_stop_another() {
     for job in ["fails", "dies", "missing", "unknown"] {
         assert!(database.runs_of(job).iter().filter(|run| run.state == "failed").count() >= 3, "{job}");
     }
-    // One may be late by the load alone; what is held up is late each time.
+    // Load alone can delay a single run, but a blocked job is late every time, so check the median.
     let mut late: Vec<_> = runs.iter().filter_map(|run| Some(run.claimed_at? - run.scheduled_at)).collect();
     late.sort_unstable();
     assert!(late[late.len() / 2] < chrono::TimeDelta::seconds(1), "the good one was late by {late:?}");
