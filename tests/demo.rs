@@ -9,13 +9,13 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use regex::Regex;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::answer::Answer;
-use crate::support::asking::ask;
-use crate::support::client::Door;
+use crate::support::output::CommandOutput;
+use crate::support::cli::run_cli;
+use crate::support::client::Endpoint;
 use crate::support::daemon::{BINARY, in_own_session};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive};
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// A running demo with its own TMPDIR.
 struct Demo {
@@ -38,7 +38,7 @@ impl Demo {
     fn wait_for(&self, pattern: &str) -> String {
         let regex = Regex::new(pattern).unwrap();
         // If the daemons start too slowly for a job's first run, the next one is 30 s later.
-        eventually_some(format!("the demo prints {pattern}"), 2 * PATIENCE, || {
+        eventually_some(format!("the demo prints {pattern}"), 2 * WAIT_TIMEOUT, || {
             Some(regex.captures(&self.output())?[1].to_owned())
         })
     }
@@ -60,8 +60,8 @@ impl Demo {
         let descendants = self.descendants();
         assert!(descendants.len() >= 3, "{descendants:?}");
         kill_process(Pid::from_child(&self.process), signal).unwrap();
-        let status = eventually_some("the demo exits", PATIENCE, || self.process.try_wait().unwrap());
-        eventually("its daemons and jobs exit", PATIENCE, || !descendants.iter().copied().any(is_alive));
+        let status = eventually_some("the demo exits", WAIT_TIMEOUT, || self.process.try_wait().unwrap());
+        eventually("its daemons and jobs exit", WAIT_TIMEOUT, || !descendants.iter().copied().any(is_alive));
         status
     }
 }
@@ -102,17 +102,17 @@ fn shows_contention_and_a_takeover_and_cleans_up_after_ctrl_c() {
     let killed = demo.wait_for(r">>> Killed (web-\d)");
     let successor = demo.wait_for(r">>> (web-\d) took over import");
     assert_ne!(killed, successor);
-    let runs = ask(&config, &["runs", "import", "--json"]).objects();
+    let runs = run_cli(&config, &["runs", "import", "--json"]).objects();
     let lost = runs.iter().find(|run| run["state"] == "lost").unwrap_or_else(|| panic!("{runs:?}"));
     assert_eq!(lost["host"], killed);
     let is_rerun = |run: &&serde_json::Value| run["scheduled_at"] == lost["scheduled_at"] && run["attempt"] == 2;
     assert_eq!(runs.iter().find(is_rerun).map(|run| &run["host"]), Some(&successor.into()), "{runs:?}");
 
     demo.wait_for(r"web-\d  (.*report.* blocked.*)\n");
-    eventually("vacuum is skipped", 2 * PATIENCE, || {
-        !ask(&config, &["runs", "vacuum", "--state", "skipped", "--json"]).objects().is_empty()
+    eventually("vacuum is skipped", 2 * WAIT_TIMEOUT, || {
+        !run_cli(&config, &["runs", "vacuum", "--state", "skipped", "--json"]).objects().is_empty()
     });
-    let timeline = Door::Tcp(address).ask("GET", "/timeline", None);
+    let timeline = Endpoint::Tcp(address).ask("GET", "/timeline", None);
     assert!(timeline.status == 200 && String::from_utf8_lossy(&timeline.body).contains("job:import"), "{timeline:?}");
 
     assert!(demo.stop(Signal::INT).success());
@@ -134,7 +134,7 @@ fn cleans_up_after_its_duration_and_when_its_output_is_closed() {
         let output = if arguments.is_empty() { Stdio::piped() } else { Stdio::null() };
         let mut process = command.stdout(output).spawn().unwrap();
         drop(process.stdout.take());
-        assert!(eventually_some("the demo exits", PATIENCE, || process.try_wait().unwrap()).success());
+        assert!(eventually_some("the demo exits", WAIT_TIMEOUT, || process.try_wait().unwrap()).success());
         assert_eq!(entries(&tmp), [] as [PathBuf; 0], "{arguments:?}");
     }
 }
@@ -146,7 +146,7 @@ fn an_unusable_address_or_directory_is_reported_with_the_fix() {
     for (address, code, fix) in [("0.0.0.0:0", 64, "use a loopback address"), (&occupied, 71, "with `--listen`")] {
         let fleet = Fleet::new();
         let (mut command, tmp) = demo_command(&fleet, &["--listen", address]);
-        let answer = Answer::from(command.output().unwrap());
+        let answer = CommandOutput::from(command.output().unwrap());
         assert!(answer.code == code && answer.stderr.contains(address) && answer.stderr.contains(fix), "{answer:?}");
         assert_eq!(entries(&tmp), [] as [PathBuf; 0]);
     }
@@ -154,7 +154,7 @@ fn an_unusable_address_or_directory_is_reported_with_the_fix() {
     fs::create_dir(fleet.folder().join("why?")).unwrap();
     for name in ["missing", "why?"] {
         let mut command = Command::new(BINARY);
-        let answer = Answer::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
+        let answer = CommandOutput::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
         assert!(
             answer.code == 71 && answer.stderr.contains(name) && answer.stderr.contains("set TMPDIR"),
             "{answer:?}"

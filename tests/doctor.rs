@@ -7,13 +7,13 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 /// A configuration with one job, and its database.
 struct Fixture {
@@ -48,7 +48,7 @@ impl Fixture {
         self.fleet.configure("a", text);
     }
 
-    fn ask(&self, arguments: &[&str]) -> Answer {
+    fn ask(&self, arguments: &[&str]) -> CommandOutput {
         let mut command = Command::new(BINARY);
         command.arg("--config").arg(self.fleet.config_path("a")).args(arguments).stdin(Stdio::null());
         command.output().unwrap().into()
@@ -255,7 +255,7 @@ fn duplicate_host_names_and_differing_schedules_are_reported() {
     fixture.fleet.launch("a");
     fixture.fleet.launch("b");
     fixture.fleet.wait_until_up();
-    crate::support::wait::eventually("both warnings are reported", crate::support::wait::PATIENCE, || {
+    crate::support::wait::eventually("both warnings are reported", crate::support::wait::WAIT_TIMEOUT, || {
         let (code, found) = fixture.problems();
         let checks: Vec<_> = found.iter().map(|(check, status, _)| (check.as_str(), status.as_str())).collect();
         code == 0 && checks == [("host names", "warn"), ("schedules", "warn")]

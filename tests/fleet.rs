@@ -9,8 +9,8 @@ use crate::support::fleet::Fleet;
 use crate::support::ledger::Entries;
 use crate::support::length::is_long;
 use crate::support::schedule::Schedule;
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 80;
@@ -57,12 +57,12 @@ fn run_fleet(mut fleet: Fleet, database: &Database) {
 
     let window = Window::from_now();
     let length = Duration::from_secs(seconds() as u64);
-    eventually("the window has passed", length + PATIENCE, || Utc::now() > window.to);
-    eventually("all runs of the window have ended", PATIENCE, || {
+    eventually("the window has passed", length + WAIT_TIMEOUT, || Utc::now() > window.to);
+    eventually("all runs of the window have ended", WAIT_TIMEOUT, || {
         let runs = window.runs(database);
         runs.len() >= expected_triggers() && runs.iter().all(Run::is_final)
     });
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 
     check_runs(&window.runs(database));
     let entries = fleet.ledger().read();

@@ -12,7 +12,7 @@ use proptest::sample::select;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 
 /// A temporary directory for crontabs.
 struct Folder(TempDir);
@@ -47,12 +47,12 @@ impl Folder {
         command
     }
 
-    fn import(&self, arguments: &[&str]) -> Answer {
+    fn import(&self, arguments: &[&str]) -> CommandOutput {
         self.command(&[&["import"], arguments, &FIXED_TIME_ARGS].concat()).output().unwrap().into()
     }
 
     /// Runs `check` with `toml` as a file in `jobs.d`.
-    fn check(&self, toml: &str) -> Answer {
+    fn check(&self, toml: &str) -> CommandOutput {
         self.write("check/cronlatch.toml", "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n");
         self.write("check/jobs.d/crontab.toml", toml);
         self.command(&["check", "--json", "--config", "check/cronlatch.toml"]).output().unwrap().into()
@@ -286,7 +286,7 @@ fn job_names_are_unique_across_files_and_standard_input() {
         .spawn()
         .unwrap();
     child.stdin.take().unwrap().write_all(b"@weekly backup").unwrap();
-    let output: Answer = child.wait_with_output().unwrap().into();
+    let output: CommandOutput = child.wait_with_output().unwrap().into();
     let schedules: Vec<_> = jobs(&output.stdout)
         .into_iter()
         .map(|(name, job)| (name, job["schedule"].as_str().unwrap().to_owned()))
@@ -359,7 +359,7 @@ fn invalid_arguments_and_files_give_the_expected_exit_codes() {
         (["--from", "soon"], "2026-12-02"),
         (["--from", "2101-01-01"], "1970 to 2099"),
     ] {
-        let output: Answer = folder.command(&[&["import", "joe"][..], &arguments].concat()).output().unwrap().into();
+        let output: CommandOutput = folder.command(&[&["import", "joe"][..], &arguments].concat()).output().unwrap().into();
         assert_eq!((output.code, output.stdout.as_str()), (64, ""), "{output:?}");
         assert!(output.stderr.contains(part), "{output:?}");
     }
@@ -367,7 +367,7 @@ fn invalid_arguments_and_files_give_the_expected_exit_codes() {
     assert_eq!((nothing.code, jobs(&nothing.stdout).len()), (0, 0), "{nothing:?}");
     assert!(nothing.stderr.contains("joe:1: The command starts with an unescaped `%`"), "{nothing:?}");
     let mut full = folder.command(&["import", "joe", "--timezone", "UTC"]);
-    let output: Answer = full.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
+    let output: CommandOutput = full.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
     assert_eq!(output.code, 74, "{output:?}");
 }
 

@@ -13,8 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::support::scratch::{Farewell, Scratch};
-use crate::support::tables::Database;
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::database::Database;
 
 struct Mutant {
     name: &'static str,
@@ -112,7 +112,7 @@ fn the_selftest_detects_each_mutant() {
 /// once.
 fn survives(mutant: &Mutant) -> Option<String> {
     let binary = build(mutant);
-    let scratch = Scratch::new("mutant", Farewell::Kill);
+    let scratch = Scratch::new("mutant", CleanupSignal::Kill);
     let mut transcript = String::new();
     let databases = [Database::postgres(), Database::sqlite_in(scratch.path())];
     for (seed, database) in SEEDS.iter().flat_map(|seed| databases.iter().map(move |database| (seed, database))) {

@@ -9,15 +9,15 @@ use chrono::{SubsecRound, TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::answer::Answer;
-use crate::support::asking::ask;
+use crate::support::output::CommandOutput;
+use crate::support::cli::run_cli;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 const SHARED: &str = "lock = \"shared\"";
 
@@ -59,12 +59,12 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
     let doomed = database.wait_for_run("doomed", "is running", |run| run.state == "running");
     let host = doomed.host.unwrap();
     // A kill between a commit and its log line would make the database and the log differ, so let the host go idle.
-    assert_eq!(ask(&fleet.config_path(&host), &["hosts", "drain", &host]).code, 0);
+    assert_eq!(run_cli(&fleet.config_path(&host), &["hosts", "drain", &host]).code, 0);
     fleet[host.as_str()].wait_for_event("host.drained", |_| true);
     let idle_from = Utc::now() + TimeDelta::seconds(1);
     database.wait_for_run("fails", "runs on the other host", |run| run.scheduled_at > idle_from && run.is_final());
     let is_active = |run: &Run| run.host.as_ref() == Some(&host) && !run.is_final() && run.state != "waiting";
-    eventually("only the doomed run is left", PATIENCE, || {
+    eventually("only the doomed run is left", WAIT_TIMEOUT, || {
         database.runs().iter().all(|run| run.id == doomed.id || !is_active(run))
     });
     fleet[host.as_str()].kill9();
@@ -72,7 +72,7 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
     database.wait_for_run("doomed", "runs again", |run| run.state == "succeeded");
     let other = if host == "a" { "b" } else { "a" };
     fleet[other].signal(Signal::TERM);
-    fleet[other].wait_exit(PATIENCE);
+    fleet[other].wait_exit(WAIT_TIMEOUT);
 }
 
 /// Extracts the figures on which the database and the logs must agree.
@@ -110,10 +110,10 @@ fn most_frequent_blocked_pairs(report: &Value) -> Vec<String> {
 fn assert_reports_agree(database: &Database, fleet: &mut Fleet) {
     fleet_with_contention(database, fleet);
     let config = fleet.config_path("a");
-    let by_database = ask(&config, &["contention", "--json"]).objects();
+    let by_database = run_cli(&config, &["contention", "--json"]).objects();
     let logs = logs(fleet);
     let mut from_logs = command(&["contention", "--json", "--from-log"]);
-    let by_logs = Answer::from(from_logs.args(&logs).output().unwrap());
+    let by_logs = CommandOutput::from(from_logs.args(&logs).output().unwrap());
     assert_eq!((by_logs.code, by_logs.stderr.as_str()), (0, ""), "{by_logs:?}");
     let by_logs = by_logs.objects();
     let names = |reports: &[Value]| reports.iter().map(|report| report["lock"].clone()).collect::<Vec<_>>();
@@ -135,7 +135,7 @@ fn assert_reports_agree(database: &Database, fleet: &mut Fleet) {
     }
     let doomed = by_database.iter().find(|report| report["lock"] == "job:doomed").unwrap();
     assert_eq!((&doomed["lost"], &doomed["lost_runs"][0]["reason"]), (&1.into(), &"lease_expired".into()), "{doomed}");
-    let text = ask(&config, &["contention", "shared"]).stdout;
+    let text = run_cli(&config, &["contention", "shared"]).stdout;
     for part in ["Lock shared: acquired ", "\n  blocked ", "waited", "█"] {
         assert!(text.contains(part), "{part} is missing in:\n{text}");
     }
@@ -155,11 +155,11 @@ fn assert_journal_agrees(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
     write_script(&bin.join("journalctl"), &journalctl);
     let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
     let mut result = command(&["contention", "--from-journal", "--json", "--since", "2h"]);
-    let result = Answer::from(result.env("PATH", path).output().unwrap()).objects();
+    let result = CommandOutput::from(result.env("PATH", path).output().unwrap()).objects();
     assert_eq!(result.iter().map(figures).collect::<Vec<_>>(), by_logs.iter().map(figures).collect::<Vec<_>>());
     let journalctl_arguments = fs::read_to_string(bin.join("asked")).unwrap();
     assert!(journalctl_arguments.contains("-o json") && journalctl_arguments.contains("CRONLATCH_EVENT=lock.contended"), "{journalctl_arguments}");
-    let none = Answer::from(command(&["contention", "--from-journal"]).env("PATH", "/nonexistent").output().unwrap());
+    let none = CommandOutput::from(command(&["contention", "--from-journal"]).env("PATH", "/nonexistent").output().unwrap());
     assert_eq!(none.code, 69, "{none:?}");
     assert!(none.stderr.contains("--from-log"), "{none:?}");
 }
@@ -167,7 +167,7 @@ fn assert_journal_agrees(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
 /// Converts a log line to the format of `journalctl -o json`, in which every value is a string.
 fn entry(line: &str) -> String {
     let Value::Object(fields) = serde_json::from_str(line).unwrap() else { return String::new() };
-    let at = crate::support::tables::instant(&fields["timestamp"]).unwrap();
+    let at = crate::support::database::parse_timestamp(&fields["timestamp"]).unwrap();
     let mut entry = json!({ "__REALTIME_TIMESTAMP": at.timestamp_micros().to_string(), "MESSAGE": fields["message"] });
     for (name, value) in fields.iter().filter(|(name, _)| !["timestamp", "message", "level"].contains(&name.as_str())) {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -198,7 +198,7 @@ fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
         path.to_str().unwrap().to_owned()
     };
     let of =
-        |paths: &[&str]| Answer::from(command(&["contention", "--json", "--from-log"]).args(paths).output().unwrap());
+        |paths: &[&str]| CommandOutput::from(command(&["contention", "--json", "--from-log"]).args(paths).output().unwrap());
     let started = r#"{"timestamp":"2026-12-02T02:15:00Z","event":"run.started","host":"a","job":"j","run":"r","lock":"job:j","token":1}"#;
     let cut = file("cut.log", format!("{started}\nplain text\n\n{{\"event\":\"run.st").as_bytes());
     let result = of(&[&cut]);
@@ -219,7 +219,7 @@ fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
 
 /// Runs `why` and returns the kind and sentence of each finding.
 fn why(config: &Path, job: &str, at: &str) -> Vec<(String, String)> {
-    let result = ask(config, &["why", job, at, "--json"]);
+    let result = run_cli(config, &["why", job, at, "--json"]);
     assert_eq!(result.code, 0, "{result:?}");
     let pair = |finding: &Value| {
         (finding["kind"].as_str().unwrap().to_owned(), finding["sentence"].as_str().unwrap().to_owned())
@@ -240,7 +240,7 @@ fn why_explains_the_outcome_of_a_trigger() {
     fleet.start(&["a"], |host| schedule.on(host));
     let skipped = database.wait_for_run("slow", "is blocked", |run| run.state == "skipped");
     // `why` ranks only the hosts that were registered when the trigger was due. The first trigger can be due earlier.
-    eventually("the host is registered", PATIENCE, || !database.rows("hosts").is_empty());
+    eventually("the host is registered", WAIT_TIMEOUT, || !database.rows("hosts").is_empty());
     let registered = Utc::now();
     let ran = database.wait_for_run("tick", "ends", |run| run.state == "succeeded" && run.scheduled_at > registered);
     let config = fleet.config_path("a");
@@ -269,11 +269,11 @@ fn why_explains_the_outcome_of_a_trigger() {
     for (arguments, message) in
         [(["why", "typo", "02:15"], "no job \"typo\""), (["why", "tick", "noon"], "yesterday 08:00")]
     {
-        let refused = ask(&config, &arguments);
+        let refused = run_cli(&config, &arguments);
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
         assert!(refused.stderr.contains(message), "{refused:?}");
     }
-    let text = ask(&config, &["why", "slow", &at(&skipped)]).stdout;
+    let text = run_cli(&config, &["why", "slow", &at(&skipped)]).stdout;
     assert!(text.starts_with("slow at ") && text.contains("\nSkipped: lock job:slow was held by run "), "{text}");
 }
 
@@ -291,16 +291,16 @@ fn why_lists_the_hosts_that_could_not_reach_the_database() {
     cluster.stop(Shutdown::Immediate);
     let lost = ["a", "b"].map(|host| fleet[host].wait_for_event("database.lost", |_| true));
     let unreachable_since =
-        lost.iter().filter_map(|event| crate::support::tables::instant(&event["timestamp"])).max().unwrap();
+        lost.iter().filter_map(|event| crate::support::database::parse_timestamp(&event["timestamp"])).max().unwrap();
     // A scheduled time that no host could claim.
     let at = (unreachable_since + TimeDelta::seconds(2)).trunc_subsecs(0);
     // A claim is abandoned at its first retry after a newer trigger is due, and retries are at most two seconds apart.
-    eventually("no host retries the claim any more", PATIENCE, || Utc::now() > at + TimeDelta::seconds(5));
+    eventually("no host retries the claim any more", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(5));
     cluster.start_again();
     let recorded = || database.query("SELECT host FROM outages ORDER BY host") == ["a", "b"];
-    eventually("both hosts have recorded their outage", PATIENCE, recorded);
+    eventually("both hosts have recorded their outage", WAIT_TIMEOUT, recorded);
     let is_recorded_as_missed = || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
-    eventually("the trigger is accounted for", PATIENCE, is_recorded_as_missed);
+    eventually("the trigger is accounted for", WAIT_TIMEOUT, is_recorded_as_missed);
     let result = why(&fleet.config_path("a"), "tick", &at.to_rfc3339());
     assert_eq!(
         result.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(),
@@ -322,7 +322,7 @@ fn why_names_the_upstream_run_that_kept_a_downstream_job_from_running() {
         .job("transform", EVERY_SECOND, "exit 1", &[])
         .bare("load", "true", &["after = [\"extract\", \"transform\"]"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    let failed = eventually_some("one upstream job succeeds and the other fails", PATIENCE, || {
+    let failed = eventually_some("one upstream job succeeds and the other fails", WAIT_TIMEOUT, || {
         let extracts = database.runs_of("extract");
         let was_extracted = |at| extracts.iter().any(|run| run.scheduled_at == at && run.state == "succeeded");
         database.runs_of("transform").into_iter().find(|run| run.state == "failed" && was_extracted(run.scheduled_at))
@@ -344,7 +344,7 @@ fn a_frequent_upstream_job_does_not_hide_the_runs_of_its_downstream_job() {
     let schedule = Schedule::new(&fleet, &database).job("often", EVERY_SECOND, "true", &[]);
     fleet.configure("a", &schedule.bare("load", "true", &["after = [\"often\"]"]).on("a"));
     let config = fleet.config_path("a");
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     // 200 upstream runs, half of them failed, and then the one run of the downstream job.
     database.execute(
         "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < 200), \
@@ -360,5 +360,5 @@ fn a_frequent_upstream_job_does_not_hide_the_runs_of_its_downstream_job() {
         earlier.len() == 49 && earlier.iter().all(|(_, sentence)| sentence.contains("often failed")),
         "{earlier:?}"
     );
-    assert!(ask(&config, &["why", "load", "2026-01-01"]).stdout.contains("Only 50 triggers are shown"));
+    assert!(run_cli(&config, &["why", "load", "2026-01-01"]).stdout.contains("Only 50 triggers are shown"));
 }

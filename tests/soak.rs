@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 
 use crate::support::fleet::Fleet;
-use crate::support::machine::belongings;
+use crate::support::machine::resource_usage;
 use crate::support::schedule::Schedule;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 const JOBS: usize = 200;
@@ -48,7 +48,7 @@ fn resource_usage_does_not_grow_over_45_minutes() {
         let until = Instant::now() + Duration::from_secs(60);
         inject_fault(&mut fleet, &database, minute);
         eventually("the minute is over", Duration::from_secs(70), || Instant::now() > until);
-        let both = ["a", "b"].map(|host| belongings(fleet[host].pid()));
+        let both = ["a", "b"].map(|host| resource_usage(fleet[host].pid()));
         let runs = database.query("SELECT count(*)::text FROM runs")[0].parse().unwrap();
         samples.push(Sample {
             memory_kib: both.iter().map(|sample| sample.memory_kib).sum(),
@@ -57,7 +57,7 @@ fn resource_usage_does_not_grow_over_45_minutes() {
         });
         eprintln!("minute {minute}: {:?}", samples.last().unwrap());
     }
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
@@ -80,7 +80,7 @@ fn inject_fault(fleet: &mut Fleet, database: &Database, minute: usize) {
         0 => {
             fleet["b"].signal(Signal::STOP);
             let until = Instant::now() + Duration::from_secs(2);
-            eventually("two seconds are over", PATIENCE, || Instant::now() > until);
+            eventually("two seconds are over", WAIT_TIMEOUT, || Instant::now() > until);
             fleet["b"].signal(Signal::CONT);
         }
         1 => {
@@ -90,7 +90,7 @@ fn inject_fault(fleet: &mut Fleet, database: &Database, minute: usize) {
         }
         2 => {
             fleet["c"].signal(Signal::TERM);
-            assert!(fleet["c"].wait_exit(PATIENCE).success());
+            assert!(fleet["c"].wait_exit(WAIT_TIMEOUT).success());
             fleet.launch("c");
         }
         _ => {}

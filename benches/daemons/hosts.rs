@@ -6,15 +6,15 @@ use std::time::Duration;
 use crate::compare::{Bound, figure, note, percentile};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{PATIENCE, eventually};
-use crate::{IS_TRIAL, server};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::{IS_SMOKE_TEST, server};
 
-const HOSTS: usize = if IS_TRIAL { 3 } else { 50 };
-const SECONDS: usize = if IS_TRIAL { 3 } else { 20 };
+const HOSTS: usize = if IS_SMOKE_TEST { 3 } else { 50 };
+const SECONDS: usize = if IS_SMOKE_TEST { 3 } else { 20 };
 
 /// The job periods to measure, in minutes, from longest to shortest.
-const PERIODS: &[usize] = if IS_TRIAL { &[1] } else { &[10, 5, 2, 1] };
-const JOBS: usize = if IS_TRIAL { 60 } else { 10_000 };
+const PERIODS: &[usize] = if IS_SMOKE_TEST { &[1] } else { &[10, 5, 2, 1] };
+const JOBS: usize = if IS_SMOKE_TEST { 60 } else { 10_000 };
 
 fn start(fleet: &mut Fleet, schedule: &Schedule) {
     let names: Vec<String> = (0..HOSTS).map(|host| format!("host-{host}")).collect();
@@ -38,7 +38,7 @@ pub fn claims() {
     start(&mut fleet, &schedule);
     let runs = || server::number(&database, "SELECT count(*)::text FROM runs");
     // Each host learns of the others at its heartbeat, every 30 seconds.
-    thread::sleep(Duration::from_secs(if IS_TRIAL { 1 } else { 40 }));
+    thread::sleep(Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 40 }));
     database.query("SELECT pg_stat_statements_reset()::text");
     let claims = || server::statements(&database, "%cronlatch_claim_%");
     let lookups = || server::statements(&database, "%SELECT i.place%");
@@ -55,7 +55,7 @@ pub fn claims() {
     figure(&format!("claims {of}"), percentile(&mut claims_per_trigger, 50), "", Bound::AtMost(1.5));
     note(&format!("looks whether it is claimed {of}"), format!("{:.2}", percentile(&mut lookups_per_trigger, 50)));
     server::explain(&database);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let errors = cluster.errors_in_log();
     figure(&format!("errors in the server's log, {HOSTS} hosts"), errors.len() as f64, "", Bound::AtMost(0.0));
     errors.iter().take(5).for_each(|error| eprintln!("{error}"));
@@ -75,11 +75,11 @@ pub fn scale() {
         }
         start(&mut fleet, &schedule);
         let ended = || server::number(&database, "SELECT count(*)::text FROM runs WHERE finished_at IS NOT NULL");
-        eventually("triggers are run", PATIENCE, || ended() > 5.0);
+        eventually("triggers are run", WAIT_TIMEOUT, || ended() > 5.0);
         let clock_query = "SELECT extract(epoch FROM clock_timestamp())::text";
         let (from, before) = (server::number(&database, clock_query), ended());
         let (statements, log) = (server::statements(&database, "%"), server::log_bytes(&database));
-        thread::sleep(Duration::from_secs(if IS_TRIAL { 2 } else { 45 }));
+        thread::sleep(Duration::from_secs(if IS_SMOKE_TEST { 2 } else { 45 }));
         let [runs, statements, log] =
             [ended() - before, server::statements(&database, "%") - statements, server::log_bytes(&database) - log];
         let to = server::number(&database, clock_query);

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use crate::compare::{Bound, figure};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::{IS_TRIAL, server};
+use crate::{IS_SMOKE_TEST, server};
 
-const JOBS: usize = if IS_TRIAL { 100 } else { 10_000 };
+const JOBS: usize = if IS_SMOKE_TEST { 100 } else { 10_000 };
 /// Long enough for all deferred startup work to finish.
-const WARM_UP: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 40 });
-const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_TRIAL { 1 } else { 90 });
+const WARM_UP: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 40 });
+const MEASUREMENT_TIME: Duration = Duration::from_secs(if IS_SMOKE_TEST { 1 } else { 90 });
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
 pub fn measure() {

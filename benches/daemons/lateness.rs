@@ -8,9 +8,9 @@ use std::{fs, thread};
 use crate::compare::{Bound, PAIRS, figure, percentile, report};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
-use crate::{IS_TRIAL, server};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+use crate::{IS_SMOKE_TEST, server};
 
 /// Jobs per scheduled time, period in seconds, scheduled times per sample, and the bound on the ratio.
 const CASES: [(usize, u64, usize, f64); 3] = [(1, 2, 5, 1.3), (100, 4, 1, 1.5), (1_000, 12, 1, 2.0)];
@@ -33,7 +33,7 @@ int main(int argc, char **argv) {
 
 pub fn measure() {
     let cluster = server::start();
-    let cases = if IS_TRIAL { &CASES[..1] } else { &CASES };
+    let cases = if IS_SMOKE_TEST { &CASES[..1] } else { &CASES };
     for &(jobs, period, periods_per_sample, bound) in cases {
         let mut fleet = Fleet::new();
         let database = server::database(&cluster);
@@ -50,8 +50,8 @@ pub fn measure() {
         let slots = format!("[daemon]\nmax_running_jobs = {}\n", 2 * jobs);
         fleet.start(&["a"], |host| schedule.on(host).replacen("[daemon]\n", &slots, 1));
         fleet.wait_until_up();
-        eventually("the first have run", PATIENCE, || lateness(&ours, period, 0.0).len() >= 2 * jobs);
-        let rounds = if IS_TRIAL { PAIRS } else { PAIRS * periods_per_sample };
+        eventually("the first have run", WAIT_TIMEOUT, || lateness(&ours, period, 0.0).len() >= 2 * jobs);
+        let rounds = if IS_SMOKE_TEST { PAIRS } else { PAIRS * periods_per_sample };
         let first_scheduled = next(period, 0.0);
         database.query("SELECT pg_stat_statements_reset()::text");
         for _ in 0..rounds {
@@ -59,7 +59,7 @@ pub fn measure() {
             spawn_at(next(period, half), jobs, &mark, &bare);
         }
         sleep_until(next(period, 0.0));
-        fleet.drain(PATIENCE);
+        fleet.drain(WAIT_TIMEOUT);
         let [mut ours, mut bare] = [(&ours, 0.0), (&bare, period as f64 / 2.0)].map(|(file, offset)| {
             let late = lateness(file, period, offset);
             let late = late.into_iter().filter(|(at, _)| *at >= first_scheduled).map(|(_, late)| late * 1e3);

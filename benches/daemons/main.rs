@@ -17,7 +17,7 @@ mod server;
 mod support;
 
 /// A debug build runs a minimal version of each benchmark, only to check that it works.
-const IS_TRIAL: bool = cfg!(debug_assertions);
+const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();

@@ -10,13 +10,13 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::answer::Answer;
-use crate::support::asking::{ask, command};
+use crate::support::output::CommandOutput;
+use crate::support::cli::{run_cli, command};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 const LONG_NAME: &str = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
 
@@ -36,52 +36,52 @@ fn piped_tables_have_one_line_per_row_and_runs_show_prints_details() {
     let blocked = database.wait_for_run("slow", "is blocked", |run| run.state == "skipped");
     let config = fleet.config_path("a");
 
-    let runs = ask(&config, &["runs", "-n", "1000"]);
+    let runs = run_cli(&config, &["runs", "-n", "1000"]);
     let row = runs.stdout.lines().find(|line| line.ends_with(&ended.id)).unwrap_or_else(|| panic!("{runs:?}"));
     let at = ended.scheduled_at.format("%Y-%m-%d %H:%M:%SZ").to_string();
     assert!(row.starts_with(&format!("{LONG_NAME}  {at}  ")) && row.contains("  exit code 3  "), "{row}");
     assert!(runs.stdout.starts_with("JOB "), "{runs:?}");
 
-    let locks = ask(&config, &["locks"]).stdout;
+    let locks = run_cli(&config, &["locks"]).stdout;
     let lock = locks.lines().find(|line| line.starts_with("job:slow ")).unwrap_or_else(|| panic!("{locks}"));
     assert_eq!(lock.split_whitespace().nth(1), Some("slow"), "{lock}");
-    let locks = ask(&config, &["locks", "job:slow", "--json"]).objects();
+    let locks = run_cli(&config, &["locks", "job:slow", "--json"]).objects();
     assert_eq!(locks[0]["job"], "slow");
 
-    let shown = ask(&config, &["runs", "show", &ended.id]).stdout;
+    let shown = run_cli(&config, &["runs", "show", &ended.id]).stdout;
     for part in [&ended.id, LONG_NAME, &at, "failed", "exit code 3", "job:", "first\nlast\\u{1b}[2J\n"] {
         assert!(shown.contains(part), "{part} is missing in:\n{shown}");
     }
-    let shown = ask(&config, &["runs", "show", &blocked.id]).stdout;
+    let shown = run_cli(&config, &["runs", "show", &blocked.id]).stdout;
     let blocker = blocked.blocked_by.as_deref().unwrap();
     assert!(shown.contains(&format!("blocked by   {blocker} (slow on a, ")), "{shown}");
-    let details = ask(&config, &["runs", "show", &ended.id, "--json"]).objects();
+    let details = run_cli(&config, &["runs", "show", &ended.id, "--json"]).objects();
     assert_eq!((details.len(), &details[0]["id"], &details[0]["exit_code"]), (1, &ended.id.as_str().into(), &3.into()));
     let running = database.wait_for_run("slow", "is running", |run| run.state == "running");
-    let status = ask(&config, &["status"]).stdout;
+    let status = run_cli(&config, &["status"]).stdout;
     let suffix = &running.id[28..];
     assert!(status.lines().any(|line| line.starts_with("slow ") && line.contains(&format!("  {suffix}  "))), "{status}");
     // A job name selects the active run, not a newer blocked one.
     for word in ["slow", suffix, &running.id[24..], &running.id.to_uppercase()] {
-        assert_eq!(ask(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], running.id.as_str(), "{word}");
+        assert_eq!(run_cli(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], running.id.as_str(), "{word}");
     }
-    let ambiguous = ask(&config, &["runs", "show", &running.id[..6]]);
+    let ambiguous = run_cli(&config, &["runs", "show", &running.id[..6]]);
     assert!(ambiguous.code == 64 && ambiguous.stderr.contains("matches several runs"), "{ambiguous:?}");
-    let too_short = ask(&config, &["runs", "show", &running.id[31..]]);
+    let too_short = run_cli(&config, &["runs", "show", &running.id[31..]]);
     assert!(too_short.code == 64 && too_short.stderr.contains("no run or job"), "{too_short:?}");
-    let none = ask(&config, &["runs", "show", "00000000-0000-7000-8000-000000000000"]);
+    let none = run_cli(&config, &["runs", "show", "00000000-0000-7000-8000-000000000000"]);
     assert_eq!((none.code, none.stdout.as_str()), (64, ""), "{none:?}");
 
     // Query jobs that exist only in the configuration, only in the history, and in neither.
     let other = schedule.clone().on("a").replace(LONG_NAME, "new");
     fleet.configure("other", &other);
     let other = fleet.config_path("other");
-    assert_eq!(ask(&other, &["runs", "new"]).stdout, "No runs found.\n");
-    assert_eq!(ask(&other, &["runs", LONG_NAME, "--since", "2999-01-01"]).stdout, "No runs found.\n");
-    let typo = ask(&other, &["runs", "slwo"]);
+    assert_eq!(run_cli(&other, &["runs", "new"]).stdout, "No runs found.\n");
+    assert_eq!(run_cli(&other, &["runs", LONG_NAME, "--since", "2999-01-01"]).stdout, "No runs found.\n");
+    let typo = run_cli(&other, &["runs", "slwo"]);
     assert_eq!((typo.code, typo.stdout.as_str()), (64, ""), "{typo:?}");
     assert!(typo.stderr.contains("\"slwo\""), "{typo:?}");
-    assert!(!ask(&other, &["runs", "slow", "--since", "2020-01-01", "--json"]).objects().is_empty());
+    assert!(!run_cli(&other, &["runs", "slow", "--since", "2020-01-01", "--json"]).objects().is_empty());
 }
 
 #[test]
@@ -92,14 +92,14 @@ fn read_only_commands_do_not_create_the_sqlite_file() {
     let config = fleet.config_path("a");
     let file = fleet.folder().join("cronlatch.db");
     for arguments in [&["runs"][..], &["locks"], &["runs", "show", "tick"]] {
-        let output = ask(&config, arguments);
+        let output = run_cli(&config, arguments);
         assert_eq!((output.code, output.stdout.as_str()), (69, ""), "{output:?}");
         let names = [file.to_str().unwrap(), "cronlatch migrate"];
         assert!(names.iter().all(|name| output.stderr.contains(name)), "{output:?}");
         assert!(!file.exists());
     }
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
-    assert_eq!(ask(&config, &["runs"]).stdout, "No runs found.\n");
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["runs"]).stdout, "No runs found.\n");
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn unwritable_output_exits_with_74() {
     fleet.configure("a", "[jobs.a]\n");
     for arguments in [&["--version"][..], &["--help"], &["runs", "--help"], &["check"], &["next", "--expr", "@daily"]] {
         let mut command = command(&fleet.config_path("a"), arguments);
-        let output: Answer = command.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
+        let output: CommandOutput = command.stdout(File::create("/dev/full").unwrap()).output().unwrap().into();
         assert_eq!(output.code, 74, "{arguments:?}: {output:?}");
         assert!(output.stderr.contains("cannot write to standard output"), "{output:?}");
     }
@@ -117,10 +117,10 @@ fn unwritable_output_exits_with_74() {
 #[test]
 fn an_empty_config_variable_selects_the_default_file() {
     let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "").output().unwrap();
-    let output = Answer::from(output);
+    let output = CommandOutput::from(output);
     assert!(output.stdout.starts_with("/etc/cronlatch/"), "{output:?}");
     let output = Command::new(BINARY).arg("check").env("CRONLATCH_CONFIG", "/no/such/file").output().unwrap();
-    assert!(Answer::from(output).stdout.starts_with("/no/such/file: "));
+    assert!(CommandOutput::from(output).stdout.starts_with("/no/such/file: "));
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn repeated_reloads_are_coalesced_and_do_not_delay_sigterm() {
         daemon.signal(Signal::HUP);
     }
     daemon.signal(Signal::TERM);
-    assert!(daemon.wait_exit(PATIENCE).success());
+    assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
     let reloads = daemon.log().events("daemon.reloaded").len();
     assert!(reloads < REQUESTED / 4, "{REQUESTED} signals caused {reloads} reloads");
 }
@@ -181,7 +181,7 @@ fn missed_triggers_are_listed_among_the_runs() {
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
     let config = fleet.config_path("a");
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     let file = format!("sqlite://{}", fleet.folder().join("cronlatch.db").display());
     let missed = "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
                   VALUES ('tick', 'missed', 'superseded', '2026-12-01T08:00:00.000Z', '2026-12-01T09:59:59.000Z', \
@@ -189,16 +189,16 @@ fn missed_triggers_are_listed_among_the_runs() {
     insert(&file, missed);
 
     for arguments in [&["runs"][..], &["runs", "tick"], &["runs", "--state", "missed"]] {
-        let output = ask(&config, arguments).stdout;
+        let output = run_cli(&config, arguments).stdout;
         let row = output.lines().nth(1).unwrap_or_else(|| panic!("{output}"));
         assert!(row.starts_with("tick  2026-12-01 09:59:59Z  "), "{row}");
         assert!(row.contains("  missed  "), "{row}");
         assert!(row.contains("  superseded (last of 7200 triggers since 2026-12-01 08:00:00Z)  "), "{row}");
     }
-    let objects = ask(&config, &["runs", "--state", "missed", "--json"]).objects();
+    let objects = run_cli(&config, &["runs", "--state", "missed", "--json"]).objects();
     assert_eq!((&objects[0]["count"], &objects[0]["id"]), (&7200.into(), &Value::Null));
-    assert_eq!(ask(&config, &["runs", "--state", "failed"]).stdout, "No runs found.\n");
-    assert_eq!(ask(&config, &["runs", "--since", "2026-12-02"]).stdout, "No runs found.\n");
+    assert_eq!(run_cli(&config, &["runs", "--state", "failed"]).stdout, "No runs found.\n");
+    assert_eq!(run_cli(&config, &["runs", "--since", "2026-12-02"]).stdout, "No runs found.\n");
 }
 
 fn insert(url: &str, sql: &'static str) {

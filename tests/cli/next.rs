@@ -5,25 +5,25 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::cli::ask;
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::fleet::Fleet;
 
 const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n";
 
 /// Runs `next` without a configuration file.
-fn next(arguments: &[&str]) -> Answer {
+fn next(arguments: &[&str]) -> CommandOutput {
     ask(Path::new("/no/such/file"), &[&["next"], arguments].concat())
 }
 
 /// Runs `next` with a configuration of `HEAD` followed by `jobs`.
-fn next_for(jobs: &str, arguments: &[&str]) -> Answer {
+fn next_for(jobs: &str, arguments: &[&str]) -> CommandOutput {
     let fleet = Fleet::new();
     fleet.configure("a", &format!("{HEAD}{jobs}"));
     ask(&fleet.config_path("a"), &[&["next"], arguments].concat())
 }
 
 /// Returns the scheduled times in JSON output.
-fn times(output: &Answer) -> Vec<String> {
+fn times(output: &CommandOutput) -> Vec<String> {
     output.objects().iter().map(|object| object["at"].as_str().unwrap().to_owned()).collect()
 }
 
@@ -170,7 +170,7 @@ fn a_job_without_a_schedule_explains_when_it_runs() {
 
 #[test]
 fn extreme_inputs_finish_quickly() {
-    let timed = |what: &str, ask: &dyn Fn() -> Answer| {
+    let timed = |what: &str, ask: &dyn Fn() -> CommandOutput| {
         let start = Instant::now();
         let output = ask();
         assert!(start.elapsed() < Duration::from_secs(20), "{what}: {:?}", start.elapsed());

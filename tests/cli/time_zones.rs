@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::answer::Answer;
-use crate::support::asking::command;
+use crate::support::output::CommandOutput;
+use crate::support::cli::command;
 
 /// Installs tzdata that contains only Tokyo, `shift` seconds away from its real offset. The version is written first,
 /// which is the worse order for a daemon that reads the directory in between.
@@ -18,7 +18,7 @@ pub fn install_tzdata(directory: &Path, version: &str, shift: i64) {
     assert!(Command::new("/usr/sbin/zic").arg("-d").arg(directory).arg(source).status().unwrap().success());
 }
 
-fn ask(tzdir: &Path, job: &str, arguments: &[&str]) -> Answer {
+fn ask(tzdir: &Path, job: &str, arguments: &[&str]) -> CommandOutput {
     let config = tzdir.join("cronlatch.toml");
     let database = tzdir.join("cronlatch.db");
     let text = format!(

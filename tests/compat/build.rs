@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 
@@ -23,7 +23,7 @@ impl Build {
     /// Compiles the release on first use, which takes minutes.
     pub fn released() -> Self {
         let script = Self::current().sources.join("tests/compat/build-release");
-        let answer = Answer::from(Command::new(script).arg(RELEASE).output().unwrap());
+        let answer = CommandOutput::from(Command::new(script).arg(RELEASE).output().unwrap());
         assert_eq!(answer.code, 0, "{}", answer.stderr);
         let sources = PathBuf::from(answer.stdout.trim_end());
         Self { binary: sources.join("cronlatch"), sources }
@@ -37,13 +37,13 @@ impl Build {
         command
     }
 
-    pub fn run(&self, config: &Path, arguments: &str) -> Answer {
+    pub fn run(&self, config: &Path, arguments: &str) -> CommandOutput {
         self.command(config, arguments).output().unwrap().into()
     }
 
     /// Like [`Self::run`], for a command that must succeed.
     #[track_caller]
-    pub fn succeed(&self, config: &Path, arguments: &str) -> Answer {
+    pub fn succeed(&self, config: &Path, arguments: &str) -> CommandOutput {
         let answer = self.run(config, arguments);
         assert_eq!(answer.code, 0, "cronlatch {arguments}: {answer:?}");
         answer

@@ -13,7 +13,7 @@ use super::build::Build;
 use super::fixture;
 use super::scenario::Scenario;
 use crate::support::fleet::Fleet;
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 #[track_caller]
 fn assert_still_present(listing: &str, current: &BTreeSet<String>) {

@@ -13,13 +13,13 @@ use super::fixture::{Restored, copy_directory};
 use super::interface::{commands, events, files_below, migrations, names};
 use super::scenario::{CONFIG, MAIN_HOST, Scenario};
 use super::stored_data::assert_opens_whole;
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 #[ignore = "needs --long"]
@@ -62,7 +62,7 @@ fn record_postgres(release: &Build, output: &Path) {
     proxy.set(Mode::Reset);
     let ended_at = now();
     let state = fleet.folder().join(format!("state-{MAIN_HOST}"));
-    eventually("an offline run has ended", PATIENCE, || {
+    eventually("an offline run has ended", WAIT_TIMEOUT, || {
         let files = files_below(&state).into_iter().filter(|file| file.starts_with(state.join("unrecorded")));
         // A claim that was in flight when the outage began may have committed.
         files.max().is_some_and(|file| {
@@ -78,7 +78,7 @@ fn record_postgres(release: &Build, output: &Path) {
     write_lines(&output.join("observed.txt"), scenario.observed.iter().filter(|line| !typed.contains(line.as_str())));
 
     let mut pg_dump = Command::new(Cluster::shared().bin().join("pg_dump"));
-    let dump = Answer::from(pg_dump.args(["--inserts", "--no-owner", database.url()]).output().unwrap());
+    let dump = CommandOutput::from(pg_dump.args(["--inserts", "--no-owner", database.url()]).output().unwrap());
     assert_eq!(dump.code, 0, "{}", dump.stderr);
     let is_for_psql = |line: &str| line.starts_with("\\restrict") || line.starts_with("\\unrestrict");
     write_lines(&output.join("postgres/dump.sql"), dump.stdout.lines().filter(|line| !is_for_psql(line)));

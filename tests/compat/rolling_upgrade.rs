@@ -7,14 +7,14 @@ use chrono::Utc;
 use rustix::process::Signal;
 
 use super::build::Build;
-use crate::daemon::accounting::{odd_runs, wait_until_accounted};
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, stays};
 
 #[test]
 #[ignore = "needs --long"]
@@ -58,7 +58,7 @@ fn upgrade(fleet: &Fleet, database: &Database) {
     assert_eq!(executing.ino(), fs::metadata(fleet.program("old")).unwrap().ino());
     both_hosts_work();
 
-    let_go(fleet);
+    finish_first_runs(fleet);
     let ended = database.wait_for_run("long", "ends", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.token), ("succeeded", Some(running.token)));
     assert_eq!(ended.row["output_tail"], "before\nafter\n");
@@ -69,13 +69,13 @@ fn upgrade(fleet: &Fleet, database: &Database) {
     }
     for mut daemon in [old, new] {
         daemon.signal(Signal::TERM);
-        assert!(daemon.wait_exit(PATIENCE).success());
+        assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
         assert!(daemon.log().events("schedule.disagreement").is_empty(), "the versions compute different job digests");
     }
     let (ledger, ticks) = (fleet.ledger().read(), database.runs_of("tick"));
     ledger.assert_locks_held();
     ledger.assert_each_trigger_ran_once();
     let has_ended = |id| ledger.marked(Mark::End).any(|entry| entry.run == id);
-    let not_executed = odd_runs(&ticks, |run| run.scheduled_at <= until && !has_ended(run.id.clone()));
+    let not_executed = unexpected_runs(&ticks, |run| run.scheduled_at <= until && !has_ended(run.id.clone()));
     assert!(not_executed.is_empty(), "{not_executed:#?}");
 }

@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 
 use super::build::Build;
 use super::json::shape;
-use crate::support::client::Door;
+use crate::support::client::Endpoint;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 pub const CONFIG: &str = include_str!("scenario.toml");
 
@@ -77,12 +77,12 @@ impl<'a> Scenario<'a> {
         self.trigger("writes-file", "running");
         // Both run slots are taken, so the handover state also has a trigger that waits for one.
         let full_since = Utc::now();
-        eventually("another tick is due", PATIENCE, || Utc::now() > full_since + TimeDelta::seconds(3));
+        eventually("another tick is due", WAIT_TIMEOUT, || Utc::now() > full_since + TimeDelta::seconds(3));
         let due = Utc::now() + TimeDelta::seconds(12);
         self.command(&format!("trigger misses --at {}", due.to_rfc3339_opts(SecondsFormat::Secs, true)));
         self.daemon().signal(Signal::USR2);
-        assert!(self.daemons[0].wait_exit(PATIENCE).success());
-        eventually("the start deadline passes", PATIENCE, || Utc::now() > due + TimeDelta::seconds(2));
+        assert!(self.daemons[0].wait_exit(WAIT_TIMEOUT).success());
+        eventually("the start deadline passes", WAIT_TIMEOUT, || Utc::now() > due + TimeDelta::seconds(2));
     }
 
     fn finish_runs(&mut self) {
@@ -109,7 +109,7 @@ impl<'a> Scenario<'a> {
         }
         let notification = fs::read(self.fleet.folder().join("notification.json")).unwrap();
         self.observed.extend(shape("on_failure ", &serde_json::from_slice(&notification).unwrap()));
-        eventually("missed triggers are recorded", PATIENCE, || !self.database.missed_ranges("ticks").is_empty());
+        eventually("missed triggers are recorded", WAIT_TIMEOUT, || !self.database.missed_ranges("ticks").is_empty());
     }
 
     fn leave_runs_open(&mut self) {
@@ -180,7 +180,7 @@ impl<'a> Scenario<'a> {
 
     fn read_metrics(&mut self) {
         let mut text = String::new();
-        eventually("the metrics include those from the database", PATIENCE, || {
+        eventually("the metrics include those from the database", WAIT_TIMEOUT, || {
             text = String::from_utf8(self.http().ask("GET", "/metrics", None).body).unwrap();
             text.contains("\ncronlatch_last_success_timestamp_seconds{")
         });
@@ -204,8 +204,8 @@ impl<'a> Scenario<'a> {
         self.daemons.last().unwrap()
     }
 
-    fn http(&self) -> Door {
-        Door::Unix(self.fleet.folder().join(format!("{MAIN_HOST}.sock")))
+    fn http(&self) -> Endpoint {
+        Endpoint::Unix(self.fleet.folder().join(format!("{MAIN_HOST}.sock")))
     }
 
     #[track_caller]

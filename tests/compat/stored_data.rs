@@ -14,9 +14,9 @@ use super::fixture::{self, Restored, copy_directory};
 use super::interface::files_below;
 use super::json::differences;
 use super::scenario::{MAIN_HOST, render};
-use crate::support::client::Door;
+use crate::support::client::Endpoint;
 use crate::support::fleet::Fleet;
-use crate::support::tables::{Database, Run};
+use crate::support::database::{Database, Run};
 
 /// Fields with prose for people, which a later version may reword.
 const PROSE: [&str; 1] = ["sentence"];
@@ -104,7 +104,7 @@ fn assert_continues(Restored { fleet, database, config }: &mut Restored) {
     Build::current().succeed(config, "trigger succeeds --wait");
     database.wait_for_run("succeeds", "has a higher token", |run: &Run| run.token > highest_token);
     assert_eq!(Build::current().run(config, "trigger ticks").code, 1, "the job is still paused");
-    let http = Door::Unix(fleet.folder().join(format!("{MAIN_HOST}.sock")));
+    let http = Endpoint::Unix(fleet.folder().join(format!("{MAIN_HOST}.sock")));
     let release = |owner| http.ask("DELETE", "/locks/deploy", Some(&json!({"owner": owner}))).status;
     assert_eq!([release("other"), release("deployer")], [403, 204]);
 }
@@ -158,7 +158,7 @@ fn handover_state_is_accepted_and_survives_a_round_trip() {
     let restored = Restored::new(&fixture::directory(), "sqlite");
     let database = restored.database.url().replace("sqlite://", "SQLite ");
     let arguments = ["check-handover", "--state", "1", "--wire", "1", "--database", &database, "--host", MAIN_HOST];
-    let answer = crate::support::asking::ask(&restored.config, &arguments);
+    let answer = crate::support::cli::run_cli(&restored.config, &arguments);
     assert_eq!(answer.code, 0, "{answer:?}");
 }
 

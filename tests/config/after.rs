@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use cronlatch::config;
 use cronlatch::job::JobName;
 
-use crate::config::fixtures::{GOOD, HEAD, bare, folder, good, lines, lines_of, load, names, warnings, write};
+use crate::config::fixtures::{VALID_CONFIG, HEAD, unscheduled_job, folder, load_valid, lines, problems_of, load, names, warnings, write};
 
 /// Builds job tables from `(name, keys)` pairs. A job with one line of keys takes four lines.
 fn jobs(jobs: &[(&str, &str)]) -> String {
@@ -53,7 +53,7 @@ fn invalid_after_lists_are_reported_with_location_and_fix() {
     let others = jobs(&[("b", ""), ("c", ""), ("extract", "")]);
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();
-        assert_eq!(lines_of(&bare(&format!("{keys}\n{others}"))), expected, "{keys}");
+        assert_eq!(problems_of(&unscheduled_job(&format!("{keys}\n{others}"))), expected, "{keys}");
     }
 }
 
@@ -61,7 +61,7 @@ fn invalid_after_lists_are_reported_with_location_and_fix() {
 fn after_can_name_jobs_in_any_file() {
     let later = "[jobs.load]\nafter = [\"a\", \"extract\"]\nshell = \"true\"\n";
     let first = "[jobs.extract]\nafter = \"a\"\nshell = \"true\"\n";
-    let folder = folder(&[("cronlatch.toml", GOOD), ("jobs.d/1.toml", later), ("jobs.d/2.toml", first)]);
+    let folder = folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/1.toml", later), ("jobs.d/2.toml", first)]);
     let loaded = load(&folder);
     assert_eq!(lines(&folder, &loaded), [""; 0]);
     let after = |n: usize| loaded.jobs[n].after.iter().map(JobName::as_str).collect::<Vec<_>>();
@@ -79,13 +79,13 @@ fn a_cycle_is_reported_once_at_the_job_read_last() {
         ("w", "after = \"z\""),
     ]);
     assert_eq!(
-        lines_of(&format!("{GOOD}{cycle}")),
+        problems_of(&format!("{VALID_CONFIG}{cycle}")),
         [
             r#"cronlatch.toml:16:1: jobs.z.after = "y": These jobs form a dependency cycle: z after y after x after z. Remove one of these dependencies from `after`."#
         ]
     );
     let files = [
-        ("cronlatch.toml", GOOD.to_owned()),
+        ("cronlatch.toml", VALID_CONFIG.to_owned()),
         ("jobs.d/1.toml", jobs(&[("x", "after = \"y\"")])),
         ("jobs.d/2.toml", jobs(&[("y", "after = \"x\"")])),
     ];
@@ -106,7 +106,7 @@ fn a_very_long_cycle_is_reported_in_one_short_line() {
     for n in 0..5_000 {
         text.push_str(&jobs(&[(&format!("j{n:04}"), &format!("after = \"j{:04}\"", (n + 4_999) % 5_000))]));
     }
-    let messages = lines_of(&text);
+    let messages = problems_of(&text);
     assert_eq!(messages.len(), 1);
     assert!(messages[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "), "{messages:?}");
     assert!(messages[0].len() < 300, "{messages:?}");
@@ -114,7 +114,7 @@ fn a_very_long_cycle_is_reported_in_one_short_line() {
 
 #[test]
 fn jobs_in_invalid_or_unreadable_files_count_as_known() {
-    let main = format!("{GOOD}{}", jobs(&[("load", "after = \"extract\"")]));
+    let main = format!("{VALID_CONFIG}{}", jobs(&[("load", "after = \"extract\"")]));
     let refused = "[jobs.extract]\nschedule = \"@daily\"\nshel = \"true\"\n";
     for (text, problem) in [
         (refused, "jobs.d/1.toml:3:1: jobs.extract.shel: Unknown key. Did you mean `shell`?"),
@@ -139,7 +139,7 @@ fn jobs_in_invalid_or_unreadable_files_count_as_known() {
 #[test]
 fn upstream_and_downstream_jobs_need_the_same_run_on() {
     let pair = |upstream: &str, own: &str| {
-        lines_of(&format!("{GOOD}{}", jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])))
+        problems_of(&format!("{VALID_CONFIG}{}", jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])))
     };
     const EVERY: &str = "run_on = \"every\"";
     assert_eq!(pair("", ""), [""; 0]);
@@ -163,25 +163,25 @@ fn upstream_and_downstream_jobs_need_the_same_run_on() {
 #[test]
 fn check_warns_about_a_disabled_upstream_job() {
     let disabled = jobs(&[("extract", "enabled = false"), ("load", "after = [\"a\", \"extract\"]")]);
-    let messages = warnings(&format!("{GOOD}{disabled}"));
+    let messages = warnings(&format!("{VALID_CONFIG}{disabled}"));
     let expected = r#"cronlatch.toml:12:15: jobs.load.after[1] = "extract": Job extract (line 6) is disabled, so job load never runs automatically. Enable the upstream job, or disable this job too."#;
     assert!(messages.iter().any(|line| line == expected), "{messages:?}");
     let both = disabled.replace("after = [", "enabled = false\nafter = [");
-    assert!(!warnings(&format!("{GOOD}{both}")).concat().contains("never runs"));
+    assert!(!warnings(&format!("{VALID_CONFIG}{both}")).concat().contains("never runs"));
 }
 
 #[test]
 fn a_default_after_is_validated_for_each_job() {
-    let main = bare("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
+    let main = unscheduled_job("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
     assert_eq!(
-        lines_of(&main),
+        problems_of(&main),
         [
             r#"cronlatch.toml:9:15: defaults.after[1] = "bb": No job has this name. Define the job, or correct the name."#
         ]
     );
-    let manual = bare("[defaults]\nafter = \"a\"");
+    let manual = unscheduled_job("[defaults]\nafter = \"a\"");
     assert_eq!(
-        lines_of(&manual),
+        problems_of(&manual),
         [r#"cronlatch.toml:6:1: defaults.after = "a": Job a cannot run after itself. Remove it from `after`."#]
     );
 }
@@ -196,5 +196,5 @@ fn thousands_of_unknown_names_are_reported_quickly() {
     let start = Instant::now();
     assert_eq!(config::load(&folder.path().join("cronlatch.toml")).problems.len(), 3_000);
     assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
-    assert_eq!(good(&bare("schedule = \"@daily\"")).jobs.len(), 1);
+    assert_eq!(load_valid(&unscheduled_job("schedule = \"@daily\"")).jobs.len(), 1);
 }

@@ -2,7 +2,7 @@
 
 use cronlatch::job::CatchUp;
 
-use crate::config::fixtures::{bare, good, lines_of, secs};
+use crate::config::fixtures::{unscheduled_job, load_valid, problems_of, secs};
 
 #[test]
 fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
@@ -53,14 +53,14 @@ fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
     ];
     for (keys, expected) in cases {
         let expected: Vec<String> = expected.iter().map(|line| format!("cronlatch.toml:{line}")).collect();
-        let main = bare(&format!("{keys}\n[jobs.b]\nshell = \"true\"\nschedule = \"@daily\"\n"));
-        assert_eq!(lines_of(&main), expected, "{keys}");
+        let main = unscheduled_job(&format!("{keys}\n[jobs.b]\nshell = \"true\"\nschedule = \"@daily\"\n"));
+        assert_eq!(problems_of(&main), expected, "{keys}");
     }
 }
 
 #[test]
 fn catch_up_all_accepts_max_runs_and_spacing() {
-    let catch_up = |keys: &str| good(&bare(&format!("schedule = \"@hourly\"\n{keys}"))).jobs[0].catch_up;
+    let catch_up = |keys: &str| load_valid(&unscheduled_job(&format!("schedule = \"@hourly\"\n{keys}"))).jobs[0].catch_up;
     assert_eq!(catch_up(""), CatchUp::Latest);
     assert_eq!(catch_up("catch_up = \"none\""), CatchUp::None);
     assert_eq!(catch_up("catch_up = \"all\""), CatchUp::All { max_runs: 10, spacing: secs(0) });
@@ -75,7 +75,7 @@ fn catch_up_all_accepts_max_runs_and_spacing() {
 
 #[test]
 fn max_age_defaults_to_a_day_for_all_and_otherwise_to_half_a_period() {
-    let age = |keys: &str| good(&bare(keys)).jobs[0].catch_up_max_age;
+    let age = |keys: &str| load_valid(&unscheduled_job(keys)).jobs[0].catch_up_max_age;
     assert_eq!(age("every = \"1h\""), secs(1_800));
     assert_eq!(age("every = \"1h\"\ncatch_up = \"none\""), secs(1_800));
     assert_eq!(

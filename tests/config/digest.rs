@@ -4,27 +4,27 @@ use std::collections::BTreeSet;
 
 use cronlatch::job::JobName;
 
-use crate::config::fixtures::{HEAD, bare, good, job};
+use crate::config::fixtures::{HEAD, unscheduled_job, load_valid, job};
 
 #[test]
 fn the_digest_depends_on_behaviour_and_not_on_formatting() {
-    let digest = |keys: &str| good(&job(keys)).schedule_digest();
+    let digest = |keys: &str| load_valid(&job(keys)).schedule_digest();
     let plain = digest("");
     assert_eq!(plain, digest("description = \"words\"\nenabled = true\nttl = \"180s\""));
-    assert_eq!(plain, good(&job("").replace("0 3 * * *", " 0  3 * * * ")).schedule_digest());
+    assert_eq!(plain, load_valid(&job("").replace("0 3 * * *", " 0  3 * * * ")).schedule_digest());
     for keys in
         ["enabled = false", "ttl = \"4m\"", "env = { A = \"1\" }", "timezone = \"Asia/Tokyo\"", "timeout = \"1h\""]
     {
         assert_ne!(plain, digest(keys), "{keys}");
     }
-    let loaded = good(&job("[jobs.b]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]"));
+    let loaded = load_valid(&job("[jobs.b]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]"));
     let digest_at = |n: usize| loaded.digest_of(&loaded.jobs[n].name);
     assert!(digest_at(0).is_some() && digest_at(0) != digest_at(1));
 }
 
 #[test]
 fn linger_changes_the_digest_only_when_it_differs_from_the_default() {
-    let digest = |keys: &str| good(&job(keys)).schedule_digest();
+    let digest = |keys: &str| load_valid(&job(keys)).schedule_digest();
     assert_eq!(digest("linger = \"5s\""), digest(""));
     assert_eq!(digest("linger = \"5s\"\n[defaults]\nlinger = \"0s\""), digest(""));
     assert_eq!(digest("[defaults]\nlinger = \"0s\""), digest("linger = \"0s\""));
@@ -38,7 +38,7 @@ fn the_digest_of_a_plain_job_is_stable_across_versions() {
          [jobs.a]\nschedule = \"0 3 * * *\"\n\
          [jobs.b]\nschedule = [\"*/5  9-17 * * MON-FRI\", \"@daily\"]\noverlap = \"wait\"\ncatch_up_max_age = \"1h\"\n"
     );
-    let loaded = good(&main);
+    let loaded = load_valid(&main);
     let digests: Vec<_> =
         loaded.jobs.iter().filter_map(|job| loaded.digest_of(&job.name)).map(|digest| digest.to_string()).collect();
     assert_eq!(digests, ["fbb651c5809ac946", "7e54f5a8d23b070d"], "hosts of different versions compare them");
@@ -48,7 +48,7 @@ fn the_digest_of_a_plain_job_is_stable_across_versions() {
 fn each_scheduling_and_placement_key_changes_the_digest() {
     let digest = |keys: &str| {
         let others = "[jobs.x]\nshell = \"true\"\n[jobs.y]\nshell = \"true\"";
-        good(&bare(&format!("{keys}\n{others}"))).digest_of(&JobName::new("a").unwrap()).unwrap()
+        load_valid(&unscheduled_job(&format!("{keys}\n{others}"))).digest_of(&JobName::new("a").unwrap()).unwrap()
     };
     let plain = "schedule = \"0 3 * * *\"";
     let jobs: Vec<String> = [
@@ -98,7 +98,7 @@ fn each_scheduling_and_placement_key_changes_the_digest() {
 
 #[test]
 fn each_execution_key_changes_the_digest_unless_set_to_its_default() {
-    let digest = |keys: &str| good(&job(keys)).schedule_digest().to_string();
+    let digest = |keys: &str| load_valid(&job(keys)).schedule_digest().to_string();
     let files = "output = \"/a/{job}\"\n";
     let on_failure = "on_failure = \"true\"\n";
     let jobs: Vec<String> = [

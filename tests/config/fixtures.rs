@@ -11,7 +11,7 @@ use cronlatch::job::Job;
 use tempfile::TempDir;
 
 /// A valid main file.
-pub const GOOD: &str =
+pub const VALID_CONFIG: &str =
     "[database]\nurl = \"sqlite:///tmp/a.db\"\n[jobs.a]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]\n";
 
 /// The start of a main file, to which tests append jobs.
@@ -48,7 +48,7 @@ pub fn lines(folder: &TempDir, loaded: &Loaded) -> Vec<String> {
 }
 
 /// Returns the problem messages for a main file.
-pub fn lines_of(main: &str) -> Vec<String> {
+pub fn problems_of(main: &str) -> Vec<String> {
     let folder = folder(&[("cronlatch.toml", main)]);
     lines(&folder, &load(&folder))
 }
@@ -59,7 +59,7 @@ pub fn job(keys: &str) -> String {
 }
 
 /// A main file with one job that has a command and `keys`, which start on line 5.
-pub fn bare(keys: &str) -> String {
+pub fn unscheduled_job(keys: &str) -> String {
     format!("{HEAD}[jobs.a]\ncommand = [\"true\"]\n{keys}\n")
 }
 
@@ -85,7 +85,7 @@ pub fn warnings(main: &str) -> Vec<String> {
 }
 
 /// Returns the job's next `number` scheduled times after midnight UTC on the date `from`.
-pub fn instants(job: &Job, from: &str, number: usize) -> Vec<String> {
+pub fn scheduled_times(job: &Job, from: &str, number: usize) -> Vec<String> {
     let mut at = format!("{from}T00:00:00Z").parse().unwrap();
     let next = || {
         at = job.schedule.next_after(at)?;
@@ -106,7 +106,7 @@ pub fn names(loaded: &Loaded) -> Vec<&str> {
 
 /// Loads a main file and asserts that it is valid.
 #[track_caller]
-pub fn good(main: &str) -> Loaded {
+pub fn load_valid(main: &str) -> Loaded {
     let folder = folder(&[("cronlatch.toml", main)]);
     let loaded = load(&folder);
     assert_eq!(lines(&folder, &loaded), Vec::<String>::new(), "{main}");

@@ -4,16 +4,16 @@ mod account;
 mod after;
 mod catch_up;
 mod digest;
-mod doubts;
+mod warnings;
 mod fixtures;
-mod notices;
+mod notifications;
 mod outcome;
 mod output;
 mod parameters;
 mod placement;
 mod process;
 mod sample;
-mod ticking;
+mod schedule_keys;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -25,7 +25,7 @@ use cronlatch::lock::LeaseTiming;
 use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::time::{ClockId, clock_gettime};
 
-use fixtures::{GOOD, HEAD, folder, good, job, lines, lines_of, load, names, secs, warnings, write};
+use fixtures::{VALID_CONFIG, HEAD, folder, load_valid, job, lines, problems_of, load, names, secs, warnings, write};
 
 #[test]
 fn invalid_job_keys_are_reported_with_location_and_fix() {
@@ -82,15 +82,15 @@ fn invalid_job_keys_are_reported_with_location_and_fix() {
         ("description = [\n1]", "jobs.a.description = [...: Expected a string, found a list. Use one quoted string."),
     ];
     for (keys, message) in cases {
-        assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:6:1: {message}")], "{keys}");
+        assert_eq!(problems_of(&job(keys)), [format!("cronlatch.toml:6:1: {message}")], "{keys}");
     }
 }
 
 #[test]
 fn a_too_short_ttl_is_reported_with_the_source_of_each_setting() {
-    let main = format!("{GOOD}heartbeat = \"2m\"\n[lock]\nttl = \"5m\"\n");
+    let main = format!("{VALID_CONFIG}heartbeat = \"2m\"\n[lock]\nttl = \"5m\"\n");
     assert_eq!(
-        lines_of(&main),
+        problems_of(&main),
         ["cronlatch.toml:6:1: jobs.a.heartbeat = \"2m\": The TTL is too short: 3 * heartbeat (2m) + kill_grace \
              (15s) + ttl / 12 (25s) = 6m 40s, which exceeds ttl (5m). Raise `ttl` to 6m 50s or more, or shorten \
              `heartbeat` or `kill_grace`. Sources: `ttl` (line 8), `heartbeat` (line 6), `kill_grace` (default)."]
@@ -101,7 +101,7 @@ fn a_too_short_ttl_is_reported_with_the_source_of_each_setting() {
 fn invalid_shared_lease_timing_is_reported_once() {
     let more = "[jobs.b]\nschedule = \"0 3 * * *\"\nshell = \"true\"\n";
     for table in ["lock", "defaults"] {
-        let messages = lines_of(&format!("{GOOD}{more}[{table}]\nttl = \"1m\"\n"));
+        let messages = problems_of(&format!("{VALID_CONFIG}{more}[{table}]\nttl = \"1m\"\n"));
         assert_eq!(messages.len(), 1, "{messages:?}");
         assert!(messages[0].starts_with(&format!("cronlatch.toml:10:1: {table}.ttl = \"1m\": ")), "{messages:?}");
     }
@@ -168,14 +168,14 @@ command = [""]
 #[test]
 fn a_blank_expression_is_rejected() {
     let main = format!("{HEAD}[jobs.a]\nschedule = [\"0 3 * * *\", \"\"]\ncommand = [\"true\"]\n");
-    let messages = lines_of(&main);
+    let messages = problems_of(&main);
     assert_eq!(messages.len(), 1, "{messages:?}");
     assert!(messages[0].starts_with("cronlatch.toml:4:26: jobs.a.schedule[1] = \"\": "), "{messages:?}");
 }
 
 #[test]
 fn environment_variables_are_validated_without_showing_values() {
-    let messages = lines_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
+    let messages = problems_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
     assert_eq!(
         messages,
         [
@@ -199,10 +199,10 @@ fn passwords_never_appear_in_messages() {
         "[database]\nurl = \"postgres://u:hunter2@h/d",
         "[database]\nurl = postgres://u:hunter2@h/d",
     ] {
-        let messages = lines_of(main);
+        let messages = problems_of(main);
         assert!(!messages.is_empty() && !messages.concat().contains("hunter2"), "{messages:?}");
     }
-    let folder = folder(&[("cronlatch.toml", &GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d"))]);
+    let folder = folder(&[("cronlatch.toml", &VALID_CONFIG.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d"))]);
     let loaded = load(&folder);
     assert!(loaded.is_usable());
     assert!(!format!("{loaded:?}").contains("hunter2"));
@@ -212,7 +212,7 @@ fn passwords_never_appear_in_messages() {
 fn syntax_errors_are_reported_by_line_and_do_not_hide_earlier_problems() {
     let main = "[database]\nurl = \"sqlite:///a.db\"\nmigrate = \"never\"\n[lock]\nttl = 3m\nheartbeat = \"a\"\n[jobs.a\nschedule = 1\n";
     assert_eq!(
-        lines_of(main),
+        problems_of(main),
         [
             r#"cronlatch.toml:3:1: database.migrate = "never": Unknown value. Use "auto" or "manual"."#,
             "cronlatch.toml:5:7: Invalid TOML: string values must be quoted. Put the value in double quotes.",
@@ -221,7 +221,7 @@ fn syntax_errors_are_reported_by_line_and_do_not_hide_earlier_problems() {
         ]
     );
     assert_eq!(
-        lines_of(&format!("{GOOD}[jobs.a]\n")),
+        problems_of(&format!("{VALID_CONFIG}[jobs.a]\n")),
         ["cronlatch.toml:6:7: Duplicate key `a`. Rename or remove one of them."]
     );
 }
@@ -231,7 +231,7 @@ fn syntax_errors_are_reported_by_line_and_do_not_hide_earlier_problems() {
 fn a_long_line_of_syntax_errors_is_reported_once_and_quickly() {
     let main = format!("a = [{}\n", "2 = ".repeat(80_000));
     let before = clock_gettime(ClockId::ThreadCPUTime);
-    let messages = lines_of(&main);
+    let messages = problems_of(&main);
     let took = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime) - before).unwrap();
     assert_eq!(messages.len(), 1, "{messages:?}");
     assert!(messages[0].starts_with("cronlatch.toml:1:8: Invalid TOML: "), "{messages:?}");
@@ -240,7 +240,7 @@ fn a_long_line_of_syntax_errors_is_reported_once_and_quickly() {
 
 #[test]
 fn non_utf8_and_non_regular_job_files_are_reported() {
-    let folder = folder(&[("cronlatch.toml", GOOD)]);
+    let folder = folder(&[("cronlatch.toml", VALID_CONFIG)]);
     write(folder.path(), "jobs.d/b.toml", b"[jobs.b]\n# \xc3\xbc \xff\n");
     write(folder.path(), "jobs.d/c.toml", b"");
     fs::create_dir(folder.path().join("jobs.d/d.toml")).unwrap();
@@ -284,7 +284,7 @@ fn an_empty_main_file_reports_the_missing_database_and_jobs() {
 
 #[test]
 fn an_invalid_job_file_disables_only_its_own_jobs() {
-    let folder = folder(&[("cronlatch.toml", GOOD)]);
+    let folder = folder(&[("cronlatch.toml", VALID_CONFIG)]);
     for n in 0..50 {
         let text = format!(
             "[jobs.j{n}]\nschedule = \"0 3 * * *\"\ncommand = [\"true\"]\n[jobs.k{n}]\nschedule = \"@daily\"\nshell = \"true\"\n"
@@ -309,7 +309,7 @@ fn a_duplicate_job_name_reports_both_locations_and_keeps_the_first() {
     let second =
         "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n\n[jobs.a]\nschedule = \"@daily\"\nshell = \"true\"\n";
     let third = "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n";
-    let folder = folder(&[("cronlatch.toml", GOOD), ("jobs.d/2.toml", second), ("jobs.d/3.toml", third)]);
+    let folder = folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/2.toml", second), ("jobs.d/3.toml", third)]);
     let loaded = load(&folder);
     let main = folder.path().join("cronlatch.toml");
     let messages: Vec<String> = loaded.problems.iter().map(|problem| problem.wrong.clone()).collect();
@@ -336,7 +336,7 @@ fn the_configuration_is_unusable_if_all_jobs_are_in_invalid_files() {
 
 fn group_writable_job_file() -> (tempfile::TempDir, std::path::PathBuf) {
     let folder =
-        folder(&[("cronlatch.toml", GOOD), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
+        folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
     let job_file = folder.path().join("jobs.d/b.toml");
     fs::set_permissions(&job_file, fs::Permissions::from_mode(0o664)).unwrap();
     (folder, job_file)
@@ -365,7 +365,7 @@ fn as_root_files_that_others_can_write_are_refused() {
 #[ignore = "needs root"]
 fn as_root_files_of_another_owner_are_refused() {
     let folder =
-        folder(&[("cronlatch.toml", GOOD), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
+        folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
     let job_file = folder.path().join("jobs.d/b.toml");
     chown(&job_file, Some(65_534), None).unwrap();
     let loaded = load(&folder);
@@ -394,16 +394,16 @@ fn a_named_pipe_as_main_file_is_rejected_without_blocking() {
 
 #[test]
 fn invalid_database_urls_are_reported_without_secrets() {
-    let main = GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d?ssl_mode=verify-full&x=hunter2");
+    let main = VALID_CONFIG.replace("sqlite:///tmp/a.db", "postgres://u:hunter2@h/d?ssl_mode=verify-full&x=hunter2");
     assert_eq!(
-        lines_of(&main),
+        problems_of(&main),
         [
             r#"cronlatch.toml:2:1: database.url = "postgres://u:***@h/d?ssl_mode=***&x=***": Unknown URL parameter `ssl_mode`. Did you mean `sslmode`?"#
         ]
     );
-    let messages = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "postgres://u:hun@ter2@h/d")).concat();
+    let messages = problems_of(&VALID_CONFIG.replace("sqlite:///tmp/a.db", "postgres://u:hun@ter2@h/d")).concat();
     assert!(messages.contains("Percent-encode @ as %40") && !messages.contains("ter2"), "{messages}");
-    let messages = lines_of(&GOOD.replace("sqlite:///tmp/a.db", "sqlite://a.db")).concat();
+    let messages = problems_of(&VALID_CONFIG.replace("sqlite:///tmp/a.db", "sqlite://a.db")).concat();
     assert!(messages.contains("The database path must be absolute. Use three slashes"), "{messages}");
 }
 
@@ -412,7 +412,7 @@ fn check_reports_an_unusable_password_file() {
     let folder = folder(&[("db-password", "hunter2\n")]);
     let password = folder.path().join("db-password");
     let url = format!("postgres://u@h/d\"\npassword_file = \"{}", password.display());
-    write(folder.path(), "cronlatch.toml", GOOD.replace("sqlite:///tmp/a.db", &url).as_bytes());
+    write(folder.path(), "cronlatch.toml", VALID_CONFIG.replace("sqlite:///tmp/a.db", &url).as_bytes());
     let check = || config::check(&folder.path().join("cronlatch.toml"));
     let wrong = || check().problems.first().map(|problem| (problem.wrong.clone(), problem.remedy.clone().unwrap()));
     let open = (
@@ -500,7 +500,7 @@ on_crash = "rerun"
 command = ["true"]
 env = { B = "own" }
 "#;
-    let loaded = good(main);
+    let loaded = load_valid(main);
     let [a, b] = &loaded.jobs[..] else { panic!("two jobs") };
     assert_eq!(a.schedule.zone(), chrono_tz::Europe::Berlin);
     assert_eq!(a.timing, LeaseTiming::new(secs(300), secs(40), secs(15)).unwrap());
@@ -517,16 +517,16 @@ env = { B = "own" }
 
 #[test]
 fn wait_for_defaults_to_the_start_deadline() {
-    let loaded = good(&job("overlap = \"wait\"\nstart_deadline = \"7m\""));
+    let loaded = load_valid(&job("overlap = \"wait\"\nstart_deadline = \"7m\""));
     assert_eq!(loaded.jobs[0].overlap, Overlap::Wait(secs(420)));
-    assert_eq!(good(&job("overlap = \"wait\"")).jobs[0].overlap, Overlap::Wait(secs(300)));
-    let replacing = |keys: &str| good(&job(&format!("overlap = \"replace\"\n{keys}"))).jobs[0].overlap;
+    assert_eq!(load_valid(&job("overlap = \"wait\"")).jobs[0].overlap, Overlap::Wait(secs(300)));
+    let replacing = |keys: &str| load_valid(&job(&format!("overlap = \"replace\"\n{keys}"))).jobs[0].overlap;
     assert_eq!(replacing("start_deadline = \"7m\""), Overlap::Replace(secs(420)));
     assert_eq!(replacing("wait_for = \"20s\""), Overlap::Replace(secs(20)));
 }
 
 #[test]
 fn longest_ttl_is_the_maximum_over_all_jobs() {
-    let loaded = good(&job("ttl = \"10m\"\n[jobs.b]\nschedule = \"@daily\"\nshell = \"true\""));
+    let loaded = load_valid(&job("ttl = \"10m\"\n[jobs.b]\nschedule = \"@daily\"\nshell = \"true\""));
     assert_eq!(loaded.longest_ttl().map(|ttl| ttl.get()), Some(secs(600)));
 }

@@ -2,11 +2,11 @@
 
 use cronlatch::job::{OnLeaseLost, Retries};
 
-use crate::config::fixtures::{good, job, lines_of, secs, warnings};
+use crate::config::fixtures::{load_valid, job, problems_of, secs, warnings};
 
 #[track_caller]
 fn retries(keys: &str) -> Retries {
-    good(&job(keys)).jobs[0].retries
+    load_valid(&job(keys)).jobs[0].retries
 }
 
 #[test]
@@ -62,13 +62,13 @@ fn invalid_outcome_keys_are_reported_with_location_and_fix() {
         ),
     ];
     for (keys, message) in cases {
-        assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
+        assert_eq!(problems_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
     }
 }
 
 #[test]
 fn only_the_listed_exit_codes_count_as_success() {
-    let codes = |keys: &str| good(&job(keys)).jobs[0].success_codes.clone();
+    let codes = |keys: &str| load_valid(&job(keys)).jobs[0].success_codes.clone();
     assert_eq!(codes("").iter().collect::<Vec<_>>(), [0]);
     let codes = codes("success_codes = [24, 0, 24]");
     assert!(codes.has(0) && codes.has(24) && !codes.has(1) && !codes.has(-1) && !codes.has(256));
@@ -77,7 +77,7 @@ fn only_the_listed_exit_codes_count_as_success() {
 #[test]
 fn check_warns_about_on_lease_lost_continue_and_a_short_replace_wait() {
     let keys = "on_lease_lost = \"continue\"";
-    assert_eq!(good(&job(keys)).jobs[0].on_lease_lost, OnLeaseLost::Continue);
+    assert_eq!(load_valid(&job(keys)).jobs[0].on_lease_lost, OnLeaseLost::Continue);
     assert_eq!(
         warnings(&job(keys)),
         [

@@ -7,11 +7,11 @@ use cronlatch::job::{OutputFile, OutputRetention, OutputTo};
 
 use rustix::fs::{CWD, mkfifoat};
 
-use crate::config::fixtures::{good, job, lines_of, secs, warnings};
+use crate::config::fixtures::{load_valid, job, problems_of, secs, warnings};
 
 #[track_caller]
 fn output(keys: &str) -> OutputTo {
-    good(&job(keys)).jobs[0].output.clone()
+    load_valid(&job(keys)).jobs[0].output.clone()
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn invalid_output_keys_are_reported_with_location_and_fix() {
         ),
     ];
     for (keys, message) in cases {
-        assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
+        assert_eq!(problems_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
     }
 }
 

@@ -2,19 +2,19 @@
 
 use cronlatch::job::validate_parameters;
 
-use crate::config::fixtures::{good, job, lines_of};
+use crate::config::fixtures::{load_valid, job, problems_of};
 
 #[test]
 fn jobs_without_parameters_inherit_the_defaults() {
     let defaults = "[defaults]\nparameters = { mode = { default = \"quick\" } }\n";
     let names = |keys: &str| {
-        let loaded = good(&job(keys));
+        let loaded = load_valid(&job(keys));
         loaded.jobs[0].parameters.iter().map(|parameter| parameter.variable()).collect::<Vec<_>>()
     };
     assert_eq!(names(defaults), ["CRONLATCH_PARAM_MODE"]);
     let own = "parameters = { day = { default = \"1\", pattern = '\\d+' } }\n";
     assert_eq!(names(&format!("{own}{defaults}")), ["CRONLATCH_PARAM_DAY"]);
-    let loaded = good(&job(own));
+    let loaded = load_valid(&job(own));
     let validate =
         |day: &str| validate_parameters(&loaded.jobs[0].parameters, &[("day".to_owned(), day.to_owned())].into());
     assert_eq!(validate("12"), Ok(()));
@@ -40,7 +40,7 @@ fn invalid_parameters_are_reported_with_a_fix() {
         ("parameters = { day = { default = \"1\", values = [\"1\"], pattern = \"1\" } }", "Remove one of them."),
     ];
     for (keys, expected) in cases {
-        let lines = lines_of(&job(keys));
+        let lines = problems_of(&job(keys));
         assert!(lines.len() == 1 && lines[0].contains(expected), "{keys}: {lines:#?}");
     }
 }
@@ -48,5 +48,5 @@ fn invalid_parameters_are_reported_with_a_fix() {
 #[test]
 fn a_manual_job_may_require_a_parameter() {
     let text = job("parameters = { day = {} }").replace("\"0 3 * * *\"", "[]");
-    assert_eq!(good(&text).jobs[0].parameters[0].default, None);
+    assert_eq!(load_valid(&text).jobs[0].parameters[0].default, None);
 }

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use cronlatch::job::{Limits, ProcessSetup, Stdin, Umask};
 
-use crate::config::fixtures::{good, job, lines_of, secs};
+use crate::config::fixtures::{load_valid, job, problems_of, secs};
 
 #[track_caller]
 fn process(keys: &str) -> ProcessSetup {
-    good(&job(keys)).jobs[0].process.clone()
+    load_valid(&job(keys)).jobs[0].process.clone()
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn invalid_process_keys_are_reported_with_location_and_fix() {
         ("memory = 3", "6:1: jobs.a.memory: This key is not valid in a job. It belongs in a job's `limits`."),
     ];
     for (keys, message) in cases {
-        assert_eq!(lines_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
+        assert_eq!(problems_of(&job(keys)), [format!("cronlatch.toml:{message}")], "{keys}");
     }
 }
 
@@ -126,7 +126,7 @@ fn stdin_values_are_never_shown() {
         ("stdin = { file = \"12345\" }", "6:11: jobs.a.stdin.file: The path must be absolute."),
         ("stdin = { text = \"12345\" }", "6:11: jobs.a.stdin.text: Unknown key."),
     ] {
-        let messages = lines_of(&job(keys));
+        let messages = problems_of(&job(keys));
         assert!(messages[0].starts_with(&format!("cronlatch.toml:{expected} ")), "{keys}: {messages:?}");
         assert!(!messages.concat().contains("12345"), "{messages:?}");
     }
@@ -137,7 +137,7 @@ fn job_limits_override_default_limits_individually() {
     let keys = "limits = { memory = \"1G\", processes = 8 }\n\
                 [jobs.b]\nschedule = []\nshell = \"true\"\n\
                 [defaults]\nlimits = { memory = \"64M\", open_files = 100 }\nuser = \"backup\"\numask = \"077\"\n";
-    let loaded = good(&job(keys));
+    let loaded = load_valid(&job(keys));
     let limits_of = |n: usize| {
         let limits = loaded.jobs[n].process.limits;
         (limits.memory, limits.open_files, limits.processes)

@@ -7,7 +7,7 @@ use cronlatch::config::{self, Loaded};
 use cronlatch::job::Overlap;
 use cronlatch::lock::LeaseTiming;
 
-use crate::config::fixtures::{good, names, secs};
+use crate::config::fixtures::{load_valid, names, secs};
 
 const SAMPLE: &str = include_str!("../../config/cronlatch.toml");
 
@@ -96,7 +96,7 @@ fn the_sample_defaults_match_the_code() {
         })
         .collect();
     assert_ne!(spelt_out.join("\n"), SAMPLE.trim_end());
-    assert_eq!(dump(&good(&spelt_out.join("\n"))), dump(&good(SAMPLE)));
+    assert_eq!(dump(&load_valid(&spelt_out.join("\n"))), dump(&load_valid(SAMPLE)));
 }
 
 #[test]
@@ -115,13 +115,13 @@ fn the_sample_examples_are_valid() {
             lines.push(line);
         }
     }
-    let loaded = good(&lines.join("\n"));
-    assert_ne!(dump(&loaded), dump(&good(SAMPLE)));
+    let loaded = load_valid(&lines.join("\n"));
+    assert_ne!(dump(&loaded), dump(&load_valid(SAMPLE)));
 }
 
 #[test]
 fn the_demo_shows_contention_within_seconds() {
-    let loaded = good(include_str!("../../config/demo.toml"));
+    let loaded = load_valid(include_str!("../../config/demo.toml"));
     assert_eq!(names(&loaded), ["deploy", "report", "slow", "tick"]);
     assert_eq!(loaded.jobs[0].resource, loaded.jobs[1].resource);
     assert_ne!(loaded.jobs[1].overlap, Overlap::Skip);

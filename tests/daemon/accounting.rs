@@ -2,8 +2,8 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// Waits until every second from the job's first trigger to `to` has a finished run or is counted in a missed range.
 /// Returns the seconds without a run.
@@ -11,14 +11,14 @@ use crate::support::wait::{PATIENCE, eventually_some};
 pub fn wait_until_accounted(database: &Database, job: &str, to: DateTime<Utc>) -> Vec<DateTime<Utc>> {
     let account = || Account::of(database, job, to);
     let what = std::fmt::from_fn(|f| write!(f, "all triggers of {job} are accounted for: {:#?}", account()));
-    eventually_some(what, PATIENCE, || Some(account()).filter(Account::is_settled)).without_run
+    eventually_some(what, WAIT_TIMEOUT, || Some(account()).filter(Account::is_settled)).without_run
 }
 
 /// How many triggers per test may coincide with another one because the machine stalled.
 const MAX_STALLS: usize = 3;
 
 /// Returns the runs that match `is_odd`, tolerating a few that were blocked by a run of the same job.
-pub fn odd_runs(runs: &[Run], is_odd: impl Fn(&Run) -> bool) -> Vec<&Run> {
+pub fn unexpected_runs(runs: &[Run], is_odd: impl Fn(&Run) -> bool) -> Vec<&Run> {
     let (self_blocked, mut odd): (Vec<_>, Vec<_>) =
         runs.iter().filter(|run| is_odd(run)).partition(|run| run.is_behind_itself(runs));
     if self_blocked.len() > MAX_STALLS {

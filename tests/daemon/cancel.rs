@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::held_start::HeldStart;
-use crate::daemon::jobs::{first_run_endures, first_run_holds, wait_for_beat};
-use crate::daemon::last_words::unexecuted;
+use crate::daemon::stalled_start::StalledStart;
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, wait_for_beat};
+use crate::daemon::final_output::wait_for_pre_exec_process;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Far below the 30 s start timeout, which would end a hanging start even if the cancel had no effect.
 const CANCEL_BOUND: Duration = Duration::from_secs(8);
@@ -48,7 +48,7 @@ fn a_cancel_from_another_host_stops_the_run_with_sigterm() {
     assert_eq!(cancelled["reason"], reason);
     database.wait_for_run("job", "runs again", |next| next.state == "succeeded");
     let answered = || database.rows("requests").iter().all(|request| request["outcome"] == "told");
-    eventually("the request is answered", PATIENCE, answered);
+    eventually("the request is answered", WAIT_TIMEOUT, answered);
     let again = cronlatch(&fleet.config_path(other), &["cancel", &run.id]);
     assert_eq!(again.code, 1, "{again:?}");
     assert!(again.stderr.contains("has already ended (cancelled)"), "{again:?}");
@@ -57,7 +57,7 @@ fn a_cancel_from_another_host_stops_the_run_with_sigterm() {
 
 #[test]
 fn a_run_cancelled_before_its_process_starts_executes_nothing() {
-    let held = HeldStart::new();
+    let held = StalledStart::new();
     let requested_at = Instant::now();
     let answer = cronlatch(&held.config(), &["cancel", &held.run.id, "--wait"]);
     assert_eq!(answer.code, 0, "{answer:?}");
@@ -77,14 +77,14 @@ fn a_run_whose_preparation_hangs_is_cancelled_and_executes_nothing() {
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");
     let run = database.wait_for_run("job", "is claimed", |run| run.state == "claimed");
-    unexecuted(&fleet["a"]);
+    wait_for_pre_exec_process(&fleet["a"]);
     let requested_at = Instant::now();
     let answer = cronlatch(&fleet.config_path("a"), &["cancel", &run.id, "--wait"]);
     let took = requested_at.elapsed();
     assert!(answer.code == 0 && took < CANCEL_BOUND, "it took {took:?}: {answer:?}");
     let ended = database.wait_for_run("job", "ends", Run::is_final);
     assert_eq!((ended.state.as_str(), ended.started_at), ("cancelled", None), "{ended:#?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     assert!(!fleet.folder().join("happened").exists());
 }
 
@@ -139,7 +139,7 @@ fn a_run_that_ignores_sigterm_is_killed_after_the_grace_period() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).timing(12_000, 2_000, 4_000);
-    let schedule = schedule.job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
+    let schedule = schedule.job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let beat = wait_for_beat(&fleet, "job");
     let answer = cronlatch(&fleet.config_path("a"), &["cancel", &beat.run]);
@@ -157,7 +157,7 @@ fn a_run_that_ignores_sigterm_is_killed_after_the_grace_period() {
 fn a_run_is_cancelled_while_its_daemon_drains() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).drain(10 * PATIENCE).job(
+    let schedule = Schedule::new(&fleet, &database).drain(10 * WAIT_TIMEOUT).job(
         "job",
         EVERY_SECOND,
         &first_run_holds(&fleet, "job"),
@@ -168,7 +168,7 @@ fn a_run_is_cancelled_while_its_daemon_drains() {
     fleet["a"].signal(Signal::TERM);
     fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert_eq!(cronlatch(&fleet.config_path("a"), &["cancel", &run.id]).code, 0);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     let ended = database.wait_for_run("job", "is cancelled", |other| other.id == run.id);
     assert_eq!(ended.state, "cancelled", "{ended:#?}");
 }

@@ -7,8 +7,8 @@ use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, instant};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, parse_timestamp};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 2] = ["a", "b"];
 
@@ -25,7 +25,7 @@ fn after_a_full_stop_the_newest_trigger_runs_late_and_the_rest_are_missed() {
         fleet[host].signal(Signal::TERM);
     }
     for host in HOSTS {
-        assert!(fleet[host].wait_exit(PATIENCE).success());
+        assert!(fleet[host].wait_exit(WAIT_TIMEOUT).success());
     }
     restart_and_check_catch_up(&mut fleet, &database, last);
 }
@@ -54,7 +54,7 @@ fn a_minutely_job_catches_up_quickly_after_a_year_of_downtime() {
         .job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     // Simulate a year of downtime.
     database.query("DELETE FROM runs");
     database.query("UPDATE job_progress SET caught_up_through = caught_up_through - interval '365 days'");
@@ -62,16 +62,16 @@ fn a_minutely_job_catches_up_quickly_after_a_year_of_downtime() {
 
     fleet.launch("a");
     let started = fleet["a"].wait_for_event("daemon.started", |_| true);
-    let started = instant(&started["timestamp"]).unwrap();
+    let started = parse_timestamp(&started["timestamp"]).unwrap();
     for (job, late) in [("latest", 1), ("all", 3)] {
         let ended =
             || database.runs_of(job).into_iter().filter(|run| run.trigger == "catch_up" && run.is_final()).count();
-        eventually(format!("the late runs of {job} have ended"), PATIENCE, || ended() == late);
+        eventually(format!("the late runs of {job} have ended"), WAIT_TIMEOUT, || ended() == late);
     }
     let tick = database.wait_for_run("tick", "runs on time", |run| run.scheduled_at > started && run.has_run());
     let first = tick.scheduled_at - started;
     assert!(first <= TimeDelta::seconds(1), "the first run is for {first} after the start");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 
     for (job, late) in [("latest", 1), ("all", 3)] {
         let runs: Vec<_> = database.runs_of(job).into_iter().filter(|run| run.trigger == "catch_up").collect();
@@ -113,7 +113,7 @@ fn start(fleet: &mut Fleet, database: &Database) -> DateTime<Utc> {
 
 fn restart_and_check_catch_up(fleet: &mut Fleet, database: &Database, last: DateTime<Utc>) {
     let gone_at = Utc::now();
-    eventually("the burst has passed", PATIENCE, || Utc::now() > last);
+    eventually("the burst has passed", WAIT_TIMEOUT, || Utc::now() > last);
     for host in HOSTS {
         fleet.launch(host);
     }
@@ -164,11 +164,11 @@ fn a_schedules_final_trigger_is_caught_up_after_a_restart() {
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("other", "runs", |run| run.state == "succeeded");
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     assert!(Utc::now() < at, "the machine is too slow for this test: it was to stop before {at}");
-    eventually("the scheduled time has passed", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    eventually("the scheduled time has passed", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     fleet.launch("a");
     let late = database.wait_for_run("last", "runs late", |run| run.state == "succeeded");
     assert_eq!((late.trigger.as_str(), late.scheduled_at.timestamp()), ("catch_up", at.timestamp()));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

@@ -13,8 +13,8 @@ use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A cgroup marked as delegated, as by systemd's `Delegate=yes`. Removed on drop.
 struct Cgroup {
@@ -85,14 +85,14 @@ fn each_run_has_a_cgroup_that_is_removed_when_the_daemon_exits() {
     assert!(!is_alive(running.pid));
     // If the shim is killed, the fork server kills the processes in its cgroup.
     let next = || fleet.ledger().read().iter().find(|entry| entry.run != running.run && is_alive(entry.pid)).cloned();
-    let next = crate::support::wait::eventually_some("another run", PATIENCE, next);
+    let next = crate::support::wait::eventually_some("another run", WAIT_TIMEOUT, next);
     let shim = fs::read_to_string(format!("/proc/{}/cgroup", next.pid)).unwrap();
     let shim = shim.trim().rsplit_once("shim-").unwrap().1.parse().unwrap();
     rustix::process::kill_process(rustix::process::Pid::from_raw(shim).unwrap(), Signal::KILL).unwrap();
-    eventually("its tree is dead", PATIENCE, || !is_alive(next.pid));
+    eventually("its tree is dead", WAIT_TIMEOUT, || !is_alive(next.pid));
     daemon.signal(Signal::TERM);
-    assert!(daemon.wait_exit(PATIENCE).success());
-    eventually("the cgroups are removed", PATIENCE, || cgroup.groups().is_empty());
+    assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
+    eventually("the cgroups are removed", WAIT_TIMEOUT, || cgroup.groups().is_empty());
 }
 
 #[test]
@@ -108,11 +108,11 @@ fn killing_a_cgroup_never_lets_a_script_run_its_next_command() {
     });
     let mut daemon = cgroup.start_daemon(&fleet, &schedule);
     let stopped = || daemon.log().events("run.timed_out").len();
-    eventually("enough runs have timed out", 10 * PATIENCE, || stopped() >= stops);
+    eventually("enough runs have timed out", 10 * WAIT_TIMEOUT, || stopped() >= stops);
     assert!(!cgroup.groups().is_empty());
     let continued = fs::read(fleet.folder().join("next")).unwrap_or_default().len();
     assert_eq!(continued, 0, "commands that ran after {} stops", stopped());
     daemon.signal(Signal::TERM);
-    assert!(daemon.wait_exit(PATIENCE).success());
-    eventually("the cgroups are removed", PATIENCE, || cgroup.groups().is_empty());
+    assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
+    eventually("the cgroups are removed", WAIT_TIMEOUT, || cgroup.groups().is_empty());
 }

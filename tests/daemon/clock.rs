@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::daemon::accounting::{odd_runs, wait_until_accounted};
+use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entries, Mark};
 use crate::support::machine::{libfaketime, uptime_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 fn a_short_job_runs_once_per_trigger_despite_three_seconds_of_clock_skew() {
@@ -30,16 +30,16 @@ fn a_short_job_runs_once_per_trigger_despite_three_seconds_of_clock_skew() {
         let by_host = fleet.ledger().read().runs_by_host();
         by_host.len() == 3 && by_host.values().all(|runs| *runs >= 2) && by_host.values().sum::<usize>() >= 12
     };
-    eventually("each host had runs", PATIENCE, each_ran);
+    eventually("each host had runs", WAIT_TIMEOUT, each_ran);
     assert!(fleet["true"].log().events("clock.skewed").is_empty());
 
     let last = database.runs_of("job").last().unwrap().scheduled_at;
     let without_run = wait_until_accounted(&database, "job", last);
     assert!(without_run.is_empty(), "{without_run:?}");
     // The shutdown may requeue a later trigger, and no daemon remains to run it.
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let runs = database.runs_of("job");
-    let odd = odd_runs(&runs, |run| is_unexpected(run) && !(run.scheduled_at > last && run.state == "waiting"));
+    let odd = unexpected_runs(&runs, |run| is_unexpected(run) && !(run.scheduled_at > last && run.state == "waiting"));
     assert!(odd.is_empty(), "{odd:#?}");
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
@@ -54,8 +54,8 @@ fn a_job_does_not_start_before_its_scheduled_time_on_the_hosts_clock() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &[]);
     launch(&mut fleet, "behind", &schedule, "-0.4s");
     fleet.wait_until_up();
-    eventually("the job has run four times", PATIENCE, || fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4);
-    fleet.drain(PATIENCE);
+    eventually("the job has run four times", WAIT_TIMEOUT, || fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4);
+    fleet.drain(WAIT_TIMEOUT);
     assert_none_starts_before(&fleet.ledger().read(), Duration::from_millis(400));
 }
 

@@ -7,16 +7,16 @@ use cronlatch::store::SCHEMA_VERSION;
 use serde_json::Value;
 
 use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
-use crate::support::answer::Answer;
-pub use crate::support::asking::ask as cronlatch;
+use crate::support::output::CommandOutput;
+pub use crate::support::cli::run_cli as cronlatch;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 /// Asserts that the command succeeded without warnings, and returns its JSON objects.
 #[track_caller]
-fn objects(answer: &Answer) -> Vec<Value> {
+fn objects(answer: &CommandOutput) -> Vec<Value> {
     assert_eq!((answer.code, answer.stderr.as_str()), (0, ""), "{answer:?}");
     answer.objects()
 }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 
-use crate::daemon::jobs::{first_run_endures, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// How soon a job dies with its daemon, even on a loaded machine. Its lease would expire later than this.
 const KILL_BOUND: Duration = Duration::from_secs(5);
@@ -30,7 +30,7 @@ fn a_killed_daemons_lock_is_taken_over_only_after_its_ttl_on_sqlite() {
 }
 
 fn take_over(mut fleet: Fleet, database: &Database) {
-    let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
+    let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "job");
 
@@ -46,7 +46,7 @@ fn take_over(mut fleet: Fleet, database: &Database) {
     let next = database.wait_for_run("job", "after the takeover", |run| run.token > Some(held.token));
     let taken_at = next.claimed_at.unwrap();
     assert!(taken_at >= expires_at, "taken at {taken_at}, but it was held until {expires_at}");
-    let bound = schedule.ttl() + 2 * schedule.heartbeat() + Duration::from_secs(1) + PATIENCE / 10;
+    let bound = schedule.ttl() + 2 * schedule.heartbeat() + Duration::from_secs(1) + WAIT_TIMEOUT / 10;
     let took = taken_at - killed_at;
     assert!(took <= TimeDelta::from_std(bound).unwrap(), "taken over {took} after the kill");
 
@@ -63,7 +63,7 @@ fn take_over(mut fleet: Fleet, database: &Database) {
     assert_eq!((&event["holder_host"], &event["rerun"]), (&held.host.as_str().into(), &serde_json::Value::Null));
 
     fleet[survivor].signal(rustix::process::Signal::TERM);
-    assert!(fleet[survivor].wait_exit(PATIENCE).success());
+    assert!(fleet[survivor].wait_exit(WAIT_TIMEOUT).success());
     fleet.ledger().read().assert_locks_held();
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
@@ -85,7 +85,7 @@ fn a_lost_run_is_rerun_on_another_host_up_to_max_reruns() {
     fleet[&*first.host].kill9();
     let expires_at = database.lock("job:job").unwrap().expires_at;
     let again = || fleet.ledger().read().marked(Mark::Beat).find(|entry| entry.attempt == "2").cloned();
-    let second = eventually_some("the second attempt beats", PATIENCE, again);
+    let second = eventually_some("the second attempt beats", WAIT_TIMEOUT, again);
     let rerun = run_of(&database, &second);
     assert_eq!((rerun.scheduled_at, rerun.trigger.as_str()), (run_of(&database, &first).scheduled_at, "rerun"));
     assert_ne!(first.host, second.host);
@@ -101,7 +101,7 @@ fn a_lost_run_is_rerun_on_another_host_up_to_max_reruns() {
         let logged = daemon.log().events("run.lost").into_iter().find(|event| event["run"] == lost.id.as_str())?;
         logged["message"].as_str().map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
     };
-    assert!(eventually_some("the loss is logged", PATIENCE, || fleet.daemons().find_map(logs_limit)));
+    assert!(eventually_some("the loss is logged", WAIT_TIMEOUT, || fleet.daemons().find_map(logs_limit)));
     assert!(attempts.iter().all(|run| run.state == "lost"), "{attempts:#?}");
     database.wait_for_run("job", "of a later trigger", |run| run.scheduled_at > lost.finished_at.unwrap());
     fleet.ledger().read().assert_locks_held();
@@ -122,7 +122,7 @@ fn every_trigger_runs_although_the_highest_ranked_hosts_just_died() {
     fleet.start(&HOSTS, |host| schedule.on(host));
     fleet.wait_until_up();
     let count_refreshed = "SELECT count(*)::text FROM hosts WHERE seen_at > (SELECT max(started_at) FROM hosts)";
-    eventually("every host has seen all the others", PATIENCE, || database.query(count_refreshed)[0] == "7");
+    eventually("every host has seen all the others", WAIT_TIMEOUT, || database.query(count_refreshed)[0] == "7");
     let (survivors, dead) = HOSTS.split_at(2);
     dead.iter().for_each(|host| fleet[*host].kill9());
 

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use chrono::Utc;
 
-use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
-use crate::support::client::Door;
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
+use crate::support::client::Endpoint;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Waits until the job's lock has been renewed `times` more times.
 fn wait_for_renewals(database: &Database, times: usize) {
     for _ in 0..times {
         let since = Utc::now();
-        eventually("the lock is renewed", PATIENCE, || database.lock("job:job").unwrap().renewed_at > since);
+        eventually("the lock is renewed", WAIT_TIMEOUT, || database.lock("job:job").unwrap().renewed_at > since);
     }
 }
 
@@ -35,7 +35,7 @@ fn a_lease_is_renewed_over_a_link_that_is_slower_than_the_first_timeout() {
     proxy.set(Mode::Delay(Duration::from_millis(270)));
     fleet["a"].wait_for_event_after(mark, "lock.renew_late", |_| true);
     wait_for_renewals(&database, 5);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     assert_eq!(database.wait_for_run("job", "ends", |run| run.is_final()).state, "succeeded");
     let warnings = fleet["a"].log().events_after(mark, "lock.renew_late");
     assert!(warnings.len() < 4, "the timeout does not adapt: {warnings:#?}");
@@ -56,7 +56,7 @@ fn a_lease_that_expires_without_a_response_is_counted_as_lost() {
     fleet["a"].wait_for_event("run.lost", |_| true);
     proxy.set(Mode::Ok);
     database.wait_for_run("job", "is recorded", |run| run.state == "lost");
-    let metrics = String::from_utf8(Door::Unix(socket).ask("GET", "/metrics", None).body).unwrap();
+    let metrics = String::from_utf8(Endpoint::Unix(socket).ask("GET", "/metrics", None).body).unwrap();
     assert!(metrics.lines().any(|line| line == "cronlatch_lock_losses_total 1"), "{metrics}");
 }
 
@@ -97,7 +97,7 @@ fn sessions_that_the_server_closes_for_being_idle_are_replaced_silently() {
     fleet.trigger("a", "job");
     wait_for_beat(&fleet, "job");
     wait_for_renewals(&database, 3);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("job", "ends", |run| run.state == "succeeded");
     let log = fleet["a"].log();
     assert_eq!(log.events("database.lost"), Vec::<serde_json::Value>::new());

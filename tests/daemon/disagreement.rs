@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
@@ -34,7 +34,7 @@ fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
         let hosts: BTreeSet<_> = runs.iter().filter(|run| run.state == "succeeded").map(|run| &run.host).collect();
         hosts.len() == 2 && runs.len() >= 8
     };
-    eventually("both hosts have run the job", PATIENCE, by_both);
+    eventually("both hosts have run the job", WAIT_TIMEOUT, by_both);
 
     let status = std::process::Command::new(crate::support::daemon::BINARY)
         .args(["status", "--json", "--config"])
@@ -47,7 +47,7 @@ fn each_trigger_runs_once_and_disagreeing_hosts_are_reported() {
     assert_eq!((&found[0]["job"], &found[0]["missing_on"][0]), (&"edited".into(), &"c".into()), "{found:#?}");
     assert_eq!(objects.iter().filter(|object| object["kind"] == "host").count(), 3);
 
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_each_trigger_ran_once();
     let runs = database.runs_of("edited");

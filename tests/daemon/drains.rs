@@ -5,15 +5,15 @@ use std::process::{Command, Stdio};
 use chrono::{TimeDelta, Utc};
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
-use crate::support::answer::Answer;
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
-fn cli(fleet: &Fleet, arguments: &[&str]) -> Answer {
+fn cli(fleet: &Fleet, arguments: &[&str]) -> CommandOutput {
     cronlatch(&fleet.config_path("a"), arguments)
 }
 
@@ -37,7 +37,7 @@ fn assert_drain_survives_restart(fleet: &mut Fleet, database: &Database) {
     let drained = fleet["a"].wait_for_event("host.drained", |_| true);
     assert_eq!(drained["reason"], "new disks", "{drained}");
     let on_time = |after| {
-        move |run: &crate::support::tables::Run| {
+        move |run: &crate::support::database::Run| {
             run.scheduled_at > after + TimeDelta::seconds(3) && run.state == "succeeded" && run.trigger == "schedule"
         }
     };
@@ -48,14 +48,14 @@ fn assert_drain_survives_restart(fleet: &mut Fleet, database: &Database) {
     fleet["a"].wait_for_event("host.drained", |event| event["reason"] == "new disks");
     let restarted_at = Utc::now();
     database.wait_for_run("tick", "keeps running", on_time(restarted_at));
-    let on_a = |run: &crate::support::tables::Run| {
+    let on_a = |run: &crate::support::database::Run| {
         run.host.as_deref() == Some("a") && run.claimed_at.is_some_and(|at| at > drained_at)
     };
     let claimed: Vec<_> = database.runs().into_iter().filter(on_a).collect();
     assert!(claimed.is_empty(), "{claimed:#?}");
 
     assert_drain_is_reported(fleet);
-    let ran_on_b = |run: &crate::support::tables::Run| run.target == "b" && run.state == "succeeded";
+    let ran_on_b = |run: &crate::support::database::Run| run.target == "b" && run.state == "succeeded";
     let why = database.runs_of("each").into_iter().rfind(ran_on_b).unwrap().scheduled_at;
     let why = cli(fleet, &["why", "each", &why.to_rfc3339()]);
     let stdout = why.stdout.replace("\n ", " ");
@@ -66,7 +66,7 @@ fn assert_drain_survives_restart(fleet: &mut Fleet, database: &Database) {
     fleet["a"].wait_for_event("host.undrained", |_| true);
     let undrained_at = Utc::now();
     database.wait_for_run("tick", "runs on a again", |run| on_a(run) && run.claimed_at > Some(undrained_at));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
@@ -120,9 +120,9 @@ fn drain_with_wait_returns_when_active_runs_have_finished() {
     // The count includes the claim of the next trigger while that is in flight.
     fleet["a"].wait_for_event("host.drained", |event| event["running"] == 1 || event["running"] == 2);
     assert!(waiting.try_wait().unwrap().is_none(), "the command returned while a run was active");
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let mut ended = None;
-    eventually("the drain returns", PATIENCE, || {
+    eventually("the drain returns", WAIT_TIMEOUT, || {
         ended = waiting.try_wait().unwrap();
         ended.is_some()
     });
@@ -131,8 +131,8 @@ fn drain_with_wait_returns_when_active_runs_have_finished() {
     assert!(runs.iter().all(|run| run.state != "running" && run.state != "claimed"), "{runs:#?}");
     // All of the job's hosts are drained, and `why` reports that for later triggers.
     let later = database.runs_of("long").last().unwrap().scheduled_at + TimeDelta::seconds(3);
-    eventually("later triggers are due", PATIENCE, || Utc::now() > later + TimeDelta::seconds(1));
+    eventually("later triggers are due", WAIT_TIMEOUT, || Utc::now() > later + TimeDelta::seconds(1));
     let why = cli(&fleet, &["why", "long", &later.to_rfc3339()]);
     assert!(names_the_drain(&why.stdout), "{why:?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

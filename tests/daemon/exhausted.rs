@@ -10,8 +10,8 @@ use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// Builds a command that runs as a non-root user, because root is exempt from the process limit. The user keeps access
 /// to root's files.
@@ -72,7 +72,7 @@ impl Fixture {
     fn assert_all_ran_once(mut self) {
         self.wait_for_success();
         self.daemon.signal(Signal::TERM);
-        assert!(self.daemon.wait_exit(PATIENCE).success());
+        assert!(self.daemon.wait_exit(WAIT_TIMEOUT).success());
         let unexpected: Vec<_> = self
             .database
             .runs()

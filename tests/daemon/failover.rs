@@ -17,8 +17,8 @@ use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::Proxy;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Leaves the sequence far ahead of the committed tokens, as claims that never commit do.
 const DRAW_UNCOMMITTED: &str = "BEGIN; SELECT nextval('fencing_tokens') FROM generate_series(1, 100); ROLLBACK";
@@ -63,7 +63,7 @@ impl Pair {
     fn stop_standby(&mut self) -> i64 {
         let position = self.database.query("SELECT pg_current_wal_lsn()::text").concat();
         let replayed = format!("SELECT (pg_last_wal_replay_lsn() >= '{position}')::text");
-        eventually("the standby has caught up", PATIENCE, || self.on_standby.query(&replayed) == ["true"]);
+        eventually("the standby has caught up", WAIT_TIMEOUT, || self.on_standby.query(&replayed) == ["true"]);
         let sequence = self.on_standby.query("SELECT last_value::text FROM fencing_tokens").concat();
         self.standby.stop(Shutdown::Fast);
         sequence.parse().unwrap()
@@ -111,7 +111,7 @@ fn wait_for_heartbeat(database: &Database) {
     for _ in 0..2 {
         let last = || database.query("SELECT max(seen_at)::text FROM hosts");
         let before = last();
-        eventually("the daemon sends a heartbeat", PATIENCE, || last() != before);
+        eventually("the daemon sends a heartbeat", WAIT_TIMEOUT, || last() != before);
     }
 }
 
@@ -123,7 +123,7 @@ fn assert_no_alarm(fleet: &Fleet) {
 
 fn assert_alarm(fleet: &Fleet) {
     fleet["a"].wait_for_event("database.behind", |_| true);
-    eventually("status reports the loss", PATIENCE, || succeed(fleet, &["status"]).starts_with("BEHIND"));
+    eventually("status reports the loss", WAIT_TIMEOUT, || succeed(fleet, &["status"]).starts_with("BEHIND"));
 }
 
 /// Fails over while claims wait for the stopped standby, and requires jobs to continue.
@@ -135,13 +135,13 @@ fn synchronous_failover(jobs: usize, cron: &str, while_stopped: impl FnOnce(&Fle
     pair.database.wait_for_run("job-0", "ends", Run::is_final);
     pair.stop_standby();
     let waiting = "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
-    eventually("a commit waits for the standby", PATIENCE, || !pair.database.query(waiting).is_empty());
+    eventually("a commit waits for the standby", WAIT_TIMEOUT, || !pair.database.query(waiting).is_empty());
     while_stopped(&fleet, &pair.database);
     pair.fail_over();
     let promoted_at = Utc::now();
     pair.database.wait_for_run("job-0", "continues", |run| run.scheduled_at > promoted_at && run.state == "succeeded");
     assert_no_alarm(&fleet);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_each_trigger_ran_once();
     fleet.launch("a");
     fleet.wait_until_up();
@@ -279,7 +279,7 @@ fn a_lost_grant_is_detected_although_a_higher_token_committed_first() {
     );
     succeed(&fleet, &["trigger", "manual", "--at", "1s"]);
     let stalled = "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
-    eventually("the claim has drawn its token", PATIENCE, || !pair.database.query(stalled).is_empty());
+    eventually("the claim has drawn its token", WAIT_TIMEOUT, || !pair.database.query(stalled).is_empty());
     let replicated = grant_elsewhere(&fleet, &pair.database);
     pair.stop_standby();
     pair.database.execute("INSERT INTO gate DEFAULT VALUES");

@@ -5,13 +5,13 @@ use std::time::Instant;
 use chrono::Utc;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::held_start::HeldStart;
-use crate::daemon::jobs::{first_run_endures, first_run_holds, wait_for_beat};
+use crate::daemon::stalled_start::StalledStart;
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const RELEASE: [&str; 6] = ["locks", "release", "job:job", "--force", "--reason", "the disk hangs"];
 
@@ -35,7 +35,7 @@ fn assert_release_stops_the_run(fleet: &mut Fleet, database: &Database) {
     for part in [&format!("Force-released lock job:job, held by {host} since "), &run.id, "Lock job:job is free.\n"] {
         assert!(answer.stdout.contains(part), "{part}: {answer:?}");
     }
-    assert!(took < PATIENCE, "it took {took:?}");
+    assert!(took < WAIT_TIMEOUT, "it took {took:?}");
     let ended = database.wait_for_run("job", "ends", |other| other.id == run.id && other.is_final());
     assert_eq!((ended.state.as_str(), ended.signal), ("cancelled", Some(15)), "{ended:#?}");
     let reason = ended.reason.as_deref().unwrap();
@@ -74,7 +74,7 @@ fn a_force_released_lock_stays_blocked_until_the_run_has_stopped() {
     let schedule = Schedule::new(&fleet, &database).timing(30_000, 2_000, 12_000).job(
         "job",
         EVERY_SECOND,
-        &first_run_endures(&fleet, "job"),
+        &first_run_ignores_term(&fleet, "job"),
         &[],
     );
     fleet.start(&["a"], |host| schedule.on(host));
@@ -140,7 +140,7 @@ fn a_dead_hosts_force_released_lock_expires_without_a_rerun() {
 
 #[test]
 fn a_run_whose_lock_is_released_before_it_starts_executes_nothing() {
-    let held = HeldStart::new();
+    let held = StalledStart::new();
     let answer = cronlatch(&held.config(), &[&RELEASE[..], &["--wait"]].concat());
     assert!(answer.code == 0 && answer.stdout.ends_with("Lock job:job is free.\n"), "{answer:?}");
     held.executes_nothing();
@@ -171,5 +171,5 @@ fn a_release_requires_a_held_lock_force_and_a_reason() {
         "{now:?}"
     );
     fleet["a"].wait_for_event("lock.forced", |event| event["reason"].to_string().contains("the disk hangs"));
-    eventually("another run acquires the lock", PATIENCE, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
+    eventually("another run acquires the lock", WAIT_TIMEOUT, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// A job for an every-second schedule. Its first run continues until [`let_go`] or SIGTERM, and later runs exit at
 /// once.
@@ -17,7 +17,7 @@ pub fn first_run_holds(fleet: &Fleet, job: &str) -> String {
 }
 
 /// Like [`first_run_holds`], but the first run never exits and only records SIGTERM.
-pub fn first_run_endures(fleet: &Fleet, job: &str) -> String {
+pub fn first_run_ignores_term(fleet: &Fleet, job: &str) -> String {
     first_run(fleet, job, "endure")
 }
 
@@ -31,7 +31,7 @@ fn first_run(fleet: &Fleet, job: &str, body: &str) -> String {
 }
 
 /// Lets the first runs of all [`first_run_holds`] jobs exit.
-pub fn let_go(fleet: &Fleet) {
+pub fn finish_first_runs(fleet: &Fleet) {
     fs::write(fleet.folder().join("go"), "").unwrap();
 }
 
@@ -39,7 +39,7 @@ pub fn let_go(fleet: &Fleet) {
 #[track_caller]
 pub fn wait_for_beat(fleet: &Fleet, job: &str) -> Entry {
     let first = || fleet.ledger().read().marked(Mark::Beat).find(|entry| entry.job == job).cloned();
-    eventually_some(format!("the first run of {job} beats"), PATIENCE, first)
+    eventually_some(format!("the first run of {job} beats"), WAIT_TIMEOUT, first)
 }
 
 /// Returns the row of the run that wrote `entry`.

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 use chrono::Utc;
 
-use crate::daemon::jobs::{first_run_holds, let_go, run_of, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, run_of, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 #[test]
 fn a_job_keeps_its_lock_for_five_ttls() {
@@ -22,14 +22,14 @@ fn a_job_keeps_its_lock_for_five_ttls() {
 
     let long = wait_for_beat(&fleet, "job");
     let began = Instant::now();
-    eventually("five TTLs have passed", 2 * PATIENCE, || began.elapsed() >= 5 * schedule.ttl());
-    let_go(&fleet);
+    eventually("five TTLs have passed", 2 * WAIT_TIMEOUT, || began.elapsed() >= 5 * schedule.ttl());
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == long.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.attempt, ended.exit_code), ("succeeded", 1, Some(0)));
     let lived = (ended.finished_at.unwrap() - ended.claimed_at.unwrap()).to_std().unwrap();
     assert!(lived >= 5 * schedule.ttl(), "it took {lived:?}");
     database.wait_for_run("job", "after the long one", |run| run.scheduled_at > ended.finished_at.unwrap());
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 
     let blocked = database.runs_of("job").into_iter().filter(|run| run.blocked_by.as_ref() == Some(&long.run));
     assert!(blocked.count() as u64 >= 5 * schedule.ttl().as_secs() - 2, "one trigger per second was blocked");
@@ -57,8 +57,8 @@ fn one_jobs_renewal_timeouts_do_not_cost_another_job_its_lock() {
     stays("the other job keeps its lock", 2 * schedule.ttl(), || {
         database.lock("job:patient").is_some_and(|lock| lock.token == held.token && lock.expires_at > Utc::now())
     });
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("patient", "ends", |run| run.id == held.run && run.is_final());
     assert_eq!(ended.state, "succeeded");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

@@ -2,8 +2,8 @@
 
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// Runs a job that exits and leaves a process behind, and returns the warning's message.
 fn warning_with(keys: &[&str]) -> String {
@@ -13,7 +13,7 @@ fn warning_with(keys: &[&str]) -> String {
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.trigger("a", "job");
     let event = fleet["a"].wait_for_event("run.left_behind", |_| true);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     event["message"].as_str().unwrap().to_owned()
 }
 

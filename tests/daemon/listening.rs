@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use crate::daemon::commands::cronlatch;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
@@ -24,7 +24,7 @@ fn wait_until_idle(database: &Database, hosts: usize) {
         let ages = sessions.iter().filter_map(|session| session.split(' ').nth(1)?.parse::<u64>().ok());
         ages.filter(|age| *age >= 3).count() == hosts
     };
-    eventually("the hosts are idle", PATIENCE, are_idle);
+    eventually("the hosts are idle", WAIT_TIMEOUT, are_idle);
 }
 
 fn schedule(fleet: &Fleet, database: &Database) -> Schedule {

@@ -9,8 +9,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Starts a daemon with `stderr` as its standard error and with extra environment variables.
 fn daemon(fleet: &Fleet, stderr: File, environment: &[(&str, &str)]) -> std::process::Child {
@@ -29,9 +29,9 @@ fn a_full_log_disk_stops_neither_jobs_nor_a_clean_shutdown() {
     let full = File::options().write(true).open("/dev/full").unwrap();
     let mut daemon = daemon(&fleet, full, &[]);
     let ended = || database.runs_of("chatty").iter().filter(|run| run.state == "succeeded").count();
-    eventually("two runs have succeeded", PATIENCE, || ended() >= 2);
+    eventually("two runs have succeeded", WAIT_TIMEOUT, || ended() >= 2);
     kill_process(Pid::from_child(&daemon), Signal::TERM).unwrap();
-    let status = eventually_some("the daemon exits", PATIENCE, || daemon.try_wait().unwrap());
+    let status = eventually_some("the daemon exits", WAIT_TIMEOUT, || daemon.try_wait().unwrap());
     assert!(status.success(), "{status}");
 }
 
@@ -45,7 +45,7 @@ fn the_log_is_json_if_journal_stream_names_a_different_stream() {
     let elsewhere = fs::metadata("/dev/null").unwrap();
     let other = format!("{}:{}", elsewhere.dev(), elsewhere.ino());
     let mut daemon = daemon(&fleet, File::create(&path).unwrap(), &[("JOURNAL_STREAM", &other)]);
-    eventually("the daemon starts", PATIENCE, || fs::read_to_string(&path).unwrap().contains("daemon.started"));
+    eventually("the daemon starts", WAIT_TIMEOUT, || fs::read_to_string(&path).unwrap().contains("daemon.started"));
     daemon.kill().unwrap();
     daemon.wait().unwrap();
     let log = fs::read_to_string(&path).unwrap();

@@ -6,15 +6,15 @@ use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::lock::LeaseTiming;
 
 use crate::daemon::accounting::wait_until_accounted;
-use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::{is_alive, uptime, uptime_of};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 const HOSTS: [&str; 2] = ["a", "b"];
 
@@ -47,12 +47,12 @@ fn a_short_database_restart_stops_no_job() {
     let recovered_at = Utc::now();
     for job in ["job:one", "job:two"] {
         let renewed = || database.lock(job).is_some_and(|row| !row.is_released && row.renewed_at > recovered_at);
-        eventually(format!("{job} is renewed"), PATIENCE, renewed);
+        eventually(format!("{job} is renewed"), WAIT_TIMEOUT, renewed);
     }
     // Later than every deadline set before the outage.
     let old_leases_expired_at = recovered_at + TimeDelta::from_std(schedule.ttl()).unwrap();
     stays("the jobs keep running after the outage", schedule.ttl(), || Utc::now() > old_leases_expired_at || all_live());
-    let_go(&fleet);
+    finish_first_runs(&fleet);
 
     for entry in &running {
         let ended = |run: &Run| run.id == entry.run && run.is_final();
@@ -83,8 +83,8 @@ fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
     let schedule = Schedule::new(&fleet, &database)
         .url(proxy.url(database.url()))
         .timing(12_000, 2_000, 4_000)
-        .job("one", EVERY_SECOND, &first_run_endures(&fleet, "one"), &[])
-        .job("two", EVERY_SECOND, &first_run_endures(&fleet, "two"), &[])
+        .job("one", EVERY_SECOND, &first_run_ignores_term(&fleet, "one"), &[])
+        .job("two", EVERY_SECOND, &first_run_ignores_term(&fleet, "two"), &[])
         .job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&HOSTS, |host| schedule.on(host));
     let running = [wait_for_beat(&fleet, "one"), wait_for_beat(&fleet, "two")];
@@ -93,16 +93,16 @@ fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
     // Cut the connections before stopping the server, so that the lock rows can be read after the last renewal.
     proxy.set(Mode::Reset);
     let sessions = "SELECT count(*)::text FROM pg_stat_activity WHERE application_name LIKE 'cronlatch %'";
-    eventually("no daemon has a session", PATIENCE, || database.query(sessions) == ["0"]);
+    eventually("no daemon has a session", WAIT_TIMEOUT, || database.query(sessions) == ["0"]);
     let outage_at = Utc::now();
     let expiries = running.each_ref().map(|entry| database.lock(&format!("job:{}", entry.job)).unwrap().expires_at);
     cluster.stop(Shutdown::Immediate);
     for (entry, expires_at) in running.iter().zip(expiries) {
-        eventually(format!("{} is dead", entry.job), PATIENCE, || !is_alive(entry.pid));
+        eventually(format!("{} is dead", entry.job), WAIT_TIMEOUT, || !is_alive(entry.pid));
         assert_killed_before_expiry(&fleet, entry, expires_at, &schedule);
     }
     let all_expired = expiries.into_iter().max().unwrap() + TimeDelta::from_std(EXPIRY_MARGIN).unwrap();
-    eventually("all locks have expired", PATIENCE, || Utc::now() > all_expired);
+    eventually("all locks have expired", WAIT_TIMEOUT, || Utc::now() > all_expired);
     cluster.start_again();
     proxy.set(Mode::Ok);
     let recovered_at = Utc::now();
@@ -158,7 +158,7 @@ fn an_outage_just_after_startup_loses_no_trigger() {
     // The outage ends before the daemons' first catch-up scan.
     proxy.set(Mode::Reset);
     let recovered_at = Utc::now() + TimeDelta::milliseconds(3_500);
-    eventually("the outage is over", PATIENCE, || Utc::now() > recovered_at);
+    eventually("the outage is over", WAIT_TIMEOUT, || Utc::now() > recovered_at);
     proxy.set(Mode::Ok);
     let later = database.wait_for_run("tick", "after the outage", |run| run.scheduled_at > recovered_at && run.is_final());
     wait_until_accounted(&database, "tick", later.scheduled_at);
@@ -179,7 +179,7 @@ fn leases_are_renewed_on_a_new_connection_when_the_heartbeat_one_hangs() {
     let heartbeat_session = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a' \
                         AND state = 'idle' AND query LIKE '%cronlatch_renew%'";
     // Pause the backend between statements. During a statement it might hold the row lock.
-    let paused = eventually_some("the heartbeat session is idle", PATIENCE, || {
+    let paused = eventually_some("the heartbeat session is idle", WAIT_TIMEOUT, || {
         let pid = database.query(heartbeat_session).first()?.parse().ok()?;
         let paused = cluster.pause_backend(pid);
         let still_idle = database.query(heartbeat_session).iter().any(|idle| *idle == pid.to_string());
@@ -189,7 +189,7 @@ fn leases_are_renewed_on_a_new_connection_when_the_heartbeat_one_hangs() {
     wait_for_renewals(&database, renewals, &running);
     assert!(is_alive(running.pid));
     paused.resume();
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.token), ("succeeded", Some(running.token)));
 }
@@ -215,7 +215,7 @@ fn leases_survive_a_hang_in_any_one_session() {
         drop(paused);
     }
     assert!(is_alive(running.pid));
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.token), ("succeeded", Some(running.token)));
     assert_eq!(run_of(&database, &running).attempt, 1);
@@ -231,12 +231,12 @@ fn wait_for_renewals(database: &Database, times: usize, entry: &Entry) {
             assert_eq!((row.token, row.is_released), (entry.token, false), "the lock is still the run's");
             (Some(row.renewed_at) != last).then_some(row.renewed_at)
         };
-        last = Some(eventually_some(format!("{} is renewed", entry.lock), PATIENCE, renewed));
+        last = Some(eventually_some(format!("{} is renewed", entry.lock), WAIT_TIMEOUT, renewed));
     }
 }
 
 #[track_caller]
 fn wait_for_start(fleet: &Fleet, job: &str) {
     let started = || fleet.ledger().read().marked(Mark::Start).any(|entry| entry.job == job);
-    eventually(format!("{job} has run"), PATIENCE, started);
+    eventually(format!("{job} has run"), WAIT_TIMEOUT, started);
 }

@@ -9,8 +9,8 @@ use crate::support::daemon::Daemon;
 use crate::support::daemon::{BINARY, in_own_session};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Bytes written by the flooding job: many times the allowed memory growth.
 const FLOOD: u64 = 120_000_000;
@@ -38,7 +38,7 @@ fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
     fleet.wait_until_up();
     let before = resident_kib(&fleet["a"]);
     let mut peak = before;
-    eventually("the flood is over", PATIENCE * 4, || {
+    eventually("the flood is over", WAIT_TIMEOUT * 4, || {
         peak = peak.max(resident_kib(&fleet["a"]));
         fleet.folder().join("flooded").exists()
     });
@@ -47,7 +47,7 @@ fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
     assert!(peak - before < GROWTH, "the daemon grew from {before} to {peak} KiB");
     let tail = flood.row["output_tail"].as_str().unwrap();
     assert!(tail.len() <= 8_192 && tail.len() > 8_000 && tail.lines().rev().skip(1).all(|line| line == "y"));
-    fleet.drain_and_keep(PATIENCE);
+    fleet.drain_and_keep(WAIT_TIMEOUT);
 
     let log = fleet["a"].log();
     assert_eq!(log.events("lock.lost"), Vec::<Value>::new());
@@ -93,7 +93,7 @@ fn invalid_bytes_a_huge_line_and_an_unterminated_line_are_logged() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let ended = database.wait_for_run("job", "ends", |run| run.has_run());
-    fleet.drain_and_keep(PATIENCE);
+    fleet.drain_and_keep(WAIT_TIMEOUT);
     let (escaped, huge) = ("a\\u{1b}[2Jb\\u{0}\u{fffd} \\u{202e}c", format!("x{}", "é".repeat(12_000)));
     let events = run_events(&fleet["a"], "run.output", &ended);
     let logged_lines = |stream: &str| -> Vec<(&str, bool)> {
@@ -121,7 +121,7 @@ fn a_log_that_nobody_reads_stops_no_job() {
     command.stdout(std::process::Stdio::null()).stderr(writer);
     let mut daemon = command.spawn().unwrap();
     let ended = |count| database.runs_of("flood").iter().filter(|run| run.state == "succeeded").count() >= count;
-    eventually("two floods are over", PATIENCE, || ended(2));
+    eventually("two floods are over", WAIT_TIMEOUT, || ended(2));
     daemon.kill().unwrap();
     daemon.wait().unwrap();
     drop(reader);
@@ -176,7 +176,7 @@ fn output_files_belong_to_the_jobs_user_and_are_rotated_during_the_run() {
     let logged = fleet["a"].wait_for_event("run.output_to_file", |_| true);
     assert_eq!(logged["path"], folder.join("job.log").display().to_string());
     assert!(fleet["a"].log().events("run.output").is_empty(), "lines in files are not logged too");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let mut names: Vec<_> =
         std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();

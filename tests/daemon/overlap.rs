@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const SHARED: &str = "lock = \"shared\"";
 
@@ -46,7 +46,7 @@ fn a_held_lock_skips_the_trigger_and_logs_the_holder() {
     let logged = fleet[host].wait_for_event("run.skipped", |event| event["run"] == skipped.id.as_str());
     assert_eq!(logged["level"], "INFO", "lock.contended is the one warning: {logged:#}");
 
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("other", "after the holder's end", |run| {
         run.state == "succeeded" && run.token > Some(held.token)
     });
@@ -90,10 +90,10 @@ fn one_trigger_waits_for_the_lock(mut fleet: Fleet, database: &Database) {
     let skipped = |run: &Run| run.state == "skipped" && run.scheduled_at > waiting.scheduled_at;
     let skipped = database.wait_for_run("patient", "comes while another waits", skipped);
     assert_eq!(skipped.reason.as_deref(), Some("already_waiting"));
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ran = database.wait_for_run("patient", "has waited", |run| run.id == waiting.id && run.is_final());
     assert_eq!((ran.state.as_str(), ran.attempt, ran.trigger.as_str()), ("succeeded", 1, "schedule"));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
@@ -130,8 +130,8 @@ fn two_jobs_with_one_lock_exclude_one_another() {
     );
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let ended = |job| fleet.ledger().read().marked(Mark::End).filter(|entry| entry.job == job).count();
-    eventually("both jobs have run", PATIENCE, || ended("one") >= 5 && ended("two") >= 5);
-    fleet.drain(PATIENCE);
+    eventually("both jobs have run", WAIT_TIMEOUT, || ended("one") >= 5 && ended("two") >= 5);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     assert!(entries.iter().all(|entry| entry.lock == "shared"));
     entries.assert_locks_held();

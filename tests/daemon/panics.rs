@@ -4,8 +4,8 @@ use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Starts a daemon that panics at `place`, and waits for the first run that reaches `state`.
 fn run_with_panic(place: &str, state: &str, line: impl Fn(&Fleet) -> String) -> (Fleet, Database, Run) {
@@ -44,6 +44,6 @@ fn a_panic_that_loses_the_result_kills_the_job_and_lets_its_lock_expire() {
     let (fleet, _, run) = run_with_panic("at the start", "lost", |fleet| fleet.ledger().stubborn_job());
     fleet["a"].wait_for_event("run.abandoned", |event| event["run"] == run.id.as_str());
     let starts = || fleet.ledger().read().marked(Mark::Start).count() > 1;
-    eventually("the next run has started", PATIENCE, starts);
+    eventually("the next run has started", WAIT_TIMEOUT, starts);
     fleet.ledger().read().assert_locks_held();
 }

@@ -10,8 +10,8 @@ use cronlatch::store::{Location, OpenOptions, PauseRequest, SharedStore, open};
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 fn store_of(database: &Database) -> SharedStore {
     let url = database.url();
@@ -47,7 +47,7 @@ fn resuming_does_not_run_paused_triggers(fleet: &mut Fleet, database: &Database)
     let paused_at = Utc::now();
     // Any claim that was in flight has completed by then.
     let settled = paused_at + TimeDelta::seconds(4);
-    eventually("several triggers fell within the pause", PATIENCE, || Utc::now() > settled);
+    eventually("several triggers fell within the pause", WAIT_TIMEOUT, || Utc::now() > settled);
     let before = database.runs_of("tick");
     let resumed_at = Utc::now();
     runtime.block_on(store.resume(&job)).unwrap();
@@ -58,7 +58,7 @@ fn resuming_does_not_run_paused_triggers(fleet: &mut Fleet, database: &Database)
     fleet.launch("a");
     let later = Utc::now() + TimeDelta::seconds(15);
     let paused = || database.missed_ranges("tick").into_iter().find(|range| range.kind == "paused");
-    let paused = eventually_some("the paused triggers are recorded", PATIENCE, paused);
+    let paused = eventually_some("the paused triggers are recorded", WAIT_TIMEOUT, paused);
     database.wait_for_run("tick", "continues", |run| run.scheduled_at > later && run.is_final());
     let last_before = before.last().unwrap().scheduled_at;
     assert!(last_before <= paused_at + CLAIM_LEAD, "it ran in the pause: {before:#?}");

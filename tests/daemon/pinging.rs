@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::daemon::accounting::odd_runs;
-use crate::daemon::notices::{Service, Silent};
+use crate::daemon::accounting::unexpected_runs;
+use crate::daemon::notifications::{Service, HangingService};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Longer than the ping interval.
 const QUIET_PERIOD: Duration = Duration::from_secs(4);
@@ -30,7 +30,7 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("job", NEVER, "true", &[]);
     fleet.start(&["a"], |_| config_with_ping(&schedule, &service.url));
     let pings = || service.requests().len();
-    eventually("it pings", PATIENCE, || pings() >= 3);
+    eventually("it pings", WAIT_TIMEOUT, || pings() >= 3);
     // The service answered 500 to the first one.
     let failed = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
     assert!(failed["reason"].as_str().unwrap().contains("500"), "{failed}");
@@ -59,7 +59,7 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
     let log = fleet["a"].log().clone();
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     assert!(log.lines().iter().all(|line| !line.to_string().contains("secret")), "the URL was logged");
 }
 
@@ -82,18 +82,18 @@ fn a_daemon_that_starts_with_an_invalid_job_file_does_not_ping() {
 fn a_hanging_or_unreachable_service_delays_no_run_and_is_logged_once() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let silent = Silent::start();
+    let silent = HangingService::start();
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "true", &[]);
     fleet.start(&["a"], |_| config_with_ping(&schedule, &silent.url));
-    eventually("the ping hangs", PATIENCE, || silent.connections() == 1);
+    eventually("the ping hangs", WAIT_TIMEOUT, || silent.connections() == 1);
     let succeeded = || database.runs_of("job").iter().filter(|run| run.state == "succeeded").count();
     let before = succeeded();
-    eventually("the job keeps running", PATIENCE, || succeeded() >= before + 4);
+    eventually("the job keeps running", WAIT_TIMEOUT, || succeeded() >= before + 4);
     assert_eq!(silent.connections(), 1, "one at a time");
     let runs = database.runs_of("job");
-    let odd = odd_runs(&runs, |run| run.is_final() && run.state != "succeeded");
+    let odd = unexpected_runs(&runs, |run| run.is_final() && run.state != "succeeded");
     assert!(odd.is_empty(), "{odd:#?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 
     fleet.configure("a", &config_with_ping(&schedule, "http://127.0.0.1:9/ping/secret"));
     fleet.launch("a");

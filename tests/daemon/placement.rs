@@ -8,8 +8,8 @@ use rustix::process::Signal;
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
@@ -25,13 +25,13 @@ fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
     let hosts = |job: &str| -> BTreeSet<String> {
         database.runs_of(job).into_iter().filter(|run| run.state == "succeeded").filter_map(|run| run.host).collect()
     };
-    eventually("every eligible host has run a trigger", PATIENCE, || hosts("anywhere").len() == 3 && hosts("named").len() == 2);
-    eventually("the labelled job has run several times", PATIENCE, || {
+    eventually("every eligible host has run a trigger", WAIT_TIMEOUT, || hosts("anywhere").len() == 3 && hosts("named").len() == 2);
+    eventually("the labelled job has run several times", WAIT_TIMEOUT, || {
         database.runs_of("labelled").iter().filter(|run| run.state == "succeeded").count() >= 5
     });
     assert_eq!(hosts("named"), BTreeSet::from(["web-1", "web-2"].map(str::to_owned)));
     assert_eq!(hosts("labelled"), BTreeSet::from(["web-2".to_owned()]));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
@@ -52,8 +52,8 @@ fn an_every_host_job_runs_once_per_host_under_a_per_host_lock() {
         };
         on("a").intersection(&on("b")).count() >= 4
     };
-    eventually("both hosts have run the same triggers", PATIENCE, by_both);
-    fleet.drain(PATIENCE);
+    eventually("both hosts have run the same triggers", WAIT_TIMEOUT, by_both);
+    fleet.drain(WAIT_TIMEOUT);
     for run in database.runs_of("each") {
         assert_eq!(run.host.as_deref().unwrap_or(&run.target), run.target, "{run:?}");
         assert_eq!(run.row["resource"], format!("job:each@{}", run.target));
@@ -70,16 +70,16 @@ fn a_restarted_host_accounts_for_its_own_triggers_of_an_every_host_job() {
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
     let ended_on = |host: &str| database.runs_of("each").into_iter().rfind(|run| run.target == host && run.is_final());
-    eventually("both have run", PATIENCE, || ended_on("a").is_some() && ended_on("b").is_some());
+    eventually("both have run", WAIT_TIMEOUT, || ended_on("a").is_some() && ended_on("b").is_some());
     fleet["b"].signal(Signal::TERM);
-    assert!(fleet["b"].wait_exit(PATIENCE).success());
+    assert!(fleet["b"].wait_exit(WAIT_TIMEOUT).success());
     let last_of_b = ended_on("b").unwrap().scheduled_at;
     let later = Utc::now() + chrono::TimeDelta::seconds(3);
     database.wait_for_run("each", "on a alone", |run| run.target == "a" && run.scheduled_at > later && run.is_final());
     fleet.launch("b");
     let of_b = || database.missed_ranges("each").into_iter().any(|range| range.target == "b");
-    eventually("b accounts for what it missed", PATIENCE, of_b);
-    fleet.drain(PATIENCE);
+    eventually("b accounts for what it missed", WAIT_TIMEOUT, of_b);
+    fleet.drain(WAIT_TIMEOUT);
     let runs_of_b: Vec<_> = database.runs_of("each").into_iter().filter(|run| run.target == "b").collect();
     let back = runs_of_b.iter().map(|run| run.scheduled_at).find(|at| *at > last_of_b).unwrap();
     for range in database.missed_ranges("each").into_iter().filter(|range| range.target == "b") {

@@ -5,8 +5,8 @@ use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
 use crate::daemon::commands::cronlatch;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 const PARAMETERS: &str =
     "parameters = { day = { default = \"today\" }, mode = { values = [\"full\", \"quick\"], default = \"quick\" } }";
@@ -29,7 +29,7 @@ fn a_planned_run_starts_once_at_its_time(fleet: &mut Fleet, database: &Database)
     assert_eq!((output.code, output.stdout), (0, format!("{}\n", rfc3339(at))));
     let shown = cronlatch(&config, &["status"]);
     assert!(shown.stdout.contains("planned") && shown.stdout.contains(" in 2"), "{shown:?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let runs = database.runs_of("report");
     assert_eq!((runs.len(), runs[0].scheduled_at), (1, at), "the other is not due");
     assert!(runs[0].claimed_at.unwrap() >= at - TimeDelta::seconds(1), "{runs:#?}");
@@ -85,7 +85,7 @@ fn parameters_reach_the_job_verbatim(fleet: &mut Fleet, database: &Database) {
             assert!(refused.code == 64 && refused.stderr.contains(message), "{command} {given}: {refused:?}");
         }
     }
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     assert_eq!(database.runs_of("report").len(), 3);
 }
 
@@ -125,5 +125,5 @@ fn a_host_that_does_not_know_a_parameter_leaves_the_trigger_to_one_that_does() {
     fleet["new"].wait_for_event("daemon.started", |_| true);
     let output = cronlatch(&config, &["start", "report", "--param", "day=1", "--wait"]);
     assert_eq!((output.code, output.stdout.as_str()), (0, "1\n"), "{output:?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_endures, wait_for_beat};
+use crate::daemon::jobs::{first_run_ignores_term, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 #[test]
 fn a_timed_out_job_gets_sigterm_then_sigkill_and_fails() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let line = first_run_endures(&fleet, "job");
+    let line = first_run_ignores_term(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).timing(12_000, 2_000, 4_000);
     let schedule = schedule.job("job", EVERY_SECOND, &line, &["timeout = \"1s\""]);
     fleet.start(&["a"], |host| schedule.on(host));
@@ -149,5 +149,5 @@ fn output_of(fleet: &Fleet, run: &str, count: usize) -> Vec<String> {
         let lines: Vec<_> = events.map(|event| event["line"].as_str().unwrap().to_owned()).collect();
         (lines.len() >= count).then_some(lines)
     };
-    eventually_some(format!("{count} lines of run {run}"), PATIENCE, lines)
+    eventually_some(format!("{count} lines of run {run}"), WAIT_TIMEOUT, lines)
 }

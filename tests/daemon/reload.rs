@@ -7,14 +7,14 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A configuration with three separate errors.
 const BROKEN: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[lock]\nttl = \"1s\"\n\
@@ -99,7 +99,7 @@ fn a_valid_config_at_sighup_is_applied_and_running_jobs_continue() {
     assert_eq!((gone("old"), gone("long")), (0, 0), "jobs that were removed");
     let running = database.wait_for_run("long", "continues", |run| run.id == long.run);
     assert_eq!(running.state, "running");
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("long", "ends", |run| run.id == long.run && run.is_final());
     assert_eq!(ended.state, "succeeded");
 }
@@ -129,7 +129,7 @@ fn an_edit_records_no_trigger_that_the_job_never_had() {
             database.missed_ranges(job).into_iter().filter(|range| range.from < requested_at).collect();
         assert!(spurious.is_empty(), "{job}: {spurious:#?}");
     }
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 #[test]
@@ -141,14 +141,14 @@ fn missed_triggers_are_recorded_for_a_job_edited_while_the_daemon_was_down() {
     let after = Schedule::new(&fleet, &database).job("edited", NEVER, "true", &[]);
     fleet.start(&["a"], |host| before.on(host));
     fleet.wait_until_up();
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     // Simulate an hour of downtime.
     database.query("UPDATE job_progress SET caught_up_through = caught_up_through - interval '1 hour'");
     fleet.configure("a", &after.on("a"));
     fleet.launch("a");
     let missed = fleet["a"].wait_for_event("run.missed", |event| event["job"] == "edited");
     assert_eq!(missed["reason"], "edited", "{missed}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let ranges = database.missed_ranges("edited");
     let [range] = &ranges[..] else { panic!("one row, not {ranges:#?}") };
     assert_eq!((range.reason.as_str(), range.count), ("edited", 60), "{range:#?}");
@@ -169,7 +169,7 @@ fn a_job_added_during_an_outage_is_accounted_for_from_the_reload() {
     fleet.configure("a", &before.job("new", &once, "true", &lost).on("a"));
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event("daemon.reloaded", |_| true);
-    eventually("it is too late to start", PATIENCE, || Utc::now() > at + TimeDelta::seconds(2));
+    eventually("it is too late to start", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(2));
     proxy.set(Mode::Ok);
     let missed = fleet["a"].wait_for_event("run.missed", |event| event["job"] == "new");
     assert_eq!(missed["reason"], "no_catch_up", "{missed}");
@@ -191,7 +191,7 @@ fn a_reload_during_a_host_heartbeat_does_not_block_the_daemon() {
     );
     let blocked =
         "SELECT pid::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'";
-    eventually("a heartbeat is in flight", PATIENCE, || !database.query(blocked).is_empty());
+    eventually("a heartbeat is in flight", WAIT_TIMEOUT, || !database.query(blocked).is_empty());
 
     // Reloads are applied in order, so the second event shows that the first reload has finished.
     fleet.configure("a", &schedule.job("new", EVERY_SECOND, "true", &[]).on("a"));
@@ -202,5 +202,5 @@ fn a_reload_during_a_host_heartbeat_does_not_block_the_daemon() {
     }
     database.query("SELECT pg_advisory_unlock(1)::text");
     database.wait_for_run("new", "succeeds", |run| run.state == "succeeded");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const REPLACE: &str = "overlap = \"replace\"";
 
@@ -45,7 +45,7 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
         .find(|event| event["holder_run"] == replaced.id.as_str())
         .expect("a trigger was blocked");
     assert!(logged["became"].as_str().unwrap().starts_with("it replaces that run, and waits for its end"), "{logged}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
@@ -55,7 +55,7 @@ fn replace_by_term(mut fleet: Fleet, database: &Database) {
 fn a_run_that_ignores_sigterm_is_killed_and_only_the_newest_trigger_runs() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let line = first_run_endures(&fleet, "job");
+    let line = first_run_ignores_term(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).timing(24_000, 2_000, 6_000).job(
         "job",
         EVERY_SECOND,
@@ -80,8 +80,8 @@ fn a_run_that_ignores_sigterm_is_killed_and_only_the_newest_trigger_runs() {
         let is_end = |event: &&serde_json::Value| event["run"] == run.id.as_str() && event["reason"] == "superseded";
         fleet.daemons().map(|daemon| daemon.log().events("run.skipped").iter().filter(is_end).count()).sum::<usize>()
     };
-    eventually("each superseded run is logged once", PATIENCE, || between.iter().all(|run| skip_events(run) == 1));
-    fleet.drain(PATIENCE);
+    eventually("each superseded run is logged once", WAIT_TIMEOUT, || between.iter().all(|run| skip_events(run) == 1));
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_locks_held();
 }
 
@@ -96,7 +96,7 @@ fn on_a_full_host_a_trigger_replaces_the_run_that_holds_the_slot() {
     let replaced = database.wait_for_run("job", "is replaced", |run| run.id == beat.run && run.is_final());
     assert!(is_replaced(&replaced), "{replaced:#?}");
     database.wait_for_run("job", "runs in its place", |run| run.token > replaced.token && run.state == "succeeded");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_locks_held();
 }
 
@@ -115,7 +115,7 @@ fn another_jobs_run_is_not_replaced_and_the_trigger_is_skipped() {
     assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")));
     let lives = || is_alive(beat.pid) && database.rows("requests").is_empty();
     stays("the holder keeps running", Duration::from_secs(3), lives);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("other", "runs after the holder's end", |run| run.state == "succeeded");
     fleet.ledger().read().assert_locks_held();
 }
@@ -141,7 +141,7 @@ fn a_trigger_that_cannot_replace_in_time_is_skipped() {
     fleet["a"].signal(rustix::process::Signal::CONT);
     database.wait_for_run("job", "runs after the lease expires", |run| run.state == "succeeded");
     let entries = || fleet.ledger().read();
-    eventually("the first run is gone", PATIENCE, || !is_alive(beat.pid));
+    eventually("the first run is gone", WAIT_TIMEOUT, || !is_alive(beat.pid));
     assert!(entries().marked(Mark::Beat).all(|entry| entry.run == beat.run));
     entries().assert_locks_held();
 }

@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Appends one line of variables per run, and fails until the file `mended` exists.
 const RECORDS_VARIABLES: &str = "echo \"$CRONLATCH_SCHEDULED_AT $CRONLATCH_RERUN_OF\" >> told; test -e mended";
@@ -55,7 +55,7 @@ fn a_rerun_gets_the_original_scheduled_time(fleet: &mut Fleet, database: &Databa
     let lines = recorded_lines(fleet);
     let scheduled_at = lines[0].trim_end();
     assert_eq!(lines[1..], [format!("{scheduled_at} {}", failed.id), format!("{scheduled_at} {}", again.id)]);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 #[test]
@@ -93,11 +93,11 @@ fn an_unfinished_run_cannot_be_rerun() {
     };
     refused(&run.id, &["it has not finished", &format!("cronlatch cancel {}", run.id)]);
     refused("typo", &["no run or job \"typo\""]);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
 
     // A finished attempt whose trigger is still being retried.
     assert_eq!(cronlatch(&config, &["start", "tries"]).code, 0);
-    eventually("the run is retried", PATIENCE, || database.runs_of("tries").len() == 2);
+    eventually("the run is retried", WAIT_TIMEOUT, || database.runs_of("tries").len() == 2);
     let first = database.runs_of("tries").into_iter().find(|run| run.attempt == 1).unwrap();
     assert_eq!(first.state, "failed");
     refused(&first.id, &["is being retried", "attempt 2"]);
@@ -121,8 +121,8 @@ fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
     wait_for_beat(&fleet, "holder");
     let waits = cronlatch(&config, &["rerun", &failed.id]);
     assert!(waits.code == 0 && waits.stderr.contains("is waiting (lock_held)"), "{waits:?}");
-    let_go(&fleet);
-    eventually("it runs", PATIENCE, || recorded_lines(&fleet).len() == 2);
+    finish_first_runs(&fleet);
+    eventually("it runs", WAIT_TIMEOUT, || recorded_lines(&fleet).len() == 2);
     let lines = recorded_lines(&fleet);
     assert_eq!(lines[1], format!("{} {}", lines[0].trim_end(), failed.id));
 }
@@ -147,5 +147,5 @@ fn a_rerun_targets_the_original_host_and_does_not_move_the_watermark() {
     assert_eq!((again.target.as_str(), again.host.as_deref()), ("b", Some("b")));
     assert_eq!(progress(), before);
     assert_eq!(database.rows("trigger_ranges").len(), 0);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

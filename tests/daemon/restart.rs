@@ -6,8 +6,8 @@ use chrono::{TimeDelta, Utc};
 
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule, once_in};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn a_run_stopped_by_each_shutdown_is_rerun(mut fleet: Fleet, database: &Database) {
     // The third attempt is the first that ends by itself.
@@ -22,11 +22,11 @@ fn a_run_stopped_by_each_shutdown_is_rerun(mut fleet: Fleet, database: &Database
     }
     for attempt in 1..=2 {
         let started = ["plain.1", &format!("rerun.{attempt}")].map(|name| fleet.folder().join(name));
-        eventually("the attempt has started", PATIENCE, || started.iter().all(|file| file.exists()));
-        fleet.drain(PATIENCE);
+        eventually("the attempt has started", WAIT_TIMEOUT, || started.iter().all(|file| file.exists()));
+        fleet.drain(WAIT_TIMEOUT);
         let next = database.runs_of("rerun").into_iter().find(|run| run.attempt == attempt + 1);
         let next = next.expect("the next attempt waits");
-        let waits_until = crate::support::tables::instant(&next.row["wait_until"]).unwrap();
+        let waits_until = crate::support::database::parse_timestamp(&next.row["wait_until"]).unwrap();
         assert!(waits_until > Utc::now() + TimeDelta::days(6), "it outlasts a reboot: {next:#?}");
         fleet.launch("a");
     }
@@ -41,17 +41,17 @@ fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &D
     // Creating the schema can be slow, so it is done before the clock starts.
     fleet.start(&["a"], |host| base.on(host));
     fleet.wait_until_up();
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let (once, at) = once_in(Duration::from_secs(2));
     let before = base.clone().job("kept", &once, "true", &[]).job("changed", &once, "true", &[]);
     let after = base.job("kept", &once, "true", &["timeout = \"1h\""]).job("changed", NEVER, "true", &[]);
     fleet.start(&["a"], |host| before.on(host));
     fleet.wait_until_up();
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     assert!(database.runs().is_empty(), "the daemon stopped before the scheduled time");
-    eventually("the scheduled time has passed", PATIENCE, || Utc::now() > at + TimeDelta::seconds(6));
+    eventually("the scheduled time has passed", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(6));
     fleet.start(&["a"], |host| after.on(host));
-    eventually("the changed job is accounted for", PATIENCE, || !database.missed_ranges("changed").is_empty());
+    eventually("the changed job is accounted for", WAIT_TIMEOUT, || !database.missed_ranges("changed").is_empty());
     assert_eq!(database.missed_ranges("changed")[0].reason, "edited");
     let run = database.wait_for_run("kept", "is caught up", |run| run.state == "succeeded");
     assert_eq!((run.scheduled_at, run.trigger.as_str()), (at, "catch_up"));
@@ -94,14 +94,14 @@ fn a_queued_rerun_follows_an_edit_and_does_not_replace_catch_up() {
     fleet.start(&["a"], |host| base.clone().job("edited", NEVER, line, &["on_crash = \"rerun\""]).on(host));
     for job in ["kept", "edited"] {
         fleet.trigger("a", job);
-        eventually("it has started", PATIENCE, || fleet.folder().join(job).exists());
+        eventually("it has started", WAIT_TIMEOUT, || fleet.folder().join(job).exists());
     }
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     database.execute(
         "UPDATE distributed_locks SET owner = 'other', released_at = NULL, expires_at = '2099-01-01T00:00:00.000Z' \
          WHERE resource = 'x'",
     );
-    eventually("the scheduled time has passed", PATIENCE, || Utc::now() > at + TimeDelta::seconds(6));
+    eventually("the scheduled time has passed", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(6));
     fleet.start(&["a"], |host| base.clone().job("edited", NEVER, line, &[]).on(host));
     database.wait_for_run("kept", "is caught up", |run| run.scheduled_at == at);
     let rerun = database.wait_for_run("edited", "is settled", |run| run.attempt == 2 && run.is_final());

@@ -8,13 +8,13 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Long enough for several triggers.
 const SEVERAL_TRIGGERS: Duration = Duration::from_secs(3);
@@ -64,7 +64,7 @@ fn a_restored_server_runs_nothing_until_repaired_and_no_trigger_twice() {
     // More tokens than the hosts can draw again before their next heartbeats.
     let seen = known + 8;
     let hosts_query = format!("SELECT name FROM hosts WHERE highest_token >= {seen}");
-    eventually("both hosts have seen tokens newer than the backup", PATIENCE, || database.query(&hosts_query).len() == 2);
+    eventually("both hosts have seen tokens newer than the backup", WAIT_TIMEOUT, || database.query(&hosts_query).len() == 2);
     cluster.stop(Shutdown::Fast);
     let highest_seen = highest_token(&fleet);
     fs::remove_dir_all(&data).unwrap();
@@ -101,8 +101,8 @@ fn a_restored_server_runs_nothing_until_repaired_and_no_trigger_twice() {
     assert!(is_recorded, "{unknown} is in none of {ranges:#?}");
     let why = cronlatch(&config, &["why", "tick", &unknown.to_rfc3339()]).stdout.replace("\n ", " ");
     assert!(why.contains("the database was restored from a backup"), "{why}");
-    let_go(&fleet);
-    fleet.drain(PATIENCE);
+    finish_first_runs(&fleet);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
@@ -162,7 +162,7 @@ fn a_daemon_detects_a_restored_file_at_startup_from_its_local_state() {
     let repaired_at = Utc::now();
     let database = Database::sqlite_in(fleet.folder());
     database.wait_for_run("tick", "continues", after(repaired_at));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();
@@ -188,7 +188,7 @@ fn a_grant_with_a_reused_token_is_requeued(fleet: &mut Fleet, database: &Databas
     let repaired_at = Utc::now();
     database.wait_for_run("tick", "continues", after(repaired_at));
     assert_eq!(database.rows("silences").len(), 1, "the daemon has registered its jobs again");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let entries = fleet.ledger().read();
     entries.assert_locks_held();
     entries.assert_each_trigger_ran_once();

@@ -5,13 +5,13 @@ use std::fs;
 use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A script that fails until the file `well` exists.
 fn failing_script(fleet: &Fleet) -> String {
@@ -57,7 +57,7 @@ fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     let other = database.wait_for_run("other", "runs", |run| run.state == "succeeded");
     assert!(other.token != last.token);
     assert!(other.token > last.token && other.started_at > last.finished_at, "{other:#?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 #[test]
@@ -69,8 +69,8 @@ fn a_run_stays_failed_when_its_retries_are_exhausted() {
     let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
     fleet.start(&["a"], |host| schedule.on(host));
     wait_for_attempt(&database, 2, "failed");
-    eventually("the lock is free", PATIENCE, || database.held_locks().is_empty());
-    fleet.drain(PATIENCE);
+    eventually("the lock is free", WAIT_TIMEOUT, || database.held_locks().is_empty());
+    fleet.drain(WAIT_TIMEOUT);
     assert_eq!(attempts_of(&database).len(), 2);
 }
 
@@ -86,9 +86,9 @@ fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {
     wait_for_attempt(&database, 2, "claimed");
     let start_deadline_over = std::time::Instant::now() + std::time::Duration::from_secs(6);
     fs::write(fleet.folder().join("well"), "").unwrap();
-    eventually("the start deadline has passed", PATIENCE, || std::time::Instant::now() >= start_deadline_over);
+    eventually("the start deadline has passed", WAIT_TIMEOUT, || std::time::Instant::now() >= start_deadline_over);
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     fleet.start(&["b"], |host| schedule.on(host));
     let last = wait_for_attempt(&database, 2, "succeeded");
     assert_eq!(last.host.as_deref(), Some("b"));
@@ -105,7 +105,7 @@ fn a_retry_that_cannot_be_recorded_does_not_block_shutdown() {
     let line = "touch up; until test -e go; do sleep 0.02; done; exit 4";
     let schedule = Schedule::new(&fleet, &database).job("job", &schedule, line, &["retries = 1"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    eventually("it runs", PATIENCE, || fleet.folder().join("up").exists());
+    eventually("it runs", WAIT_TIMEOUT, || fleet.folder().join("up").exists());
     // Break only the retry functions. Other calls, such as renewals, still work.
     let names = database.query("SELECT oid::regprocedure::text FROM pg_proc WHERE proname LIKE 'cronlatch_retry%'");
     for (number, name) in names.iter().enumerate() {
@@ -114,9 +114,9 @@ fn a_retry_that_cannot_be_recorded_does_not_block_shutdown() {
     fs::write(fleet.folder().join("go"), "").unwrap();
     let lock = database.lock("job:job").unwrap();
     let is_renewed = || database.lock("job:job").is_some_and(|now| now.expires_at > lock.expires_at);
-    eventually("its lock is renewed", PATIENCE, is_renewed);
+    eventually("its lock is renewed", WAIT_TIMEOUT, is_renewed);
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     let attempts = attempts_of(&database);
     assert_eq!((attempts.len(), attempts[0].state.as_str(), attempts[0].exit_code), (1, "failed", Some(4)));
     assert!(database.held_locks().is_empty());
@@ -140,8 +140,8 @@ fn a_pending_retry_can_be_cancelled() {
     assert_eq!(cancel.code, 0, "{cancel:?}");
     let over = wait_for_attempt(&database, 2, "cancelled");
     assert!(over.reason.unwrap().ends_with(": enough"));
-    eventually("the lock is free", PATIENCE, || database.held_locks().is_empty());
-    fleet.drain(PATIENCE);
+    eventually("the lock is free", WAIT_TIMEOUT, || database.held_locks().is_empty());
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn an_exit_code_in_success_codes_is_a_success() {
     fleet.start(&["a"], |host| schedule.on(host));
     let run = database.wait_for_run("job", "ends", |run| run.has_run());
     assert_eq!((run.state.as_str(), run.exit_code), ("succeeded", Some(24)), "{run:#?}");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }
 
 #[test]
@@ -176,15 +176,15 @@ fn a_job_that_continues_without_its_lease_survives_and_records_its_result() {
         "{late:#}"
     );
     let over = std::time::Instant::now() + schedule.ttl() + schedule.heartbeat();
-    eventually("its lock has expired", PATIENCE, || std::time::Instant::now() >= over);
+    eventually("its lock has expired", WAIT_TIMEOUT, || std::time::Instant::now() >= over);
     assert!(is_alive(held.pid), "it was killed");
     cluster.start_again();
     let lost = fleet["a"].wait_for_event("lock.lost", |_| true);
     let message = lost["message"].as_str().unwrap();
     assert!(message.ends_with("Its job continues without the lock, as `on_lease_lost` specifies."), "{lost:#}");
     assert!(is_alive(held.pid), "it was killed");
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == held.run && run.state == "succeeded");
     assert_eq!(ended.exit_code, Some(0));
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
 }

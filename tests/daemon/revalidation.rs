@@ -6,14 +6,14 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, let_go, wait_for_beat};
-use crate::support::asking::ask;
+use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
+use crate::support::cli::run_cli;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn with_one_slot(schedule: &Schedule, host: &str) -> String {
     schedule.on(host).replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n")
@@ -53,7 +53,7 @@ fn what_ran(fleet: &mut Fleet, database: &Database) -> Vec<String> {
     for job in ["deleted", "disabled", "moved", "rescheduled"] {
         fleet["a"].wait_for_event("trigger.dropped", |event| event["job"] == job);
     }
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     let mut ran: Vec<_> = fs::read_to_string(fleet.folder().join("ran")).unwrap().lines().map(String::from).collect();
     ran.sort();
     ran
@@ -72,10 +72,10 @@ fn a_trigger_that_waits_for_a_slot_follows_a_reload() {
     let before = before.job("manual", NEVER, "echo old-manual >> ran", &[]);
     let after = after.job("manual", NEVER, "echo new-manual >> ran", &[]);
     reload(&fleet, &with_one_slot(&before, "a"));
-    let mut manual = crate::support::asking::command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
-    eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    let mut manual = crate::support::cli::command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
+    eventually("the triggers are due", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     reload(&fleet, &with_one_slot(&after, "a"));
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("manual", "succeeds", |run| run.state == "succeeded");
     manual.wait().unwrap();
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "new-manual", "unchanged"]);
@@ -93,15 +93,15 @@ fn a_trigger_that_waits_for_the_database_follows_a_reload() {
     let (before, after) = before_and_after(&base, &once);
     reload(&fleet, &before.on("a"));
     let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "unchanged");
-    eventually("the jobs are registered", PATIENCE, is_registered);
+    eventually("the jobs are registered", WAIT_TIMEOUT, is_registered);
     proxy.set(Mode::Reset);
-    eventually("the triggers are due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    eventually("the triggers are due", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     // The first reload cannot be registered in the database. That must not delay the second.
     reload(&fleet, &before.job("interim", NEVER, "true", &[]).on("a"));
     reload(&fleet, &after.job("added", NEVER, "true", &[]).on("a"));
     proxy.set(Mode::Ok);
     let is_registered = || database.rows("job_progress").iter().any(|row| row["job"] == "added");
-    eventually("the last reload is registered", PATIENCE, is_registered);
+    eventually("the last reload is registered", WAIT_TIMEOUT, is_registered);
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "unchanged"]);
 }
 
@@ -118,10 +118,10 @@ fn a_full_host_skips_a_trigger_whose_lock_is_held() {
     let skipped = database.wait_for_run("long", "is skipped", |run| run.state == "skipped");
     assert_eq!((skipped.reason.as_deref(), skipped.blocked_by), (Some("lock_held"), Some(holder.run)));
     for (job, state) in [("other", "skipped"), ("patient", "waiting")] {
-        ask(&fleet.config_path("a"), &["trigger", job]);
+        run_cli(&fleet.config_path("a"), &["trigger", job]);
         database.wait_for_run(job, "finds its lock held", |run| run.state == state);
     }
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
 }
 
@@ -156,15 +156,15 @@ fn a_host_that_has_not_reloaded_keeps_the_new_schedules_waiting_runs() {
     wait_for_beat(&fleet, "long");
     fleet.wait_until_up();
     let started = Utc::now();
-    eventually("the edit is later than the start", PATIENCE, || Utc::now() > started + TimeDelta::seconds(2));
+    eventually("the edit is later than the start", WAIT_TIMEOUT, || Utc::now() > started + TimeDelta::seconds(2));
     fleet.configure("a", &with(EVERY_SECOND).on("a"));
     fleet["a"].signal(Signal::HUP);
-    eventually("both hosts have seen it wait", PATIENCE, || database.runs_of("patient").len() >= 3);
+    eventually("both hosts have seen it wait", WAIT_TIMEOUT, || database.runs_of("patient").len() >= 3);
     // As after a database outage: the other host is back before this one has sent its next heartbeat.
     database.execute("UPDATE hosts SET seen_at = now() - interval '2 hours' WHERE name = 'a'");
     let seen = database.runs_of("patient").len();
-    eventually("both hosts have looked again", PATIENCE, || database.runs_of("patient").len() >= seen + 3);
-    let_go(&fleet);
+    eventually("both hosts have looked again", WAIT_TIMEOUT, || database.runs_of("patient").len() >= seen + 3);
+    finish_first_runs(&fleet);
     let run = database.wait_for_run("patient", "succeeds", |run| run.state == "succeeded");
     assert_eq!(run.host.as_deref(), Some("a"));
     assert!(database.runs_of("patient").iter().all(|run| run.state != "cancelled"));

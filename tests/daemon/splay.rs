@@ -8,7 +8,7 @@ use cronlatch::job::{JobName, start_delay};
 use crate::daemon::jobs::short;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, instant};
+use crate::support::database::{Database, parse_timestamp};
 
 #[test]
 fn a_splayed_run_keeps_its_scheduled_time_and_does_not_count_as_late() {
@@ -20,10 +20,10 @@ fn a_splayed_run_keeps_its_scheduled_time_and_does_not_count_as_late() {
     let schedule = Schedule::new(&fleet, &database).job(&name, EVERY_SECOND, &short(&fleet), &["splay = \"8s\""]);
     fleet.start(&["a"], |host| schedule.on(host));
     let started = fleet["a"].wait_for_event("daemon.started", |_| true);
-    let started = instant(&started["timestamp"]).unwrap();
+    let started = parse_timestamp(&started["timestamp"]).unwrap();
     let later = started + TimeDelta::seconds(2);
     let run = database.wait_for_run(&name, "ends", |run| run.scheduled_at > later && run.state == "succeeded");
-    let waited = instant(&run.row["started_at"]).unwrap() - run.scheduled_at;
+    let waited = parse_timestamp(&run.row["started_at"]).unwrap() - run.scheduled_at;
     assert!(waited >= TimeDelta::seconds(4), "it started {waited} after its scheduled time");
     let logged = fleet["a"].wait_for_event("run.started", |event| event["run"] == run.id.as_str());
     let late = logged["late_ms"].as_i64().unwrap();

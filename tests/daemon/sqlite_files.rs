@@ -6,13 +6,13 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::support::answer::Answer;
-use crate::support::asking::ask;
+use crate::support::output::CommandOutput;
+use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const OTHER_USER: u32 = 54321;
 
@@ -23,7 +23,7 @@ fn created_by_root(job_keys: &[&str]) -> Fleet {
     let database = Database::sqlite_in(fleet.folder());
     fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", job_keys).on("a"));
     fleet.install("a", BINARY.as_ref());
-    assert_eq!(ask(&fleet.config_path("a"), &["migrate"]).code, 0);
+    assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
     fleet
 }
 
@@ -53,13 +53,13 @@ fn assert_explains(fleet: &Fleet, name: &str, text: &str) {
 #[ignore = "needs root"]
 fn a_daemon_refuses_to_start_on_files_of_another_user_and_names_the_file() {
     let fleet = created_by_root(&[]);
-    let status = Answer::from(as_other_user(&fleet, "status").output().unwrap());
+    let status = CommandOutput::from(as_other_user(&fleet, "status").output().unwrap());
     assert_eq!(status.code, 69, "{status:?}");
     assert_explains(&fleet, "cronlatch.db", &status.stderr);
 
     for name in ["cronlatch.db", "cronlatch.db-gate"] {
         let mut daemon = Daemon::from_command("a", &as_other_user(&fleet, "daemon"));
-        assert_eq!(daemon.wait_exit(PATIENCE).code(), Some(78));
+        assert_eq!(daemon.wait_exit(WAIT_TIMEOUT).code(), Some(78));
         assert_explains(&fleet, name, &daemon.log().stray_lines().join("\n"));
         chown_to_other_user(&fleet, &[name, "cronlatch.db-wal", "cronlatch.db-shm"]);
     }
@@ -103,7 +103,7 @@ fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it()
     fleet.start(&["a"], |host| schedule.on(host));
     fleet["a"].wait_for_event("run.succeeded", |_| true);
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     let last_token = fleet["a"].log().events("run.started").last().unwrap()["token"].as_i64().unwrap();
     drop(database);
     for suffix in ["", "-wal", "-shm"] {
@@ -113,16 +113,16 @@ fn a_deleted_database_is_reported_as_such_and_the_suggested_command_repairs_it()
     let config = fleet.config_path("a");
     let daemon = Daemon::start("a", &config);
     let logged = daemon.wait_for_event("database.behind", |_| true)["message"].as_str().unwrap().to_owned();
-    eventually("status reports it", PATIENCE, || ask(&config, &["status"]).stdout.starts_with("BEHIND"));
+    eventually("status reports it", WAIT_TIMEOUT, || run_cli(&config, &["status"]).stdout.starts_with("BEHIND"));
     let lock = Command::new(BINARY).args(["lock", "deploy", "--", "true"]).env("CRONLATCH_CONFIG", &config).output();
-    let refused = Answer::from(lock.unwrap());
+    let refused = CommandOutput::from(lock.unwrap());
     assert_eq!(refused.code, 75, "{refused:?}");
-    for text in [logged, refused.stderr, ask(&config, &["status"]).stdout, ask(&config, &["doctor"]).stdout] {
+    for text in [logged, refused.stderr, run_cli(&config, &["status"]).stdout, run_cli(&config, &["doctor"]).stdout] {
         assert!(text.contains("deleted") && text.contains("cronlatch migrate --after-restore"), "{text}");
         assert!(!text.contains("backup"), "{text}");
     }
 
-    let repaired = ask(&config, &["migrate", "--after-restore", "--hold", "0s"]);
+    let repaired = run_cli(&config, &["migrate", "--after-restore", "--hold", "0s"]);
     assert!(repaired.code == 0 && !repaired.stdout.contains("backup"), "{repaired:?}");
     assert!(daemon.wait_for_event("run.started", |_| true)["token"].as_i64().unwrap() > last_token);
 }

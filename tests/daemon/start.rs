@@ -11,8 +11,8 @@ use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::{Database, instant};
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::{Database, parse_timestamp};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Long enough for several connection attempts.
 const SEVERAL_RETRIES: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ fn sigterm_ends_a_daemon_that_still_waits_for_its_database() {
     fleet.start(&["a"], |host| schedule.on(host));
     fleet["a"].wait_for_event("database.not_reached", |_| true);
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     fleet["a"].wait_for_event("daemon.stopped", |_| true);
 }
 
@@ -78,7 +78,7 @@ fn start_concurrently(mut fleet: Fleet, database: &Database) {
         assert!(odd.is_empty(), "lines that are no events: {odd:#?}");
     }
     assert_eq!(database.rows("cronlatch_schema").len(), 1);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.ledger().read().assert_each_trigger_ran_once();
 }
 
@@ -94,8 +94,8 @@ fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     proxy.set(Mode::Delay(Duration::from_millis(100)));
     let schedule = schedule.url(proxy.url(database.url()));
     fleet.start(&["a"], |host| schedule.on(host));
-    let known = || database.rows("job_progress").iter().find_map(|row| instant(&row["caught_up_through"]));
-    eventually("the job is registered", PATIENCE, || known().is_some());
+    let known = || database.rows("job_progress").iter().find_map(|row| parse_timestamp(&row["caught_up_through"]));
+    eventually("the job is registered", WAIT_TIMEOUT, || known().is_some());
     let first = known().unwrap().trunc_subsecs(0) + TimeDelta::seconds(1);
     database.wait_for_run("tick", &format!("at {first}"), |run| run.scheduled_at == first);
 }
@@ -123,10 +123,10 @@ fn a_daemon_builds_a_missing_history_index() {
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("tick", "ends", |run| run.state == "succeeded");
     let index_is_valid = "SELECT indisvalid::text FROM pg_index WHERE indexrelid = to_regclass('runs_by_creation')";
-    eventually("new tables have the index", PATIENCE, || database.query(index_is_valid) == ["true"]);
+    eventually("new tables have the index", WAIT_TIMEOUT, || database.query(index_is_valid) == ["true"]);
     database.query("DROP INDEX runs_by_creation");
     fleet.start(&["b"], |host| schedule.on(host));
-    eventually("the next daemon has built it", PATIENCE, || database.query(index_is_valid) == ["true"]);
+    eventually("the next daemon has built it", WAIT_TIMEOUT, || database.query(index_is_valid) == ["true"]);
 }
 
 #[test]

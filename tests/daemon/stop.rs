@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, Timelike, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::accounting::{odd_runs, wait_until_accounted};
-use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
+use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::{is_alive, uptime};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// The documented two seconds plus three for a loaded machine; far below the drain time of these tests.
 const EXIT_BOUND: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
     let schedule = Schedule::new(&fleet, &database)
         .timing(12_000, 2_000, 4_000)
         .drain(Duration::from_secs(3))
-        .job("stubborn", EVERY_SECOND, &first_run_endures(&fleet, "stubborn"), &[])
+        .job("stubborn", EVERY_SECOND, &first_run_ignores_term(&fleet, "stubborn"), &[])
         .job("obedient", EVERY_SECOND, &first_run_holds(&fleet, "obedient"), &[])
         .job("tick", EVERY_SECOND, &short(&fleet), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
@@ -39,7 +39,7 @@ fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
     fleet["a"].signal(Signal::TERM);
     let logged = fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert_eq!((&logged["signal"], &logged["drain_ms"]), (&"SIGTERM".into(), &3_000.into()));
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
 
     assert!(!is_alive(stubborn.pid) && !is_alive(obedient.pid));
     assert_eq!(database.held_locks(), Vec::<String>::new());
@@ -77,10 +77,10 @@ fn an_in_flight_heartbeat_does_not_mark_a_stopped_host_as_alive() {
         "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.5); RETURN new; END'",
     );
     database.query("CREATE TRIGGER slow BEFORE INSERT ON hosts FOR EACH ROW EXECUTE FUNCTION slow()");
-    eventually("a heartbeat is in flight", PATIENCE, || !database.query(IN_FLIGHT).is_empty());
+    eventually("a heartbeat is in flight", WAIT_TIMEOUT, || !database.query(IN_FLIGHT).is_empty());
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
-    eventually("the heartbeat has completed", PATIENCE, || database.query(IN_FLIGHT).is_empty());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
+    eventually("the heartbeat has completed", WAIT_TIMEOUT, || database.query(IN_FLIGHT).is_empty());
     assert_eq!(database.rows("hosts"), Vec::<serde_json::Value>::new(), "the host has deregistered");
 }
 
@@ -88,7 +88,7 @@ fn an_in_flight_heartbeat_does_not_mark_a_stopped_host_as_alive() {
 fn a_job_that_ends_during_the_drain_succeeds() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).drain(2 * PATIENCE).job(
+    let schedule = Schedule::new(&fleet, &database).drain(2 * WAIT_TIMEOUT).job(
         "job",
         EVERY_SECOND,
         &first_run_holds(&fleet, "job"),
@@ -100,9 +100,9 @@ fn a_job_that_ends_during_the_drain_succeeds() {
     fleet["a"].wait_for_event("daemon.draining", |_| true);
     let beats = || fleet.ledger().read().of_run(&running.run).count();
     let before = beats();
-    eventually("the job keeps running", PATIENCE, || beats() > before + 10);
-    let_go(&fleet);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    eventually("the job keeps running", WAIT_TIMEOUT, || beats() > before + 10);
+    finish_first_runs(&fleet);
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     let run = run_of(&database, &running);
     assert_eq!((run.state.as_str(), run.reason.as_deref(), run.exit_code), ("succeeded", None, Some(0)));
     assert_eq!(database.held_locks(), Vec::<String>::new());
@@ -117,7 +117,7 @@ fn a_rolling_restart_loses_no_trigger() {
     fleet.wait_until_up();
     for host in ["a", "b", "a", "b"] {
         fleet[host].signal(Signal::TERM);
-        assert!(fleet[host].wait_exit(PATIENCE).success());
+        assert!(fleet[host].wait_exit(WAIT_TIMEOUT).success());
         fleet.launch(host);
         fleet[host].wait_for_event("run.started", |_| true);
     }
@@ -125,7 +125,7 @@ fn a_rolling_restart_loses_no_trigger() {
     let without_run = wait_until_accounted(&database, "tick", last);
     assert!(without_run.is_empty(), "{without_run:?}");
     let runs = database.runs_of("tick");
-    let odd = odd_runs(&runs, |run| run.is_final() && run.state != "succeeded");
+    let odd = unexpected_runs(&runs, |run| run.is_final() && run.state != "succeeded");
     assert!(odd.is_empty(), "{odd:#?}");
     fleet.ledger().read().assert_locks_held();
     fleet.ledger().read().assert_each_trigger_ran_once();
@@ -150,7 +150,7 @@ fn a_second_sigterm_ends_daemon_and_job_in_time_while_the_database_hangs() {
 }
 
 fn stop_with_two_sigterms(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
-    let schedule = schedule.drain(2 * PATIENCE).job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
+    let schedule = schedule.drain(2 * WAIT_TIMEOUT).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::TERM);
@@ -159,7 +159,7 @@ fn stop_with_two_sigterms(mut fleet: Fleet, schedule: Schedule, fault: impl FnOn
     fault();
     let signalled = Instant::now();
     fleet["a"].signal(Signal::TERM);
-    let status = fleet["a"].wait_exit(PATIENCE);
+    let status = fleet["a"].wait_exit(WAIT_TIMEOUT);
     let took = signalled.elapsed();
     assert!(status.success(), "{status}");
     assert!(took < EXIT_BOUND, "it took {took:?}");
@@ -178,7 +178,7 @@ fn shutdown_completes_while_the_database_is_unreachable() {
     let schedule = Schedule::new(&fleet, &database).timing(60_000, 10_000, 500).drain(Duration::from_millis(500)).job(
         "job",
         EVERY_SECOND,
-        &first_run_endures(&fleet, "job"),
+        &first_run_ignores_term(&fleet, "job"),
         &[],
     );
     fleet.start(&["a"], |host| schedule.on(host));
@@ -186,7 +186,7 @@ fn shutdown_completes_while_the_database_is_unreachable() {
     cluster.stop(Shutdown::Immediate);
     fleet["a"].wait_for_event("database.lost", |_| true);
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     assert!(!is_alive(running.pid));
     assert!(fleet.ledger().read().marked(Mark::Term).next().is_some());
     fleet["a"].wait_for_event("run.unrecorded", |event| event["run"] == running.run.as_str());
@@ -201,7 +201,7 @@ fn sigterm_is_obeyed_while_the_database_hangs() {
         .url(proxy.url(database.url()))
         .timing(20_000, 2_000, 500)
         .drain(Duration::from_millis(500))
-        .job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &[]);
+        .job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
     proxy.set(Mode::Stall);
@@ -212,7 +212,7 @@ fn sigterm_is_obeyed_while_the_database_hangs() {
     assert!(!is_alive(running.pid));
     // Without a second signal, the daemon would keep trying to record the result.
     fleet["a"].signal(Signal::TERM);
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
 }
 
 #[test]
@@ -229,12 +229,12 @@ fn an_infinite_drain_ends_while_the_database_is_unreachable() {
     fleet["a"].signal(Signal::TERM);
     let logged = fleet["a"].wait_for_event("daemon.draining", |_| true);
     assert!(logged["drain_ms"].is_null(), "{logged}");
-    assert!(fleet["a"].wait_exit(PATIENCE).success());
+    assert!(fleet["a"].wait_exit(WAIT_TIMEOUT).success());
     fleet["a"].wait_for_event("daemon.stopped", |_| true);
 }
 
 /// Waits for the middle of a second, when no claim is in flight.
 fn between_two_ticks() {
     let is_mid_second = || (400..600).contains(&(Utc::now().nanosecond() / 1_000_000));
-    eventually("the middle of a second", PATIENCE, is_mid_second);
+    eventually("the middle of a second", WAIT_TIMEOUT, is_mid_second);
 }

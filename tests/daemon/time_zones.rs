@@ -11,13 +11,13 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cli::time_zones::install_tzdata;
-use crate::support::answer::Answer;
-use crate::support::asking::command;
+use crate::support::output::CommandOutput;
+use crate::support::cli::command;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const TOKYO: &str = "timezone = \"Asia/Tokyo\"";
 
@@ -48,14 +48,14 @@ fn start(fleet: &mut Fleet, database: &Database, hosts: &[&str]) {
         launch(fleet, host, &schedule);
     }
     fleet.wait_until_up();
-    eventually("a job has run", PATIENCE, || database.runs().iter().any(|run| run.state == "succeeded"));
+    eventually("a job has run", WAIT_TIMEOUT, || database.runs().iter().any(|run| run.state == "succeeded"));
 }
 
-fn ask(fleet: &Fleet, host: &str, arguments: &[&str]) -> Answer {
+fn ask(fleet: &Fleet, host: &str, arguments: &[&str]) -> CommandOutput {
     command(&fleet.config_path(host), arguments).env("TZDIR", tzdir(fleet, host)).output().unwrap().into()
 }
 
-fn find(answer: &Answer, field: &str, value: &str) -> Value {
+fn find(answer: &CommandOutput, field: &str, value: &str) -> Value {
     answer.objects().into_iter().find(|object| object[field] == value).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
@@ -73,14 +73,14 @@ fn assert_each_local_time_ran_once(database: &Database, shift: i64, since: DateT
         let runs = database.runs().into_iter();
         runs.filter(|run| shift_of(run) == shift && run.scheduled_at > since).map(|run| local(&run)).collect::<Vec<_>>()
     };
-    eventually("jobs run by the new rules", PATIENCE, || new().len() >= 4);
+    eventually("jobs run by the new rules", WAIT_TIMEOUT, || new().len() >= 4);
     let last = new().into_iter().max().unwrap();
     let times = || {
         let mut times: Vec<_> = database.runs().iter().map(local).filter(|time| *time <= last).collect();
         times.sort_unstable();
         times
     };
-    eventually("no local time is left out", PATIENCE, || times().windows(2).all(|pair| pair[1] - pair[0] <= 1));
+    eventually("no local time is left out", WAIT_TIMEOUT, || times().windows(2).all(|pair| pair[1] - pair[0] <= 1));
     assert!(times().windows(2).all(|pair| pair[0] != pair[1]), "a local time ran twice: {:?}", times());
     assert_eq!(database.rows("trigger_ranges"), Vec::<Value>::new());
     assert!(database.runs().iter().all(|run| run.state != "missed"));
@@ -110,7 +110,7 @@ fn an_update_across_a_restart_moves_jobs_earlier_and_why_finds_old_runs() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     start(&mut fleet, &database, &["a"]);
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     install_tzdata(&tzdir(&fleet, "a"), "9000b", EARLIER);
     let schedule = jobs(&fleet, &database);
     launch(&mut fleet, "a", &schedule);
@@ -135,7 +135,7 @@ fn a_host_that_has_not_polled_since_the_update_claims_nothing_by_the_old_rules()
     fleet.launch_with("b", &[("TZDIR", directory.to_str().unwrap())]);
     fleet.wait_until_up();
     let second_heartbeat = "SELECT name FROM hosts WHERE name = 'b' AND seen_at > started_at";
-    eventually("b has sent its last heartbeat", PATIENCE, || !database.query(second_heartbeat).is_empty());
+    eventually("b has sent its last heartbeat", WAIT_TIMEOUT, || !database.query(second_heartbeat).is_empty());
     // Without its row, the other host does not delay the switch for it, as after a network partition.
     database.execute("DELETE FROM hosts WHERE name = 'b'");
     install_tzdata(&tzdir(&fleet, "a"), "9000b", LATER);
@@ -177,7 +177,7 @@ fn rules_from_a_half_installed_update_are_corrected_when_it_completes() {
     install_tzdata(&tzdir(&fleet, "a"), "9000b", 0);
     let stalled =
         "SELECT pid::text FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()";
-    eventually("the new version is offered with the old offset", PATIENCE, || !database.query(stalled).is_empty());
+    eventually("the new version is offered with the old offset", WAIT_TIMEOUT, || !database.query(stalled).is_empty());
     install_tzdata(&tzdir(&fleet, "a"), "9000b", 3_600);
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event("daemon.reloaded", |_| true);
@@ -245,7 +245,7 @@ fn the_switch_waits_for_a_host_without_a_version_and_the_affected_jobs_are_named
 #[ignore = "needs --long"]
 fn a_rolling_upgrade_from_the_release_runs_each_local_time_once() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/build-release");
-    let built = Answer::from(Command::new(script).arg("238661b").output().unwrap());
+    let built = CommandOutput::from(Command::new(script).arg("238661b").output().unwrap());
     assert_eq!(built.code, 0, "{built:?}");
     for (shift, is_postgres) in [(LATER, true), (EARLIER, false), (EARLIER, true), (LATER, false)] {
         let mut fleet = Fleet::new();

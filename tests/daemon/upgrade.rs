@@ -9,16 +9,16 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, run_of, short, wait_for_beat};
-use crate::daemon::manager::Manager;
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
+use crate::daemon::service_manager::Manager;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::length::is_long;
 use crate::support::machine::{is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Starts a daemon from its own copy of the binary.
 pub fn launch(fleet: &Fleet, host: &str, config: &str) -> Daemon {
@@ -78,7 +78,7 @@ fn check_job_survives_upgrades(fleet: &Fleet, database: &Database) {
     stays("it has its lock", 2 * schedule.ttl(), || {
         database.lock("job:job").is_some_and(|lock| lock.token == running.token && lock.expires_at > Utc::now())
     });
-    let_go(fleet);
+    finish_first_runs(fleet);
     let ended = database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.exit_code, ended.token), ("failed", Some(3), before.token));
     assert_eq!((&ended.row["owner"], ended.started_at), (&before.row["owner"], before.started_at.or(ended.started_at)));
@@ -109,11 +109,11 @@ fn an_output_file_is_complete_across_an_upgrade() {
     let running = wait_for_beat(&fleet, "job");
     upgrade(&fleet, &a);
     let beats = fleet.ledger().read().of_run(&running.run).count();
-    eventually("the job keeps running", PATIENCE, || fleet.ledger().read().of_run(&running.run).count() > beats + 20);
-    let_go(&fleet);
+    eventually("the job keeps running", WAIT_TIMEOUT, || fleet.ledger().read().of_run(&running.run).count() > beats + 20);
+    finish_first_runs(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     let written = || fs::read_to_string(fleet.folder().join(format!("{}.log", running.run))).unwrap();
-    eventually("it is written to the end", PATIENCE, || written().ends_with("last\n"));
+    eventually("it is written to the end", WAIT_TIMEOUT, || written().ends_with("last\n"));
     let written = written();
     let lines: Vec<_> = written.lines().collect();
     let wanted: Vec<_> = (1..lines.len()).map(|n| format!("line {n}")).collect();
@@ -125,12 +125,12 @@ fn an_output_file_is_complete_across_an_upgrade() {
 fn an_upgrade_does_not_restart_a_runs_timeout() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let line = first_run_endures(&fleet, "job");
+    let line = first_run_ignores_term(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &["timeout = \"12s\""]);
     let a = launch(&fleet, "a", &schedule.on("a"));
     let running = wait_for_beat(&fleet, "job");
     let started = run_of(&database, &running).claimed_at.unwrap();
-    eventually("half of its time is over", PATIENCE, || Utc::now() - started > TimeDelta::seconds(6));
+    eventually("half of its time is over", WAIT_TIMEOUT, || Utc::now() - started > TimeDelta::seconds(6));
     upgrade(&fleet, &a);
     let ended = database.wait_for_run("job", "is stopped", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.reason.as_deref(), ended.signal), ("failed", Some("timeout"), Some(9)));
@@ -143,13 +143,13 @@ fn an_upgrade_does_not_restart_a_runs_timeout() {
 fn a_shutdown_after_an_upgrade_drains_and_stops_the_inherited_job() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let line = first_run_endures(&fleet, "job");
+    let line = first_run_ignores_term(&fleet, "job");
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &[]);
     let mut a = launch(&fleet, "a", &schedule.on("a"));
     let running = wait_for_beat(&fleet, "job");
     upgrade(&fleet, &a);
     a.signal(Signal::TERM);
-    assert!(a.wait_exit(PATIENCE).success());
+    assert!(a.wait_exit(WAIT_TIMEOUT).success());
     let ended = run_of(&database, &running);
     assert_eq!((ended.state.as_str(), ended.reason.as_deref()), ("cancelled", Some("drained")));
     assert_eq!(fleet.ledger().read().of_run(&running.run).filter(|entry| entry.mark == Mark::Term).count(), 1);
@@ -192,7 +192,7 @@ fn orphans_of_the_previous_versions_fork_server_are_killed() {
     }
     let pids: BTreeSet<i32> = fleet.ledger().read().of_run(&running.run).map(|entry| entry.pid).collect();
     assert_eq!(pids.len(), 2, "the job and its child");
-    eventually("the job's processes are gone", PATIENCE, || pids.iter().all(|pid| !is_alive(*pid)));
+    eventually("the job's processes are gone", WAIT_TIMEOUT, || pids.iter().all(|pid| !is_alive(*pid)));
     database.wait_for_run("job", "runs again", |run| run.token > Some(running.token) && run.state == "succeeded");
 }
 
@@ -208,9 +208,9 @@ fn the_previous_versions_fork_server_exits_after_its_last_job() {
         upgrade(&fleet, &a);
         assert!(is_alive(server));
     }
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.state == "succeeded");
-    eventually("it is gone, and reaped", PATIENCE, || !Path::new(&format!("/proc/{server}")).exists());
+    eventually("it is gone, and reaped", WAIT_TIMEOUT, || !Path::new(&format!("/proc/{server}")).exists());
     assert!(a.log().events("orphans.killed").is_empty());
 }
 
@@ -243,10 +243,10 @@ fn check_repeated_upgrades(fleet: &Fleet, database: &Database) {
         upgrade(fleet, &a);
     }
     let until = Utc::now();
-    let_go(fleet);
+    finish_first_runs(fleet);
     database.wait_for_run("tick", "runs", |run| run.scheduled_at > until && run.state == "succeeded");
     a.signal(Signal::TERM);
-    assert!(a.wait_exit(PATIENCE).success());
+    assert!(a.wait_exit(WAIT_TIMEOUT).success());
     let runs = database.runs_of("tick");
     let scheduled_times: BTreeSet<_> = runs.iter().map(|run| run.scheduled_at).collect();
     assert_eq!(scheduled_times.len(), runs.len(), "each scheduled time has one run");
@@ -279,10 +279,10 @@ fn a_trigger_keeps_waiting_for_a_run_slot_across_an_upgrade() {
     let config = schedule.on("a").replace("[daemon]\n", "[daemon]\nmax_running_jobs = 1\n");
     let a = launch(&fleet, "a", &config);
     let running = wait_for_beat(&fleet, "long");
-    eventually("it is due", PATIENCE, || Utc::now() > at + TimeDelta::seconds(1));
+    eventually("it is due", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     upgrade(&fleet, &a);
     assert!(fleet.ledger().read().marked(Mark::Start).all(|entry| entry.job == "long"), "no run slot is free");
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("long", "ends", |run| run.id == running.run && run.state == "succeeded");
     let late = database.wait_for_run("late", "gets a run slot", |run| run.is_final());
     assert_eq!((late.state.as_str(), late.scheduled_at), ("succeeded", at));
@@ -337,7 +337,7 @@ fn sigterm_is_obeyed_at_any_point_of_an_upgrade() {
         a.signal(Signal::USR2);
         stays("the upgrade is in progress", Duration::from_millis(moment % 40 * 35), || true);
         a.signal(Signal::TERM);
-        assert!(a.wait_exit(PATIENCE).success(), "after {moment} steps");
+        assert!(a.wait_exit(WAIT_TIMEOUT).success(), "after {moment} steps");
         assert_eq!(a.log().events("daemon.stopped").len(), 1, "after {moment} steps");
     }
 }

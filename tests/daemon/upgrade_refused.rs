@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 use chrono::Utc;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::daemon::jobs::{first_run_endures, first_run_holds, let_go, short, wait_for_beat};
+use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, short, wait_for_beat};
 use crate::daemon::upgrade::{launch, upgrade};
-use crate::support::asking::ask;
+use crate::support::cli::run_cli;
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entry;
 use crate::support::machine::{children_of, is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Replaces the daemon's binary with a shell script.
 fn replace_by_script(fleet: &Fleet, text: &str) {
@@ -41,14 +41,14 @@ fn assert_still_running(fleet: &Fleet, database: &Database, running: &Entry) {
     assert!(is_alive(running.pid));
     let beats = fleet.ledger().read().of_run(&running.run).count();
     let more = || (fleet.ledger().read().of_run(&running.run).count() > beats).then_some(());
-    eventually_some("the job writes another beat", PATIENCE, more);
+    eventually_some("the job writes another beat", WAIT_TIMEOUT, more);
 }
 
 /// Pauses a short job and waits for its last run, so that the next upgrade hands over a known number of runs.
 #[track_caller]
 fn pause(fleet: &Fleet, database: &Database, job: &str) {
-    assert_eq!(ask(&fleet.config_path("a"), &["pause", job]).code, 0);
-    eventually("the paused job has no active run", PATIENCE, || database.runs_of(job).iter().all(Run::is_final));
+    assert_eq!(run_cli(&fleet.config_path("a"), &["pause", job]).code, 0);
+    eventually("the paused job has no active run", WAIT_TIMEOUT, || database.runs_of(job).iter().all(Run::is_final));
 }
 
 struct Fixture {
@@ -102,7 +102,7 @@ fn a_broken_binary_is_refused_and_a_later_upgrade_succeeds() {
     pause(&fleet, &database, "tick");
     pause(&fleet, &database, "new");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 1);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.state == "succeeded");
     fleet.ledger().read().assert_each_trigger_ran_once();
     fleet.ledger().read().assert_locks_held();
@@ -114,7 +114,7 @@ fn a_hanging_binary_blocks_neither_runs_nor_shutdown() {
     replace_by_script(&fleet, "echo $$ >hangs; exec sleep 600");
     let hangs = || fs::read_to_string(fleet.folder().join("hangs")).ok()?.trim().parse::<i32>().ok();
     daemon.signal(Signal::USR2);
-    let first = eventually_some("the new binary hangs", PATIENCE, hangs);
+    let first = eventually_some("the new binary hangs", WAIT_TIMEOUT, hangs);
     assert_still_running(&fleet, &database, &running);
     let mark = daemon.log().mark();
     kill_process(Pid::from_raw(first).unwrap(), Signal::KILL).unwrap();
@@ -122,11 +122,11 @@ fn a_hanging_binary_blocks_neither_runs_nor_shutdown() {
     assert!(logged["reason"].as_str().unwrap().contains("signal 9"), "{logged}");
     fs::remove_file(fleet.folder().join("hangs")).unwrap();
     daemon.signal(Signal::USR2);
-    let second = eventually_some("the new binary hangs", PATIENCE, hangs);
+    let second = eventually_some("the new binary hangs", WAIT_TIMEOUT, hangs);
     daemon.signal(Signal::TERM);
     daemon.wait_for_event("daemon.draining", |_| true);
-    let_go(&fleet);
-    assert!(daemon.wait_exit(PATIENCE).success());
+    finish_first_runs(&fleet);
+    assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
     assert!(!is_alive(second));
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.state == "succeeded");
 }
@@ -158,7 +158,7 @@ fn detached_runs_are_resumed_if_another_run_cannot_be_detached() {
     fleet.configure("a", &schedule.on("a"));
     daemon.signal(Signal::HUP);
     let pid = || fs::read_to_string(fleet.folder().join("stuck/pid")).ok()?.trim().parse::<i32>().ok();
-    let job = eventually_some("it runs", PATIENCE, pid);
+    let job = eventually_some("it runs", WAIT_TIMEOUT, pid);
     // Stop the process that writes the output file, so that the output reader blocks and cannot quiesce.
     let fork_server = parent_of(parent_of(job));
     let is_writer = |pid: &i32| {
@@ -166,7 +166,7 @@ fn detached_runs_are_resumed_if_another_run_cannot_be_detached() {
         descriptors.any(|fd| fs::read_link(fd.path()).is_ok_and(|file| file.ends_with("stuck.log")))
     };
     let find_writer = || children_of(fork_server).into_iter().flat_map(children_of).find(is_writer);
-    let writer = Pid::from_raw(eventually_some("the output file is open", PATIENCE, find_writer)).unwrap();
+    let writer = Pid::from_raw(eventually_some("the output file is open", WAIT_TIMEOUT, find_writer)).unwrap();
     kill_process(writer, Signal::STOP).unwrap();
     let (mut seen, mut since) = (0, Instant::now());
     let waits = || {
@@ -176,14 +176,14 @@ fn detached_runs_are_resumed_if_another_run_cannot_be_detached() {
         }
         (lines > 0 && since.elapsed() > Duration::from_millis(500)).then_some(())
     };
-    eventually_some("the job blocks on its output", PATIENCE, waits);
+    eventually_some("the job blocks on its output", WAIT_TIMEOUT, waits);
     let reason = refusal_reason(&daemon);
     assert!(reason.contains("within 3s"), "{reason}");
     assert_still_running(&fleet, &database, &running);
     kill_process(writer, Signal::CONT).unwrap();
     pause(&fleet, &database, "tick");
     assert_eq!(upgrade(&fleet, &daemon)["runs"], 2);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     for (name, id) in [("job", Some(&running.run)), ("stuck", None)] {
         database.wait_for_run(name, "ends", |run| id.is_none_or(|id| run.id == *id) && run.state == "succeeded");
     }
@@ -199,18 +199,18 @@ fn an_upgrade_is_refused_while_a_run_is_being_stopped() {
         .timing(60_000, 5_000, 20_000)
         .job("tick", EVERY_SECOND, &short(&fleet), &[])
         .job("other", EVERY_SECOND, &first_run_holds(&fleet, "other"), &[])
-        .job("job", EVERY_SECOND, &first_run_endures(&fleet, "job"), &["timeout = \"2s\""]);
+        .job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &["timeout = \"2s\""]);
     let daemon = launch(&fleet, "a", &schedule.on("a"));
     let (running, other) = (wait_for_beat(&fleet, "job"), wait_for_beat(&fleet, "other"));
     let got_term =
         || fleet.ledger().read().of_run(&running.run).any(|entry| entry.mark == crate::support::ledger::Mark::Term);
-    eventually_some("the job has received SIGTERM", PATIENCE, || got_term().then_some(()));
+    eventually_some("the job has received SIGTERM", WAIT_TIMEOUT, || got_term().then_some(()));
     let reason = refusal_reason(&daemon);
     assert!(reason.contains("1 run still starting, stopping or being recorded"), "{reason}");
     assert_still_running(&fleet, &database, &other);
     database.wait_for_run("job", "is killed", |run| run.id == running.run && run.is_final());
     upgrade(&fleet, &daemon);
-    let_go(&fleet);
+    finish_first_runs(&fleet);
     database.wait_for_run("other", "ends", |run| run.id == other.run && run.state == "succeeded");
     assert_eq!(fleet.ledger().read().runs_by_host().len(), 1);
 }

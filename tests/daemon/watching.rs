@@ -11,8 +11,8 @@ use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// A command on a terminal of its own, made by `script(1)`.
 struct Terminal {
@@ -44,7 +44,7 @@ impl Terminal {
 
     #[track_caller]
     fn wait_for(&self, what: &str) {
-        eventually(format!("{what:?} is shown"), PATIENCE, || self.screen().contains(what));
+        eventually(format!("{what:?} is shown"), WAIT_TIMEOUT, || self.screen().contains(what));
     }
 
     fn press(&mut self, keys: &[u8]) {
@@ -91,7 +91,7 @@ fn status_watch_keeps_refreshing_through_a_database_outage() {
     terminal.wait_for("Press Ctrl-C to exit");
     terminal.press(b"\x03");
     let ended = || terminal.child.try_wait().unwrap();
-    let status = eventually_some("it ends", PATIENCE, ended);
+    let status = eventually_some("it ends", WAIT_TIMEOUT, ended);
     assert_eq!(status.code(), Some(0), "{status}");
-    eventually("the cursor is back", PATIENCE, || terminal.screen().contains("\x1b[?25h"));
+    eventually("the cursor is back", WAIT_TIMEOUT, || terminal.screen().contains("\x1b[?25h"));
 }

@@ -2,7 +2,7 @@
 
 use cronlatch::http::validate_lock_body;
 
-use crate::trial::Subject;
+use crate::harness::FuzzTarget;
 
 const SEEDS: [&str; 5] = [
     r#"{"owner":"deploy-7","ttl_seconds":60}"#,
@@ -39,6 +39,6 @@ const WORDS: [&str; 20] = [
 fn any_request_body_is_parsed_or_rejected() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let seeds = SEEDS.map(|seed| seed.into()).to_vec();
-    Subject { name: "bodies", inputs: 3_000_000, seeds, words: WORDS.to_vec() }
+    FuzzTarget { name: "bodies", inputs: 3_000_000, seeds, words: WORDS.to_vec() }
         .run(|input| format!("{:?}", runtime.block_on(validate_lock_body(input.to_vec()))));
 }

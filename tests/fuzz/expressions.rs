@@ -5,7 +5,7 @@ use chrono_tz::Tz;
 use cronlatch::job::JobName;
 use cronlatch::job::schedule::{ParseOptions, Schedule, parse_zone};
 
-use crate::trial::Subject;
+use crate::harness::FuzzTarget;
 
 const WORDS: [&str; 40] = [
     "*",
@@ -61,7 +61,7 @@ fn seeds() -> Vec<Vec<u8>> {
 fn any_expression_is_rejected_or_can_be_evaluated_and_described() {
     let now: DateTime<Utc> = "2027-03-10T00:00:00Z".parse().unwrap();
     let name = JobName::new("a").unwrap();
-    Subject { name: "expressions", inputs: 1_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
+    FuzzTarget { name: "expressions", inputs: 1_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let text = String::from_utf8_lossy(input);
         let (expression, zone) = text.split_once('\t').unwrap_or((&text, "UTC"));
         // Suggesting a name for an unknown zone is about 1,000 times slower than a lookup, so do it rarely.

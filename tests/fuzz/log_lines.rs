@@ -2,7 +2,7 @@
 
 use cronlatch::contention::{LogLine, Tally, Window, parse_log_line};
 
-use crate::trial::Subject;
+use crate::harness::FuzzTarget;
 
 const LINES: &str = include_str!("../data/log_lines.json");
 
@@ -53,7 +53,7 @@ fn seeds() -> Vec<Vec<u8>> {
 #[test]
 fn any_log_produces_a_report() {
     assert!(LINES.lines().all(|line| parse_log_line(line) != LogLine::Broken));
-    Subject { name: "log_lines", inputs: 2_500_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
+    FuzzTarget { name: "log_lines", inputs: 2_500_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let mut tally = Tally::default();
         let mut times = Vec::new();
         for line in String::from_utf8_lossy(input).lines() {

@@ -11,5 +11,5 @@ mod expressions;
 mod log_lines;
 mod messages;
 mod mutation;
-mod schedule_files;
-mod trial;
+mod config_files;
+mod harness;

@@ -7,7 +7,7 @@ use cronlatch::job::ProcessSetup;
 use cronlatch::shim::{Program, SpawnRequest, VerbatimCommand, WIRE_VERSION, current_user, reencode_message};
 use serde_json::{Value, json};
 
-use crate::trial::Subject;
+use crate::harness::FuzzTarget;
 
 const WORDS: [&str; 40] = [
     "version",
@@ -97,7 +97,7 @@ fn seeds() -> Vec<Vec<u8>> {
 
 #[test]
 fn any_message_is_rejected_or_round_trips() {
-    Subject { name: "messages", inputs: 3_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
+    FuzzTarget { name: "messages", inputs: 3_000_000, seeds: seeds(), words: WORDS.to_vec() }.run(|input| {
         let reencoded = reencode_message(input);
         for (end, message) in reencoded.iter().enumerate() {
             if let Some(message) = message {

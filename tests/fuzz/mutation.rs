@@ -5,7 +5,7 @@ use std::ops::Range;
 use fastrand::Rng;
 
 /// The maximum input length in bytes. Each parser has its own limit, which may be lower or higher.
-pub const LONGEST: usize = 64 * 1024;
+pub const MAX_INPUT_LEN: usize = 64 * 1024;
 
 /// Tokens that often break parsers of any format.
 const EDGE_CASES: [&str; 40] = [
@@ -57,7 +57,7 @@ pub fn mutated(random: &mut Rng, corpus: &[Vec<u8>], words: &[&str]) -> Vec<u8> 
     for _ in 0..1 << random.u32(..5) {
         mutate_once(random, &mut bytes, corpus, words);
     }
-    bytes.truncate(LONGEST);
+    bytes.truncate(MAX_INPUT_LEN);
     bytes
 }
 
@@ -99,7 +99,7 @@ fn random_range(random: &mut Rng, bytes: &[u8]) -> Range<usize> {
 /// Repeats a random range a few times or, rarely, often enough to produce deep nesting or a long input.
 fn repeat_range(random: &mut Rng, bytes: &mut Vec<u8>) {
     let part = bytes[random_range(random, bytes)].to_vec();
-    let times = if random.u8(..32) == 0 { LONGEST / (part.len() + 1) } else { random.usize(1..4) };
+    let times = if random.u8(..32) == 0 { MAX_INPUT_LEN / (part.len() + 1) } else { random.usize(1..4) };
     let at = random.usize(..=bytes.len());
     bytes.splice(at..at, part.repeat(times));
 }

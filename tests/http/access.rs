@@ -6,14 +6,14 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::http::stage::{Stage, idle};
-use crate::support::asking::ask;
-use crate::support::client::{Door, Reply};
+use crate::http::fixtures::{Fixture, idle};
+use crate::support::cli::run_cli;
+use crate::support::client::{Endpoint, Reply};
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
-use crate::support::scratch::{Farewell, Scratch};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const READ: &str = "read-0123456789abcdef";
 const WRITE: &str = "write-0123456789abcdef";
@@ -22,7 +22,7 @@ fn body() -> Value {
     json!({"owner": "a", "ttl_seconds": 60})
 }
 
-fn with_token(door: &Door, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
+fn with_token(door: &Endpoint, token: &str, method: &str, path: &str, body: Option<&Value>) -> Reply {
     door.connect().ask(method, path, &[("authorization", &format!("Bearer {token}"))], body)
 }
 
@@ -35,7 +35,7 @@ fn write_tokens(path: &Path, text: &str) {
 
 #[test]
 fn tcp_is_read_only_without_a_token_file() {
-    let stage = Stage::tcp("");
+    let stage = Fixture::tcp("");
     let message = stage.acquire("report", "a", 60).problem(403);
     assert!(message.contains("token_file"), "{message}");
     stage.renew("report", "a", 60).problem(403);
@@ -47,10 +47,10 @@ fn tcp_is_read_only_without_a_token_file() {
 
 #[test]
 fn tokens_grant_their_scope_and_only_health_checks_need_none() {
-    let folder = Scratch::new("tokens", Farewell::Kill);
+    let folder = Scratch::new("tokens", CleanupSignal::Kill);
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("# two\nread {READ}\nwrite {WRITE}\n"));
-    let stage = Stage::tcp(&format!("token_file = {file:?}"));
+    let stage = Fixture::tcp(&format!("token_file = {file:?}"));
     let door = &stage.door;
     let refused = stage.get("report");
     assert!(refused.problem(401).contains("Bearer"));
@@ -75,17 +75,17 @@ fn tokens_grant_their_scope_and_only_health_checks_need_none() {
 
 #[test]
 fn a_changed_token_file_is_reloaded_unless_it_is_invalid() {
-    let folder = Scratch::new("tokens", Farewell::Kill);
+    let folder = Scratch::new("tokens", CleanupSignal::Kill);
     let file = folder.path().join("tokens");
     write_tokens(&file, &format!("read {READ}\n"));
-    let stage = Stage::tcp(&format!("token_file = {file:?}"));
+    let stage = Fixture::tcp(&format!("token_file = {file:?}"));
     let status = |token: &str| with_token(&stage.door, token, "GET", "/openapi.json", None).status;
     assert_eq!((status(READ), status(WRITE)), (200, 401));
     write_tokens(&file, &format!("write {WRITE}\n"));
-    eventually("the new token is accepted", PATIENCE, || status(WRITE) == 200);
+    eventually("the new token is accepted", WAIT_TIMEOUT, || status(WRITE) == 200);
     assert_eq!(status(READ), 401);
     write_tokens(&file, "write secret-that-is-not\u{e4}-fit\n");
-    eventually("the invalid file is logged", PATIENCE, || {
+    eventually("the invalid file is logged", WAIT_TIMEOUT, || {
         status(WRITE) == 200 && !stage.fleet["web-1"].log().events("http.tokens_refused").is_empty()
     });
     let logged = stage.fleet["web-1"].log().events("http.tokens_refused").remove(0).to_string();
@@ -106,7 +106,7 @@ fn peer_credentials_decide_write_access_on_a_unix_socket() {
         format!("{}\n[http]\nlisten = \"unix:{}\"\nwriters = [\"daemon\"]\n", schedule.on(host), socket.display())
     });
     fleet.wait_until_up();
-    let door = Door::Unix(socket.clone());
+    let door = Endpoint::Unix(socket.clone());
     assert_eq!(door.ask("POST", "/locks/report", Some(&body())).json()["acquired"], true);
     let as_user = |user: &str, method: &str| {
         let script = format!(
@@ -129,9 +129,9 @@ fn peer_credentials_decide_write_access_on_a_unix_socket() {
 
 #[test]
 fn a_foreign_host_header_is_refused() {
-    let stage = Stage::tcp("");
+    let stage = Fixture::tcp("");
     let status = |host: &str| stage.door.connect().ask("GET", "/locks/report", &[("host", host)], None).status;
-    let Door::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
     for own in ["localhost", "localhost:8470", address] {
         assert_eq!(status(own), 404, "{own}");
     }
@@ -142,7 +142,7 @@ fn a_foreign_host_header_is_refused() {
 
 #[test]
 fn job_locks_are_reserved_for_daemons() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     assert!(stage.acquire("job:backup", "a", 60).problem(403).contains("job:"));
     stage.renew("job:backup", "a", 60).problem(403);
     stage.release("job:backup", "a").problem(403);
@@ -159,7 +159,7 @@ fn insecure_or_unusable_http_settings_are_refused_at_startup() {
         fleet.configure("web-1", &format!("{}\n[http]\n{keys}\n", schedule.on("web-1")));
         let config = fleet.config_path("web-1");
         let answer = match command {
-            "check" => ask(&config, &["check"]),
+            "check" => run_cli(&config, &["check"]),
             _ => {
                 let mut daemon = std::process::Command::new(BINARY);
                 daemon.args(["daemon", "--config"]).arg(&config).env("CRONLATCH_LOG_FORMAT", "text");

@@ -2,31 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::client::{Connection, Door, Reply};
+use crate::support::client::{Connection, Endpoint, Reply};
 
 const ACCEPT: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
 
 /// A browser session.
 pub struct Browser {
-    door: Door,
+    door: Endpoint,
     cookies: BTreeMap<String, String>,
 }
 
 /// A response and its body as text.
-pub struct Read {
+pub struct Page {
     pub reply: Reply,
     pub text: String,
 }
 
 impl Browser {
-    pub fn new(door: &Door) -> Self {
+    pub fn new(door: &Endpoint) -> Self {
         Self { door: door.clone(), cookies: BTreeMap::new() }
     }
 
     /// Returns a session that has signed in with `token`.
     #[track_caller]
-    pub fn signed_in(door: &Door, token: &str) -> Self {
+    pub fn signed_in(door: &Endpoint, token: &str) -> Self {
         let mut browser = Self::new(door);
         let response = browser.send("/sign-in", &[("token", token), ("name", "anna")]);
         assert_eq!(response.reply.status, 303, "{}", response.text);
@@ -39,30 +39,30 @@ impl Browser {
     }
 
     #[track_caller]
-    pub fn read(&mut self, path: &str) -> Read {
+    pub fn read(&mut self, path: &str) -> Page {
         self.read_with(path, &[])
     }
 
     #[track_caller]
-    pub fn read_with(&mut self, path: &str, headers: &[(&str, &str)]) -> Read {
+    pub fn read_with(&mut self, path: &str, headers: &[(&str, &str)]) -> Page {
         self.ask("GET", path, headers, "")
     }
 
     /// Submits a form as a same-origin request.
     #[track_caller]
-    pub fn send(&mut self, path: &str, fields: &[(&str, &str)]) -> Read {
+    pub fn send(&mut self, path: &str, fields: &[(&str, &str)]) -> Page {
         self.send_from(path, fields, &[("sec-fetch-site", "same-origin")])
     }
 
     #[track_caller]
-    pub fn send_from(&mut self, path: &str, fields: &[(&str, &str)], headers: &[(&str, &str)]) -> Read {
+    pub fn send_from(&mut self, path: &str, fields: &[(&str, &str)], headers: &[(&str, &str)]) -> Page {
         let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         self.ask("POST", path, &[headers, &[FORM]].concat(), &body)
     }
 
     /// Submits the form for `action` on `page` and follows the redirect.
     #[track_caller]
-    pub fn act(&mut self, page: &str, action: &str, fields: &[(&str, &str)]) -> Read {
+    pub fn act(&mut self, page: &str, action: &str, fields: &[(&str, &str)]) -> Page {
         let hidden = self.read(page).form(action);
         let hidden: Vec<_> = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         let done = self.send(&format!("/actions/{action}"), &[&hidden, fields].concat());
@@ -72,7 +72,7 @@ impl Browser {
     }
 
     #[track_caller]
-    fn ask(&mut self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Read {
+    fn ask(&mut self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Page {
         let cookies = self.cookies();
         let mut all = [&[ACCEPT], headers].concat();
         if !cookies.is_empty() {
@@ -89,7 +89,7 @@ impl Browser {
             }
         }
         let text = String::from_utf8(reply.body.clone()).unwrap();
-        Read { reply, text }
+        Page { reply, text }
     }
 
     /// Opens a server-sent event stream.
@@ -101,7 +101,7 @@ impl Browser {
     }
 }
 
-impl Read {
+impl Page {
     /// Returns the hidden fields of the form for `action`.
     #[track_caller]
     pub fn form(&self, action: &str) -> Vec<(String, String)> {

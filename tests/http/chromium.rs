@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::http::stage::{Stage, WRITE, tokens};
-use crate::support::client::Door;
+use crate::http::fixtures::{Fixture, WRITE, tokens};
+use crate::support::client::Endpoint;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
 
 /// A long job name, like those generated from script paths.
@@ -19,7 +19,7 @@ fn pages_update_live_perform_authorized_actions_and_escape_input() {
     let (folder, keys) = tokens();
     let finish_file = folder.path().join("let-go");
     let report = format!("echo \"{HOSTILE}\"; until test -e {}; do sleep 0.05; done", finish_file.display());
-    let stage = Stage::tcp_with(&keys, |schedule| {
+    let stage = Fixture::tcp_with(&keys, |schedule| {
         let schedule = schedule.job("backup", EVERY_SECOND, "exec sleep 600", &["lock = \"shared\""]);
         let schedule = schedule.job(LONG, EVERY_SECOND, "true", &[]);
         schedule.job("sync", EVERY_SECOND, "true", &["lock = \"shared\""]).job(
@@ -29,7 +29,7 @@ fn pages_update_live_perform_authorized_actions_and_escape_input() {
             &[&format!("description = {HOSTILE:?}")],
         )
     });
-    let Door::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
     stage.database.wait_for_run("sync", "is blocked", |run| run.reason.as_deref() == Some("lock_held"));
 
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");

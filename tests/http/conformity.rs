@@ -5,21 +5,21 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::http::stage::Stage;
-use crate::support::client::Door;
-use crate::support::scratch::{Farewell, Scratch};
+use crate::http::fixtures::Fixture;
+use crate::support::client::Endpoint;
+use crate::support::scratch::{CleanupSignal, Scratch};
 
 const TOKEN: &str = "write-0123456789abcdef";
 
 #[test]
 fn schemathesis_finds_no_violations() {
     let program = std::env::var_os("CRONLATCH_TEST_SCHEMATHESIS").expect("use tests/run, which installs schemathesis");
-    let folder = Scratch::new("schemathesis", Farewell::Kill);
+    let folder = Scratch::new("schemathesis", CleanupSignal::Kill);
     let tokens = folder.path().join("tokens");
     fs::write(&tokens, format!("write {TOKEN}\n")).unwrap();
     fs::set_permissions(&tokens, fs::Permissions::from_mode(0o600)).unwrap();
-    let stage = Stage::tcp(&format!("token_file = {tokens:?}"));
-    let Door::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
+    let stage = Fixture::tcp(&format!("token_file = {tokens:?}"));
+    let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
 
     let mut command = Command::new(program);
     command.arg("--config-file").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/http/schemathesis.toml"));

@@ -3,8 +3,8 @@
 use chrono::{DateTime, Utc};
 use serde_json::json;
 
-use crate::http::stage::{Stage, on_both};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::http::fixtures::{Fixture, on_both};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 on_both!(
     a_free_lock_is_granted_shown_renewed_and_released,
@@ -20,7 +20,7 @@ on_both!(
     http_locks_are_recorded_in_the_history,
 );
 
-fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Stage) {
+fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Fixture) {
     assert_eq!(stage.get("report").problem(404), "Lock report is not held.");
     let before = Utc::now();
     let lock = stage.take("report", "deploy-1", 60)["lock"].clone();
@@ -41,7 +41,7 @@ fn a_free_lock_is_granted_shown_renewed_and_released(stage: &Stage) {
     assert_eq!(stage.get("report").status, 404);
 }
 
-fn reacquiring_a_lock_keeps_its_token(stage: &Stage) {
+fn reacquiring_a_lock_keeps_its_token(stage: &Fixture) {
     let first = stage.take("report", "a", 60)["lock"].clone();
     // JSON has a single number type, so 600.0 is a valid integer.
     let again = stage.door.ask("POST", "/locks/report", Some(&json!({"owner": "a", "ttl_seconds": 600.0}))).json();
@@ -51,7 +51,7 @@ fn reacquiring_a_lock_keeps_its_token(stage: &Stage) {
     assert!(again["expires_in_ms"].as_u64().unwrap() > 500_000);
 }
 
-fn acquiring_a_held_lock_fails_and_returns_the_holder(stage: &Stage) {
+fn acquiring_a_held_lock_fails_and_returns_the_holder(stage: &Fixture) {
     let held = stage.take("report", "a", 60)["lock"].clone();
     let refused = stage.acquire("report", "b", 60);
     assert_eq!(refused.status, 200);
@@ -63,7 +63,7 @@ fn acquiring_a_held_lock_fails_and_returns_the_holder(stage: &Stage) {
     assert_eq!(stage.database.lock("report").unwrap().token, held["token"]);
 }
 
-fn only_the_owner_can_release_a_held_lock(stage: &Stage) {
+fn only_the_owner_can_release_a_held_lock(stage: &Fixture) {
     assert_eq!(stage.release("report", "a").problem(404), "Lock report is not held.");
     stage.take("report", "a", 60);
     assert!(stage.release("report", "b").problem(403).contains("held by a"));
@@ -72,9 +72,9 @@ fn only_the_owner_can_release_a_held_lock(stage: &Stage) {
     stage.take("report", "b", 60);
 }
 
-fn an_expired_lock_is_taken_over_with_a_higher_token(stage: &Stage) {
+fn an_expired_lock_is_taken_over_with_a_higher_token(stage: &Fixture) {
     let first = stage.take("report", "a", 4)["lock"].clone();
-    eventually("the lock has expired", PATIENCE, || stage.get("report").status == 404);
+    eventually("the lock has expired", WAIT_TIMEOUT, || stage.get("report").status == 404);
     assert!(stage.renew("report", "a", 60).problem(409).contains("has expired"));
     assert_eq!(stage.release("report", "a").status, 404);
     let next = stage.take("report", "b", 60);
@@ -86,7 +86,7 @@ fn an_expired_lock_is_taken_over_with_a_higher_token(stage: &Stage) {
     );
 }
 
-fn a_renewal_changes_only_the_expiry_and_requires_the_holder(stage: &Stage) {
+fn a_renewal_changes_only_the_expiry_and_requires_the_holder(stage: &Fixture) {
     assert!(stage.renew("report", "a", 60).problem(409).contains("Lock report is not held."));
     let lock = stage.take("report", "a", 60)["lock"].clone();
     let renewed = stage.renew("report", "a", 600);
@@ -101,7 +101,7 @@ fn a_renewal_changes_only_the_expiry_and_requires_the_holder(stage: &Stage) {
     assert_eq!(stage.database.lock("report").unwrap().token, lock["token"]);
 }
 
-fn a_token_restricts_release_and_renewal_to_one_grant(stage: &Stage) {
+fn a_token_restricts_release_and_renewal_to_one_grant(stage: &Fixture) {
     let old = stage.take("report", "a", 60)["lock"]["token"].as_i64().unwrap();
     assert_eq!(stage.release("report", "a").status, 204);
     let new = stage.take("report", "a", 60)["lock"]["token"].as_i64().unwrap();
@@ -119,7 +119,7 @@ fn a_token_restricts_release_and_renewal_to_one_grant(stage: &Stage) {
     assert_eq!(stage.get("report").status, 404);
 }
 
-fn resource_names_may_contain_special_characters(stage: &Stage) {
+fn resource_names_may_contain_special_characters(stage: &Fixture) {
     let names = [
         ("report%2Fmonthly-2026-05", "report/monthly-2026-05"),
         ("b%C3%BCcher", "bücher"),
@@ -149,7 +149,7 @@ fn resource_names_may_contain_special_characters(stage: &Stage) {
     assert!(stage.acquire(&format!("{encoded}a"), "a", 60).problem(422).contains("has 256"));
 }
 
-fn an_invalid_request_is_explained_and_writes_nothing(stage: &Stage) {
+fn an_invalid_request_is_explained_and_writes_nothing(stage: &Fixture) {
     let mut connection = stage.door.connect();
     let long = "x".repeat(256);
     let mut refuse = |path: &str, body: serde_json::Value, expected: &str| {
@@ -202,7 +202,7 @@ fn an_invalid_request_is_explained_and_writes_nothing(stage: &Stage) {
     assert_eq!(stage.database.rows("distributed_locks"), [] as [serde_json::Value; 0]);
 }
 
-fn exactly_one_concurrent_request_gets_the_lock(stage: &Stage) {
+fn exactly_one_concurrent_request_gets_the_lock(stage: &Fixture) {
     for round in 0..5 {
         let resource = format!("race-{round}");
         let answers: Vec<_> = std::thread::scope(|scope| {
@@ -222,7 +222,7 @@ fn exactly_one_concurrent_request_gets_the_lock(stage: &Stage) {
     }
 }
 
-fn http_locks_are_recorded_in_the_history(stage: &Stage) {
+fn http_locks_are_recorded_in_the_history(stage: &Fixture) {
     stage.take("report", "deploy-1", 60);
     let hold = || stage.database.rows("holds").into_iter().next().unwrap();
     assert_eq!((&hold()["host"], &hold()["made_by"]), (&json!("web-1"), &json!("http")), "{}", hold());

@@ -2,22 +2,22 @@
 
 use std::process::Command;
 
-use crate::http::stage::Stage;
-use crate::support::answer::Answer;
+use crate::http::fixtures::Fixture;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::EVERY_SECOND;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn check_mutual_exclusion(fleet: Fleet, database: Database) {
     let wait_for = format!("while test -e {:?}; do sleep 0.02; done", fleet.folder().join("go-on"));
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         schedule.job("report", EVERY_SECOND, &wait_for, &["lock = \"shared\"", "overlap = \"skip\""])
     });
     let config = stage.fleet.config_path("web-1");
     let taken = || stage.acquire("shared", "deploy", 600).json()["acquired"] == true;
-    eventually("the lock is acquired between two runs", PATIENCE, taken);
+    eventually("the lock is acquired between two runs", WAIT_TIMEOUT, taken);
     // An earlier trigger may have been blocked by a run rather than by the HTTP client.
     stage.database.wait_for_run("report", "is blocked by the HTTP client", |run| {
         run.state == "skipped" && run.claimed_at.is_none() && run.blocked_by.is_none()
@@ -25,7 +25,7 @@ fn check_mutual_exclusion(fleet: Fleet, database: Database) {
     let contended = stage.fleet["web-1"].wait_for_event("lock.contended", |event| event["holder"] == "deploy");
     assert_eq!(contended["lock"], "shared");
     let mut command = Command::new(BINARY);
-    let refused: Answer =
+    let refused: CommandOutput =
         command.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output().unwrap().into();
     assert!(refused.code == 75 && refused.stderr.contains("deploy"), "{refused:?}");
 

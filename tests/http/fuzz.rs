@@ -5,10 +5,10 @@ use std::fs;
 
 use fastrand::Rng;
 
-use crate::http::stage::Stage;
-use crate::support::client::{Connection, Door};
+use crate::http::fixtures::Fixture;
+use crate::support::client::{Connection, Endpoint};
 use crate::support::length::is_long;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const CLIENTS: u64 = 4;
 
@@ -25,9 +25,9 @@ const OPENED_ON_DEMAND: usize = 2 * 6 + 1;
 #[test]
 fn the_server_survives_malformed_requests() {
     let requests = if is_long() { 100_000 } else { 20_000 };
-    let mut stage = Stage::sqlite();
+    let mut stage = Fixture::sqlite();
     let pid = stage.fleet["web-1"].pid();
-    let cycle = |stage: &Stage| {
+    let cycle = |stage: &Fixture| {
         stage.take("cycle", "a", 60);
         assert_eq!((stage.renew("cycle", "a", 60).status, stage.get("cycle").status), (200, 200));
         assert_eq!(stage.release("cycle", "a").status, 204);
@@ -42,7 +42,7 @@ fn the_server_survives_malformed_requests() {
     assert_eq!(stage.door.ask("GET", "/healthz", None).status, 200);
     assert_eq!(stage.door.ask("GET", "/readyz", None).status, 200);
     cycle(&stage);
-    eventually("every connection is closed", PATIENCE, || sockets_and_other_descriptors(pid).0 <= sockets_before);
+    eventually("every connection is closed", WAIT_TIMEOUT, || sockets_and_other_descriptors(pid).0 <= sockets_before);
     let (_, others) = sockets_and_other_descriptors(pid);
     assert!(others <= others_before + OPENED_ON_DEMAND, "other descriptors grew from {others_before} to {others}");
     let resident = resident_kib(pid);
@@ -66,7 +66,7 @@ fn resident_kib(pid: i32) -> u64 {
 }
 
 /// Sends `requests` requests, split among the clients, and returns how many got a response.
-fn send_requests(door: &Door, seed: u64, requests: usize) -> usize {
+fn send_requests(door: &Endpoint, seed: u64, requests: usize) -> usize {
     let each = requests / CLIENTS as usize;
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..CLIENTS)
@@ -80,7 +80,7 @@ fn send_requests(door: &Door, seed: u64, requests: usize) -> usize {
 }
 
 struct Client<'a> {
-    door: &'a Door,
+    door: &'a Endpoint,
     random: Rng,
     kept: Option<Connection>,
     incomplete: VecDeque<Connection>,

@@ -1,21 +1,21 @@
 //! Liveness and readiness endpoints, including during a database outage.
 
-use crate::http::stage::{Stage, idle};
-use crate::support::client::Door;
+use crate::http::fixtures::{Fixture, idle};
+use crate::support::client::Endpoint;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
     let mut cluster = Cluster::start();
-    let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
+    let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let status = |path: &str| stage.door.ask("GET", path, None).status;
     assert_eq!((status("/healthz"), status("/readyz")), (200, 200));
     let paused = cluster.pause_all();
     // The readiness result may be up to a second old.
-    eventually("the daemon is not ready", PATIENCE, || status("/readyz") == 503);
+    eventually("the daemon is not ready", WAIT_TIMEOUT, || status("/readyz") == 503);
     let refused = stage.door.ask("GET", "/readyz", None);
     assert_eq!(refused.problem(503), "The database is unreachable.");
     let refused = stage.acquire("report", "a", 60);
@@ -23,7 +23,7 @@ fn a_database_outage_fails_readiness_and_lock_requests_but_not_liveness() {
     assert_eq!(refused.header("retry-after"), Some("1"));
     assert_eq!(status("/healthz"), 200);
     drop(paused);
-    eventually("the daemon is ready again", PATIENCE, || status("/readyz") == 200);
+    eventually("the daemon is ready again", WAIT_TIMEOUT, || status("/readyz") == 200);
     assert_eq!(stage.acquire("report", "a", 60).json()["acquired"], true);
 }
 
@@ -38,7 +38,7 @@ fn the_daemon_listens_while_waiting_for_the_database() {
         text.replacen(database.url(), "postgres://nobody@127.0.0.1:1/none", 1)
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
-    let door = Door::Unix(socket);
+    let door = Endpoint::Unix(socket);
     assert_eq!(door.ask("GET", "/healthz", None).status, 200);
     door.ask("GET", "/readyz", None).problem(503);
 }

@@ -2,12 +2,12 @@
 
 use serde_json::json;
 
-use crate::http::stage::Stage;
+use crate::http::fixtures::Fixture;
 use crate::support::client::Reply;
 
 #[test]
 fn each_kind_of_malformed_request_gets_its_status_code() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let send = |method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]| -> Reply {
         let mut connection = stage.door.connect();
         connection.send(method, path, headers, body);
@@ -63,7 +63,7 @@ fn each_kind_of_malformed_request_gets_its_status_code() {
 
 #[test]
 fn head_omits_the_body_and_unsupported_methods_get_an_allow_header() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     stage.take("report", "a", 60);
     let mut connection = stage.door.connect();
     let get = connection.ask("GET", "/locks/report", &[], None);
@@ -93,7 +93,7 @@ fn head_omits_the_body_and_unsupported_methods_get_an_allow_header() {
 
 #[test]
 fn responses_have_a_request_id_and_echo_a_valid_one() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut connection = stage.door.connect();
     let mut id = |headers: &[(&str, &str)], path: &str| {
         let reply = connection.ask("GET", path, headers, None);

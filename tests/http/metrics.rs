@@ -10,13 +10,13 @@ use regex::Regex;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::http::stage::Stage;
-use crate::support::client::Door;
+use crate::http::fixtures::Fixture;
+use crate::support::client::Endpoint;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::tables::{Database, instant};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::{Database, parse_timestamp};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A `/metrics` response, parsed as strictly as Prometheus does.
 struct Scrape {
@@ -28,7 +28,7 @@ struct Scrape {
 
 impl Scrape {
     #[track_caller]
-    fn of(door: &Door) -> Self {
+    fn of(door: &Endpoint) -> Self {
         let reply = door.ask("GET", "/metrics", None);
         assert_eq!(reply.status, 200, "{reply:?}");
         assert_eq!(reply.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
@@ -75,12 +75,12 @@ fn metric(series: &str) -> &str {
 }
 
 /// Starts a daemon with one run of each of several outcomes. Its metrics have not been scraped yet.
-fn daemon_with_run_outcomes() -> Stage {
+fn daemon_with_run_outcomes() -> Fixture {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     // Leave time for the daemon to start and for the test to acquire the lock.
     let (once, _) = once_in(Duration::from_secs(4));
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         schedule
             .job("good", &once, "sleep 0.2", &["alert_if_no_success = \"1h\""])
             .job("bad", &once, "exit 3", &[])
@@ -126,7 +126,7 @@ fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
     assert!((0.0..7.0).contains(&margin) && (0.0..=1.0).contains(&ratio), "{margin} {ratio}");
 
     let row = &stage.database.runs_of("good")[0].row;
-    let ended = instant(&row["finished_at"]).unwrap().timestamp_millis();
+    let ended = parse_timestamp(&row["finished_at"]).unwrap().timestamp_millis();
     let reported = scrape.get("cronlatch_last_success_timestamp_seconds{job_name=\"good\"}");
     assert!((reported * 1_000.0 - ended as f64).abs() < 2.0, "{reported} {ended}");
     assert!(!scrape.mentions("last_success_timestamp_seconds{job_name=\"bad\"}"));
@@ -145,7 +145,7 @@ fn the_first_scrape_counts_each_outcome_once_and_includes_database_metrics() {
         assert_eq!(scrape.get(&format!("cronlatch_{name}")), value, "{name}");
     }
     // Each attempt to start the waiting run briefly occupies a run slot.
-    eventually("no job is running", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_running_jobs") == 0.0);
+    eventually("no job is running", WAIT_TIMEOUT, || Scrape::of(&stage.door).get("cronlatch_running_jobs") == 0.0);
     assert!(scrape.get("cronlatch_clock_offset_seconds").abs() < 60.0);
     assert_eq!(scrape.get(&format!("cronlatch_build_info{{version=\"{}\"}}", env!("CARGO_PKG_VERSION"))), 1.0);
     assert!(!scrape.mentions("shared") && !scrape.mentions("deploy"), "lock and owner names do not appear in labels");
@@ -183,11 +183,11 @@ fn alerts_dashboard_and_docs_match_the_exported_metrics() {
 fn job_names_are_escaped_in_labels() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         schedule.job(r#""the \"odd\" \\ {job=\"1\"} 🔒""#, EVERY_SECOND, "true", &[])
     });
     let name = r#"the \"odd\" \\ {job=\"1\"} 🔒"#;
-    eventually("the run is counted", PATIENCE, || Scrape::of(&stage.door).runs(name, "succeeded") > 0.0);
+    eventually("the run is counted", WAIT_TIMEOUT, || Scrape::of(&stage.door).runs(name, "succeeded") > 0.0);
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn a_removed_job_loses_its_series_and_its_active_run_counts_as_unnamed() {
     let socket = fleet.folder().join("http.sock");
     let listen = format!("\n[http]\nlisten = \"unix:{}\"\n", socket.display());
     fleet.start(&["web-1"], |host| kept.clone().job("leaves", &once, &wait, &[]).on(host) + &listen);
-    let door = Door::Unix(socket);
+    let door = Endpoint::Unix(socket);
     database.wait_for_run("leaves", "is running", |run| run.started_at.is_some());
     assert_eq!(Scrape::of(&door).runs("leaves", "succeeded"), 0.0);
 
@@ -215,7 +215,7 @@ fn a_removed_job_loses_its_series_and_its_active_run_counts_as_unnamed() {
     let after = Scrape::of(&door);
     assert_eq!(after.runs("", "succeeded"), 1.0);
     assert!(after.runs("stays", "succeeded") >= before.runs("stays", "succeeded"), "a reload does not reset counters");
-    eventually("the database metrics omit the job too", PATIENCE, || !Scrape::of(&door).mentions("leaves"));
+    eventually("the database metrics omit the job too", WAIT_TIMEOUT, || !Scrape::of(&door).mentions("leaves"));
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn triggers_waiting_for_a_run_slot_are_counted() {
         format!("{text}\n[http]\nlisten = \"unix:{}\"\n", socket.display())
     });
     fleet.wait_until_up();
-    let door = Door::Unix(socket);
+    let door = Endpoint::Unix(socket);
     let counted = || {
         let scrape = Scrape::of(&door);
         let ended = scrape.series.iter().filter(|(name, _)| name.starts_with("cronlatch_runs_total{"));
@@ -248,11 +248,11 @@ fn triggers_waiting_for_a_run_slot_are_counted() {
     // If the machine stalls, a run may lose its lease and end, and the next one starts.
     eventually(
         "one runs and all others wait",
-        PATIENCE,
+        WAIT_TIMEOUT,
         || matches!(counted(), (waiting, 1.0, ended) if waiting > 0.0 && waiting + 1.0 + ended == f64::from(JOBS)),
     );
     fs::write(finish_file, "").unwrap();
-    eventually("all have run", PATIENCE, || matches!(counted(), (0.0, 0.0, ended) if ended >= f64::from(JOBS)));
+    eventually("all have run", WAIT_TIMEOUT, || matches!(counted(), (0.0, 0.0, ended) if ended >= f64::from(JOBS)));
 }
 
 #[test]
@@ -267,16 +267,16 @@ fn a_lost_run_is_counted_by_the_host_that_recovers_it() {
         _ => schedule.on(host),
     });
     fleet["web-2"].wait_for_event("run.started", |_| true);
-    let door = Door::Unix(socket);
-    eventually("both are alive", PATIENCE, || Scrape::of(&door).get("cronlatch_live_daemons") == 2.0);
+    let door = Endpoint::Unix(socket);
+    eventually("both are alive", WAIT_TIMEOUT, || Scrape::of(&door).get("cronlatch_live_daemons") == 2.0);
     fleet["web-2"].kill9();
-    eventually("the run is counted as lost", PATIENCE, || Scrape::of(&door).runs("backup", "lost") == 1.0);
+    eventually("the run is counted as lost", WAIT_TIMEOUT, || Scrape::of(&door).runs("backup", "lost") == 1.0);
 }
 
 #[test]
 fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     let mut cluster = Cluster::start();
-    let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| {
+    let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| {
         schedule.job("tick", EVERY_SECOND, "true", &[])
     });
     stage.database.wait_for_run("tick", "succeeds", |run| run.state == "succeeded");
@@ -296,7 +296,7 @@ fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     assert!(scrape.runs("tick", "succeeded") >= 1.0);
     assert!(!scrape.mentions("last_success"));
-    eventually("the database is reported as down", PATIENCE, || Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0);
+    eventually("the database is reported as down", WAIT_TIMEOUT, || Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0);
     let failures = |scrape: &Scrape| -> f64 {
         let kinds =
             ["unreachable", "timed_out"].map(|kind| format!("cronlatch_database_errors_total{{kind=\"{kind}\"}}"));
@@ -304,24 +304,24 @@ fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     };
     assert!(failures(&Scrape::of(&stage.door)) > 0.0);
     drop((waiting, paused));
-    eventually("database metrics are back", PATIENCE, || {
+    eventually("database metrics are back", WAIT_TIMEOUT, || {
         let scrape = Scrape::of(&stage.door);
         scrape.get("cronlatch_database_up") == 1.0 && scrape.mentions("last_success")
     });
 }
 
 #[test]
-fn who_scrapes_all_the_time_delays_no_heartbeat() {
+fn continuous_scraping_does_not_delay_heartbeats() {
     const SCRAPERS: usize = 8;
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         // Many series, and a job whose lease is renewed all the time.
         let schedule = schedule.timing(30_000, 2_000, 500).job("holds", EVERY_SECOND, "sleep 600", &[]);
         (0..300).fold(schedule, |schedule, number| schedule.job(&format!("job-{number}"), NEVER, "true", &[]))
     });
     let renewals = || Scrape::of(&stage.door).get("cronlatch_lock_renewal_seconds_count");
-    eventually("the lease is renewed", PATIENCE, || renewals() >= 1.0);
+    eventually("the lease is renewed", WAIT_TIMEOUT, || renewals() >= 1.0);
     let (done, scrapes, initial_renewals) = (AtomicBool::new(false), AtomicUsize::new(0), renewals());
     std::thread::scope(|scope| {
         for _ in 0..SCRAPERS {
@@ -333,7 +333,7 @@ fn who_scrapes_all_the_time_delays_no_heartbeat() {
                 }
             });
         }
-        eventually("the lease is renewed under load", PATIENCE, || renewals() >= initial_renewals + 3.0);
+        eventually("the lease is renewed under load", WAIT_TIMEOUT, || renewals() >= initial_renewals + 3.0);
         done.store(true, Ordering::Relaxed);
     });
     let scrape = Scrape::of(&stage.door);

@@ -2,22 +2,22 @@
 //! arbitrary bytes.
 
 mod access;
-mod acting;
+mod actions;
 mod browser;
 mod chromium;
 mod conformity;
 mod contract;
-mod description;
+mod openapi;
 mod exclusion;
 mod fuzz;
 mod health;
 mod listening;
 mod malformed;
-mod margin;
+mod renewal_margin;
 mod metrics;
-mod news;
+mod live_updates;
 mod pages;
 mod signing_in;
-mod stage;
+mod fixtures;
 mod timeline;
-mod under_way;
+mod in_flight;

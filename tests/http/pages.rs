@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use crate::http::browser::Browser;
-use crate::http::stage::{Stage, tokens};
-use crate::support::client::Door;
+use crate::http::fixtures::{Fixture, tokens};
+use crate::support::client::Endpoint;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Markup that must be escaped, whatever its source.
 const HOSTILE: &str = "<script>alert(1)</script>\"'&amp;<img src=x onerror=alert(1)>";
@@ -19,7 +19,7 @@ fn job_output_and_user_input_are_escaped() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let name = format!("{HOSTILE:?}");
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         schedule.job(&name, NEVER, &format!("echo '{}'; exit 3", HOSTILE.replace('\'', "")), &[])
     });
     let job = format!("/jobs/{}", url::form_urlencoded::byte_serialize(HOSTILE.as_bytes()).collect::<String>());
@@ -42,7 +42,7 @@ fn job_output_and_user_input_are_escaped() {
 
 #[test]
 fn pages_have_no_inline_or_external_resources() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut browser = Browser::new(&stage.door);
     for path in ["/", "/runs", "/jobs/idle", "/nothing"] {
         let page = browser.read(path);
@@ -68,7 +68,7 @@ fn pages_have_no_inline_or_external_resources() {
 
 #[test]
 fn errors_are_html_for_browsers_and_problem_json_for_api_clients() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut browser = Browser::new(&stage.door);
     for (path, message) in [
         ("/nothing", "This path does not exist"),
@@ -88,7 +88,7 @@ fn the_overview_shows_problems_active_runs_and_jobs() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let wait = format!("echo half way; while test ! -e {:?}; do sleep 0.02; done", fleet.folder().join("go-on"));
-    let stage = Stage::with(fleet, database, |schedule| {
+    let stage = Fixture::with(fleet, database, |schedule| {
         schedule
             .job("broken", NEVER, "echo no such table; exit 3", &[])
             .job("long", EVERY_SECOND, &wait, &["lock = \"shared\"", "overlap = \"skip\""])
@@ -103,7 +103,7 @@ fn the_overview_shows_problems_active_runs_and_jobs() {
     let page = || Browser::new(&stage.door).read("/");
     // A page is built from several queries, so a run that just failed may briefly also appear as running.
     let is_up_to_date = |text: &str| text.contains("1 problem found") && text.contains("4 jobs on 1 host · 1 running");
-    eventually("the overview is up to date", PATIENCE, || is_up_to_date(&page().text));
+    eventually("the overview is up to date", WAIT_TIMEOUT, || is_up_to_date(&page().text));
     page()
         .has(&format!("<a href=\"/runs/{}\">broken failed</a>", failed.id))
         .has(&format!("data-output=\"{}\">half way\n</pre>", run.id))
@@ -128,7 +128,7 @@ fn the_overview_shows_problems_active_runs_and_jobs() {
 
 #[test]
 fn the_history_is_paginated() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let rows = "WITH RECURSIVE n (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM n WHERE n < 119) \
                 INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, resource, start_deadline_ms, start_by) \
                 SELECT printf('00000000-%04x-7000-8000-000000000000', n), 'old', printf('2026-01-01T00:%02d:%02d.000Z', n / 60, n % 60), \
@@ -154,7 +154,7 @@ fn the_history_is_paginated() {
 #[test]
 fn pages_report_a_database_outage_and_show_cached_data() {
     let mut cluster = Cluster::start();
-    let stage = Stage::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
+    let stage = Fixture::with(Fleet::new(), Database::postgres_in(&cluster), |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
     browser.read("/").has("No problems").has("data-host=\"web-1\"");
     let paused = cluster.pause_all();
@@ -171,34 +171,34 @@ fn pages_report_a_database_outage_and_show_cached_data() {
         }
         panic!("{path} took {took:?}");
     };
-    eventually("the page reports the outage", PATIENCE, || read("/").text.contains("The database has been unreachable for"));
+    eventually("the page reports the outage", WAIT_TIMEOUT, || read("/").text.contains("The database has been unreachable for"));
     read("/").has("This page shows data from").has("data-job=\"idle\"").has("data-host=\"web-1\"");
     read("/jobs/idle").has("The database has been unreachable for").has("<dt>Schedule</dt>");
     read("/runs").has("The database has been unreachable for");
     drop(paused);
-    eventually("the page shows no problems", PATIENCE, || read("/").text.contains("No problems"));
+    eventually("the page shows no problems", WAIT_TIMEOUT, || read("/").text.contains("No problems"));
 }
 
 #[test]
 fn pages_show_the_local_configuration_before_the_database_is_reached() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = crate::http::stage::idle(&fleet, &database);
+    let schedule = crate::http::fixtures::idle(&fleet, &database);
     let socket = fleet.folder().join("http.sock");
     fleet.start(&["web-1"], |host| {
         let text = format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display());
         text.replacen(database.url(), "postgres://nobody@127.0.0.1:1/none", 1)
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
-    let mut browser = Browser::new(&Door::Unix(socket));
-    eventually("the page reports the outage", PATIENCE, || browser.read("/").text.contains("only this host's configuration"));
+    let mut browser = Browser::new(&Endpoint::Unix(socket));
+    eventually("the page reports the outage", WAIT_TIMEOUT, || browser.read("/").text.contains("only this host's configuration"));
     browser.read("/").has("Waiting for the database").has("data-job=\"idle\"");
 }
 
 #[test]
 fn output_requires_a_token_and_actions_require_a_write_token() {
     let secret = "token-in-output-4711";
-    let stage = Stage::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
+    let stage = Fixture::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
     let mut browser = Browser::new(&stage.door);
     for path in ["/", "/jobs/tells", "/runs", &format!("/runs/{}", run.id)] {
@@ -211,9 +211,9 @@ fn output_requires_a_token_and_actions_require_a_write_token() {
     assert_eq!(stage.database.rows("pauses").len(), 0);
 
     let (tokens, keys) = tokens();
-    let stage = Stage::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
+    let stage = Fixture::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
-    let mut browser = Browser::signed_in(&stage.door, crate::http::stage::READ);
+    let mut browser = Browser::signed_in(&stage.door, crate::http::fixtures::READ);
     browser.read(&format!("/runs/{}", run.id)).has(secret).lacks("/actions/");
     assert_eq!(browser.send("/actions/pause", &[("job", "tells")]).reply.status, 403);
     drop(tokens);
@@ -224,7 +224,7 @@ fn refused_input_is_kept_only_in_its_own_form() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let parameters = "parameters = { day = { pattern = \"[0-9]+\", default = \"1\" } }";
-    let stage = Stage::with(fleet, database, |schedule| schedule.job("report", NEVER, "true", &[parameters]));
+    let stage = Fixture::with(fleet, database, |schedule| schedule.job("report", NEVER, "true", &[parameters]));
     let mut browser = Browser::new(&stage.door);
     let typed = [("param.day", "tomorrow"), ("reason", "it was <empty>")];
     let refused = browser.act("/jobs/report", "trigger", &typed);
@@ -242,7 +242,7 @@ fn an_unknown_name_is_reported_with_a_suggestion() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let stage =
-        Stage::with(fleet, database, |schedule| schedule.job("backup", NEVER, "true", &["lock = \"warehouse\""]));
+        Fixture::with(fleet, database, |schedule| schedule.job("backup", NEVER, "true", &["lock = \"warehouse\""]));
     let mut browser = Browser::new(&stage.door);
     browser.read("/runs?job=bakup").has("No job named &quot;bakup&quot;").has("did you mean &quot;backup&quot;?");
     browser.read("/runs?job=backup").has("No runs found.");
@@ -256,7 +256,7 @@ fn an_unknown_name_is_reported_with_a_suggestion() {
 fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let mut stage = Stage::with(fleet, database, |schedule| {
+    let mut stage = Fixture::with(fleet, database, |schedule| {
         schedule.job("good", NEVER, "true", &[]).job("bad", NEVER, "false", &[])
     });
     let mut browser = Browser::new(&stage.door);
@@ -265,10 +265,10 @@ fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
         stage.database.wait_for_run(job, "has ended", |run| run.state == state);
     }
     let series = "cronlatch_last_success_timestamp_seconds{job_name=\"good\"}";
-    eventually("the page shows the failure", PATIENCE, || browser.read("/").text.contains("bad failed"));
+    eventually("the page shows the failure", WAIT_TIMEOUT, || browser.read("/").text.contains("bad failed"));
     browser.read("/metrics").has(series);
-    stage.fleet.drain(PATIENCE);
-    let stage = Stage::with(stage.fleet, stage.database, |schedule| schedule);
+    stage.fleet.drain(WAIT_TIMEOUT);
+    let stage = Fixture::with(stage.fleet, stage.database, |schedule| schedule);
     let mut browser = Browser::new(&stage.door);
     browser.read("/").has("No problems").has("1 job on 1 host").lacks("bad");
     browser.read("/metrics").lacks(series);
@@ -276,7 +276,7 @@ fn a_job_removed_while_the_daemon_was_down_has_no_warnings_or_series() {
 
 #[test]
 fn the_blocked_trigger_count_states_the_period_it_covers() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     stage.database.query(
         "WITH RECURSIVE minutes (ago) AS (SELECT 1 UNION ALL SELECT ago + 1 FROM minutes WHERE ago < 200), \
          ticks AS (SELECT ago, strftime('%Y-%m-%dT%H:%M:%fZ', 'now', '-' || ago || ' minutes') AS at FROM minutes) \

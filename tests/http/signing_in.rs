@@ -3,13 +3,13 @@
 use std::fs;
 
 use crate::http::browser::Browser;
-use crate::http::stage::{READ, Stage, WRITE, tokens};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::http::fixtures::{READ, Fixture, WRITE, tokens};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 fn a_session_lasts_from_sign_in_to_sign_out() {
     let (_folder, keys) = tokens();
-    let stage = Stage::tcp(&keys);
+    let stage = Fixture::tcp(&keys);
     let mut browser = Browser::new(&stage.door);
     for path in ["/", "/jobs/idle", "/runs?state=failed"] {
         let form = browser.read(path);
@@ -44,7 +44,7 @@ fn a_session_lasts_from_sign_in_to_sign_out() {
 #[test]
 fn sign_in_sets_a_secure_cookie_over_tls_and_never_redirects_off_site() {
     let (_folder, keys) = tokens();
-    let stage = Stage::tcp(&keys);
+    let stage = Fixture::tcp(&keys);
     let from = [("sec-fetch-site", "same-origin"), ("origin", "https://status.example")];
     let fields = [("token", READ), ("back", "//evil.example")];
     let done = Browser::new(&stage.door).send_from("/sign-in", &fields, &from);
@@ -59,7 +59,7 @@ fn sign_in_sets_a_secure_cookie_over_tls_and_never_redirects_off_site() {
 #[test]
 fn a_session_ends_when_its_token_is_removed() {
     let (folder, keys) = tokens();
-    let stage = Stage::tcp(&keys);
+    let stage = Fixture::tcp(&keys);
     let mut browser = Browser::signed_in(&stage.door, WRITE);
     let mut events = browser.listen("/live");
     browser.read("/").has("data-job=\"idle\"");
@@ -68,14 +68,14 @@ fn a_session_ends_when_its_token_is_removed() {
     fs::copy(&path, &new).unwrap();
     fs::write(&new, format!("read {READ}\n")).unwrap();
     fs::rename(&new, &path).unwrap();
-    eventually("the browser must sign in again", PATIENCE, || browser.read("/").text.contains("name=\"token\""));
+    eventually("the browser must sign in again", WAIT_TIMEOUT, || browser.read("/").text.contains("name=\"token\""));
     assert_eq!(events.wait_for(|_, _| false), None, "the event stream has ended");
 }
 
 #[test]
 fn a_cross_site_link_reloads_the_page_instead_of_showing_the_sign_in_form() {
     let (_folder, keys) = tokens();
-    let stage = Stage::tcp(&keys);
+    let stage = Fixture::tcp(&keys);
     // Browsers omit a `SameSite=Strict` cookie on cross-site navigation, so the page reloads itself to receive it.
     let mut browser = Browser::new(&stage.door);
     let page = browser.read_with("/runs?state=failed", &[("sec-fetch-site", "cross-site")]);
@@ -86,7 +86,7 @@ fn a_cross_site_link_reloads_the_page_instead_of_showing_the_sign_in_form() {
 #[test]
 fn a_cross_site_form_submission_is_refused() {
     let (_folder, keys) = tokens();
-    let stage = Stage::tcp(&keys);
+    let stage = Fixture::tcp(&keys);
     let mut browser = Browser::signed_in(&stage.door, WRITE);
     let hidden = browser.read("/jobs/idle").form("pause");
     let hidden: Vec<_> = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -112,7 +112,7 @@ fn a_cross_site_form_submission_is_refused() {
 
 #[test]
 fn a_foreign_host_header_is_read_only_on_a_unix_socket() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut browser = Browser::new(&stage.door);
     browser.read("/jobs/idle").has("/actions/pause");
     browser.read_with("/jobs/idle", &[("host", "evil.example:8470")]).lacks("/actions/").has("Read-only");

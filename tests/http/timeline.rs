@@ -1,11 +1,11 @@
 //! The timeline page shows lock holders, blocked triggers and takeovers.
 
-use crate::http::stage::Stage;
-use crate::support::client::{Door, Reply};
+use crate::http::fixtures::Fixture;
+use crate::support::client::{Endpoint, Reply};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::{Database, Run};
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// One lock's row in the chart.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ struct Lane {
 }
 
 /// Fetches an HTML page.
-fn page(door: &Door, path: &str) -> String {
+fn page(door: &Endpoint, path: &str) -> String {
     let reply = door.ask("GET", path, None);
     assert_eq!(reply.status, 200, "{}", text(&reply));
     assert_eq!(reply.header("content-type"), Some("text/html; charset=utf-8"));
@@ -79,7 +79,7 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
     assert_eq!((taken.host.as_deref(), taken.row["taken_from"].as_i64()), (Some("web-1"), backup.token));
 
     fleet["web-1"].wait_for_event("http.listening", |_| true);
-    let door = Door::Unix(socket);
+    let door = Endpoint::Unix(socket);
     let since = backup.claimed_at.unwrap().format("%Y-%m-%dT%H:%M:%SZ");
     let html = page(&door, &format!("/timeline?since={since}"));
     let lane = lanes(&html).remove(0);
@@ -116,7 +116,7 @@ fn contention_and_takeover_are_shown_on_sqlite() {
 
 #[test]
 fn lock_and_owner_names_are_escaped() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let (lock, owner) =
         ("%3C%2Fa%3E%3Cscript%3Ealert(1)%3C%2Fscript%3E%22%27", "\"><img src=x onerror=alert(1)></title><b>");
     stage.take(lock, owner, 600);
@@ -131,21 +131,21 @@ fn lock_and_owner_names_are_escaped() {
 
 #[test]
 fn an_http_lock_is_shown_while_held_and_after_release() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let fetch_lanes = || lanes(&page(&stage.door, "/timeline?since=15m&lock=deploys"));
     assert_eq!(fetch_lanes().len(), 0);
     stage.take("deploys", "ci/4711", 600);
     let open = || fetch_lanes().into_iter().next();
-    let open = eventually_some("the lock is shown as held", PATIENCE, open);
+    let open = eventually_some("the lock is shown as held", WAIT_TIMEOUT, open);
     assert_eq!(open.class_of(&["http: ci/4711", "since ", "so far"]), Some("host-other"), "{open:?}");
     assert_eq!(stage.release("deploys", "ci/4711").status, 204);
     let ended = || fetch_lanes().into_iter().find(|lane| lane.class_of(&["http: ci/4711", " to "]).is_some());
-    eventually_some("the hold is shown as ended", PATIENCE, ended);
+    eventually_some("the hold is shown as ended", WAIT_TIMEOUT, ended);
 }
 
 #[test]
 fn an_invalid_filter_shows_an_error_and_the_form() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     for (query, expected) in [
         ("since=noon", "&quot;noon&quot; is not a valid time"),
         ("since=1h&until=2h", "before the To time"),

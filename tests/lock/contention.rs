@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::lock::stage::Stage;
+use crate::lock::fixtures::Fixture;
 use crate::support::schedule::EVERY_SECOND;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
-fn a_second_command_names_the_holder_and_exits_with_75(stage: &Stage) {
+fn a_second_command_names_the_holder_and_exits_with_75(stage: &Fixture) {
     let first = stage.start(&[], "echo $$ > up; while :; do sleep 0.02; done");
     let pid = stage.wait_for("up");
     let holder = format!("sh, pid {}", pid.trim());
-    eventually("the process is recorded", PATIENCE, || stage.ask(&["locks"]).stdout.contains(&holder));
+    eventually("the process is recorded", WAIT_TIMEOUT, || stage.ask(&["locks"]).stdout.contains(&holder));
     for options in [&[][..], &["--wait", "0"], &["--wait", "300ms"]] {
         let second = stage.lock(options, "touch happened");
         assert_eq!((second.code, second.stdout.as_str()), (75, ""), "{second:?}");
@@ -31,17 +31,17 @@ fn a_second_command_names_the_holder_and_exits_with_75(stage: &Stage) {
     assert_eq!(locks[0]["pid"].to_string(), pid.trim());
     assert!(locks[0]["user"].is_string() && locks[0]["host"] == "web-1", "{}", locks[0]);
     first.signal(Signal::TERM);
-    assert_eq!(first.answer(PATIENCE).code, 143);
+    assert_eq!(first.answer(WAIT_TIMEOUT).code, 143);
 }
 
-fn a_waiter_acquires_the_lock_next_with_a_higher_token(stage: &Stage) {
+fn a_waiter_acquires_the_lock_next_with_a_higher_token(stage: &Fixture) {
     let first =
         stage.start(&[], "echo $CRONLATCH_FENCING_TOKEN $CRONLATCH_LOCK > up; until test -e go; do sleep 0.02; done");
     let first_token = stage.wait_for("up");
     let second = stage.start(&["--wait", "infinite"], "echo $CRONLATCH_FENCING_TOKEN $CRONLATCH_LOCK");
     std::fs::write(stage.file("go"), "").unwrap();
-    assert_eq!(first.answer(PATIENCE).code, 0);
-    let second = second.answer(PATIENCE);
+    assert_eq!(first.answer(WAIT_TIMEOUT).code, 0);
+    let second = second.answer(WAIT_TIMEOUT);
     assert_eq!(second.code, 0, "{second:?}");
     let token = |text: &str| -> i64 { text.strip_suffix(" shared\n").unwrap().parse().unwrap() };
     assert!(token(&second.stdout) > token(&first_token), "{second:?}, {first_token}");
@@ -51,7 +51,7 @@ fn a_waiter_acquires_the_lock_next_with_a_higher_token(stage: &Stage) {
     assert_eq!(endings, ["released", "released"]);
 }
 
-fn jobs_and_commands_that_share_a_lock_block_each_other(stage: &Stage) {
+fn jobs_and_commands_that_share_a_lock_block_each_other(stage: &Fixture) {
     let up = stage.file("job-up");
     let job = format!("echo > {}; until test -e {}; do sleep 0.02; done", up.display(), stage.file("go").display());
     let schedule = stage.schedule.clone().job("deploy", EVERY_SECOND, &job, &["lock = \"shared\""]);
@@ -63,7 +63,7 @@ fn jobs_and_commands_that_share_a_lock_block_each_other(stage: &Stage) {
     assert_eq!(skipped.reason.as_deref(), Some("lock_held"));
     assert!(!up.exists());
     std::fs::write(stage.file("first"), "").unwrap();
-    assert_eq!(first.answer(PATIENCE).code, 0);
+    assert_eq!(first.answer(WAIT_TIMEOUT).code, 0);
     stage.wait_for("job-up");
     let held = stage.lock(&[], "touch happened");
     assert_eq!(held.code, 75, "{held:?}");
@@ -72,7 +72,7 @@ fn jobs_and_commands_that_share_a_lock_block_each_other(stage: &Stage) {
     drop(daemon);
 }
 
-fn an_interrupted_waiter_holds_no_lock(stage: &Stage) {
+fn an_interrupted_waiter_holds_no_lock(stage: &Fixture) {
     let first = stage.start(&[], "echo > up; until test -e go; do sleep 0.02; done");
     stage.wait_for("up");
     let second = stage.start(&["--wait", "infinite"], "touch happened");
@@ -83,18 +83,18 @@ fn an_interrupted_waiter_holds_no_lock(stage: &Stage) {
             status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigBlk:")?.trim(), 16).ok());
         blocked.is_some_and(|mask| mask & (1 << 14) != 0)
     };
-    eventually("both waiters handle signals", PATIENCE, || blocks_sigterm(second.pid()) && blocks_sigterm(third.pid()));
+    eventually("both waiters handle signals", WAIT_TIMEOUT, || blocks_sigterm(second.pid()) && blocks_sigterm(third.pid()));
     second.signal(Signal::TERM);
-    assert_eq!(second.answer(PATIENCE).code, 143);
+    assert_eq!(second.answer(WAIT_TIMEOUT).code, 143);
     third.signal(Signal::INT);
     assert_eq!(third.end_signal(), Some(2), "the parent must see that SIGINT ended it");
     std::fs::write(stage.file("go"), "").unwrap();
-    assert_eq!(first.answer(PATIENCE).code, 0);
+    assert_eq!(first.answer(WAIT_TIMEOUT).code, 0);
     assert!(!stage.file("happened").exists());
     assert_eq!(stage.lock(&[], "true").code, 0);
 }
 
-fn concurrent_commands_hold_the_lock_one_at_a_time(stage: &Stage) {
+fn concurrent_commands_hold_the_lock_one_at_a_time(stage: &Fixture) {
     let exclusive = "mkdir alone || exit 99; sleep 0.05; rmdir alone";
     let all: Vec<_> = (0..5).map(|_| stage.start(&["--wait", "60s"], exclusive)).collect();
     for held in all {

@@ -6,13 +6,13 @@ macro_rules! on_both_databases {
         mod postgres {
             $(#[test]
             fn $case() {
-                super::$case(&crate::lock::stage::Stage::postgres());
+                super::$case(&crate::lock::fixtures::Fixture::postgres());
             })+
         }
         mod sqlite {
             $(#[test]
             fn $case() {
-                super::$case(&crate::lock::stage::Stage::sqlite());
+                super::$case(&crate::lock::fixtures::Fixture::sqlite());
             })+
         }
     };
@@ -21,7 +21,7 @@ macro_rules! on_both_databases {
 mod contention;
 mod endings;
 mod linger;
-mod place;
+mod inheritance;
 mod signals;
-mod stage;
+mod fixtures;
 mod terminal;

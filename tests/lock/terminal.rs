@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 
-use crate::lock::stage::Stage;
+use crate::lock::fixtures::Fixture;
 use crate::support::daemon::BINARY;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A shell with job control in its own terminal.
 struct Terminal {
@@ -15,7 +15,7 @@ struct Terminal {
 }
 
 impl Terminal {
-    fn open(stage: &Stage) -> Self {
+    fn open(stage: &Fixture) -> Self {
         let mut command = Command::new("script");
         command.args(["-qefc", "bash --norc --noprofile -i", "/dev/null"]).current_dir(stage.fleet.folder());
         command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).env("PS1", "> ").env("C", BINARY);
@@ -42,7 +42,7 @@ impl Terminal {
     fn wait_for(&self, text: &str) {
         let shown = || self.shown.lock().unwrap().clone();
         let is_shown = || shown().lines().any(|line| line.trim() == text || line.contains(text) && !line.contains('$'));
-        eventually(ExpectedText(text, &self.shown), PATIENCE, is_shown);
+        eventually(ExpectedText(text, &self.shown), WAIT_TIMEOUT, is_shown);
     }
 
     fn count(&self, text: &str) -> usize {
@@ -68,7 +68,7 @@ impl Drop for Terminal {
 
 #[test]
 fn an_interrupt_reaches_the_command_once_and_ends_the_calling_script() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'n=0; trap \"n=\\$((n+1))\" INT; echo re''ady; while test $n = 0; do sleep 0.02; done; i=0; while test $i -lt 25; do sleep 0.02; i=$((i+1)); done; echo go''t-$n; exit 3'; echo code=$?\n");
     terminal.wait_for("ready");
@@ -88,7 +88,7 @@ fn an_interrupt_reaches_the_command_once_and_ends_the_calling_script() {
 
 #[test]
 fn an_interrupt_ends_the_wait_for_leftover_processes() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     // A shell's background process ignores INT.
     let script = "(while test -e /proc/$$; do sleep 0.02; done; echo > exited; exec sleep 600) & exit 3";
@@ -100,7 +100,7 @@ fn an_interrupt_ends_the_wait_for_leftover_processes() {
 
 #[test]
 fn a_command_reads_from_the_terminal_and_opens_it() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press(
         "$C lock shared -- sh -c 'echo re''ady; read -r word; echo got-$word > /dev/tty; test -t 0; echo tty=$?'\n",
@@ -113,7 +113,7 @@ fn a_command_reads_from_the_terminal_and_opens_it() {
 
 #[test]
 fn a_suspended_command_keeps_its_lock_if_resumed_in_time() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared --ttl 1m -- sh -c 'echo re''ady; read -r word; echo got-$word'; echo code=$?\n");
     terminal.wait_for("ready");
@@ -129,7 +129,7 @@ fn a_suspended_command_keeps_its_lock_if_resumed_in_time() {
 
 #[test]
 fn a_command_that_stays_suspended_loses_its_lock() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo $$ > pid; echo re''ady; read -r word'; echo code=$?\n");
     terminal.wait_for("ready");
@@ -144,7 +144,7 @@ fn a_command_that_stays_suspended_loses_its_lock() {
 
 #[test]
 fn a_background_command_does_not_steal_the_shells_input() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo > up; read -r word; echo stolen-$word' &\n");
     stage.wait_for("up");
@@ -157,7 +157,7 @@ fn a_background_command_does_not_steal_the_shells_input() {
 
 #[test]
 fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
-    let stage = Stage::sqlite();
+    let stage = Fixture::sqlite();
     let mut terminal = Terminal::open(&stage);
     terminal.press("$C lock shared -- sh -c 'echo $$ > pid; exec sleep 100'\n");
     let pid: i32 = stage.wait_for("pid").trim().parse().unwrap();

@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 
 use super::figures::Figures;
 use super::rows::kind;
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

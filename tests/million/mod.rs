@@ -15,13 +15,13 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::support::client::Door;
+use crate::support::client::Endpoint;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 use figures::Figures;
 
 #[test]
@@ -142,7 +142,7 @@ fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, run_p
     let socket = fleet.folder().join("http.sock");
     fleet.start(&["a"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display()));
     fleet.wait_until_up();
-    let endpoint = Door::Unix(socket);
+    let endpoint = Endpoint::Unix(socket);
     let read = |path: &str| {
         let started = Instant::now();
         let page = endpoint.connect().ask("GET", path, &[("accept", "text/html")], None);
@@ -150,7 +150,7 @@ fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, run_p
         assert_eq!(page.status, 200, "{path}: {page:?}");
         (took, String::from_utf8(page.body).unwrap())
     };
-    eventually("the daemon lists its jobs", PATIENCE, || read("/?job=many-1").1.contains("data-job=\"many-1\""));
+    eventually("the daemon lists its jobs", WAIT_TIMEOUT, || read("/?job=many-1").1.contains("data-job=\"many-1\""));
     let general_pages = [
         "/",
         "/?page=7",

@@ -1,6 +1,6 @@
 //! Generates a realistic history: a few jobs account for most runs, and a few runs are unsuccessful.
 
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 /// The period that the rows span, which is the default retention.
 const DAYS: u32 = 90;

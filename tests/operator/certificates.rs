@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::operator::ask;
-use crate::support::answer::Answer;
-use crate::support::asking;
+use crate::support::output::CommandOutput;
+use crate::support::cli;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 
@@ -53,7 +53,7 @@ impl<'a> Authority<'a> {
     pub(super) fn expire(&self, file: &str) {
         self.openssl(&format!("x509 -in NAME.crt -signkey NAME.key -days 0 -out {file}"));
         let expired_by = chrono::Utc::now() + chrono::TimeDelta::seconds(1);
-        eventually("the certificate has expired", PATIENCE, || chrono::Utc::now() > expired_by);
+        eventually("the certificate has expired", WAIT_TIMEOUT, || chrono::Utc::now() > expired_by);
     }
 
     fn openssl(&self, arguments: &str) {
@@ -76,7 +76,7 @@ pub(super) fn serve_with(cluster: &Cluster, database: &Database, stem: &Path) {
     }
     database.query("ALTER SYSTEM SET ssl = on");
     database.query("SELECT pg_reload_conf()::text");
-    eventually("the server has its certificate", PATIENCE, || database.query("SHOW ssl") == ["on"]);
+    eventually("the server has its certificate", WAIT_TIMEOUT, || database.query("SHOW ssl") == ["on"]);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
     fleet.start(&["a"], |host| schedule.clone().url(url("localhost", Some(&ours))).on(host));
     database.wait_for_run("works", "ends", |run| run.state == "succeeded");
     let listening = "SELECT pid::text FROM pg_stat_activity WHERE application_name = 'cronlatch a listening'";
-    eventually("the daemon listens", PATIENCE, || !database.query(listening).is_empty());
+    eventually("the daemon listens", WAIT_TIMEOUT, || !database.query(listening).is_empty());
     let sessions = "SELECT DISTINCT s.ssl::text FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) \
                     WHERE a.application_name LIKE 'cronlatch%'";
     assert_eq!(database.query(sessions), ["true"]);
@@ -107,7 +107,7 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
     let ended = database.query(listening);
     database
         .query("SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity WHERE application_name LIKE 'cronlatch%'");
-    eventually("the daemon listens again", PATIENCE, || {
+    eventually("the daemon listens again", WAIT_TIMEOUT, || {
         database.query(listening).iter().any(|pid| !ended.contains(pid))
     });
     assert_eq!(database.query(sessions), ["true"]);
@@ -118,7 +118,7 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
         fleet
             .configure("b", &schedule.clone().url(url("localhost", Some(&ours))).on("b").replace("[database]\n", &key));
         let mut migrate = asking::command(&fleet.config_path("b"), &["migrate", "--after-restore", "--dry-run"]);
-        let answer = Answer::from(migrate.env("SSL_CERT_FILE", ours.certificate()).output().unwrap());
+        let answer = CommandOutput::from(migrate.env("SSL_CERT_FILE", ours.certificate()).output().unwrap());
         assert_eq!((answer.code, answer.stderr.contains("in `database.direct_url`")), (code, code != 0), "{answer:?}");
     }
 

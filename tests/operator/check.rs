@@ -3,17 +3,17 @@
 use std::time::{Duration, Instant};
 
 use crate::operator::{NEVER, ask};
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::Schedule;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Asserts the exit code, the first line without its performance data, and a substring of the remaining lines.
 #[track_caller]
-fn assert_check(output: &Answer, code: i32, first: &str, below: &str) {
+fn assert_check(output: &CommandOutput, code: i32, first: &str, below: &str) {
     let (line, rest) = output.stdout.split_once('\n').unwrap_or_else(|| panic!("no line: {output:?}"));
     assert_eq!((output.code, output.stderr.as_str()), (code, ""), "{output:?}");
     assert_eq!(line.split(" | ").next().unwrap(), format!("CRONLATCH {first}"), "{output:?}");
@@ -21,7 +21,7 @@ fn assert_check(output: &Answer, code: i32, first: &str, below: &str) {
 }
 
 /// Returns the performance data from the first line.
-fn performance_data(output: &Answer) -> Vec<String> {
+fn performance_data(output: &CommandOutput) -> Vec<String> {
     let line = output.stdout.lines().next().unwrap();
     line.split_once(" | ").unwrap().1.split(' ').map(str::to_owned).collect()
 }
@@ -68,9 +68,9 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "paused: bad by ");
 
     fleet["b"].kill9();
-    eventually("b counts as dead", PATIENCE, || check(&[]).code == 1);
+    eventually("b counts as dead", WAIT_TIMEOUT, || check(&[]).code == 1);
     assert_check(&check(&[]), 1, "WARNING - b is dead", "The daemon on b stopped sending heartbeats");
-    eventually("the backup is overdue", PATIENCE, || check(&[]).code == 2);
+    eventually("the backup is overdue", WAIT_TIMEOUT, || check(&[]).code == 2);
     let output = check(&[]);
     assert_check(
         &output,
@@ -166,7 +166,7 @@ fn a_job_removed_while_the_daemon_was_down_causes_no_warning() {
     let check = || ask(&config, &["status", "--check"]);
     assert_eq!(ask(&config, &["trigger", "old", "--wait"]).code, 1);
     assert_check(&check(), 1, "WARNING - old failed", "WARNING: The last run of old on ");
-    fleet.drain(PATIENCE);
+    fleet.drain(WAIT_TIMEOUT);
     fleet.start(&["a"], |host| kept.on(host));
     fleet.wait_until_up();
     assert_check(&check(), 0, "OK - 1 job on 1 host", "");

@@ -3,12 +3,12 @@
 use std::process::Command;
 
 use crate::operator::{NEVER, ask, refused};
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// Returns a host's configuration with `database.cluster` set.
 fn text(schedule: &Schedule, host: &str, cluster: &str) -> String {
@@ -35,10 +35,10 @@ fn check_cluster_mismatch(database: &Database, fleet: &mut Fleet) {
     }
     let lock =
         Command::new(BINARY).arg("--config").arg(&staging).args(["lock", "mine", "--", "true"]).output().unwrap();
-    let lock: Answer = lock.into();
+    let lock: CommandOutput = lock.into();
     assert!(lock.code == 78 && lock.stderr.contains("\"production\""), "{lock:?}");
     fleet.launch("staging-1");
-    assert_eq!(fleet["staging-1"].wait_exit(PATIENCE).code(), Some(78));
+    assert_eq!(fleet["staging-1"].wait_exit(WAIT_TIMEOUT).code(), Some(78));
     let known = ask(&fleet.config_path("prod-1"), &["hosts", "--json"]).objects();
     let names: Vec<_> = known.iter().map(|host| host["host"].as_str().unwrap().to_owned()).collect();
     assert_eq!(names, ["prod-1", "prod-2"], "the staging host never registered");

@@ -7,12 +7,12 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::operator::ask;
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// Returns a blocked trigger as `contention` reports it from the database and from one daemon's log.
 fn blocked_trigger_reports(fleet: &Fleet, daemon: &Daemon, run: &str) -> [Option<Value>; 2] {
@@ -36,7 +36,7 @@ fn hold(fleet: &Fleet, database: &Database) -> (Child, Value) {
     holder.env("CRONLATCH_CONFIG", config).args(["lock", "shared", "--", "sleep", "300"]).stdin(Stdio::null());
     let holder = holder.stdout(Stdio::null()).spawn().unwrap();
     let recorded = || database.rows("holds").into_iter().find(|hold| !hold["pid"].is_null());
-    (holder, eventually_some("the pid is recorded", PATIENCE, recorded))
+    (holder, eventually_some("the pid is recorded", WAIT_TIMEOUT, recorded))
 }
 
 fn end(mut holder: Child) {
@@ -149,7 +149,7 @@ fn a_force_released_lock_shows_who_released_it_and_no_owner_or_host() {
     assert!(!table.contains("by force") && table.contains("force-released by "), "{table}");
     let mut refused = Command::new(BINARY);
     let refused = refused.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output();
-    let refused = Answer::from(refused.unwrap());
+    let refused = CommandOutput::from(refused.unwrap());
     assert!(refused.code == 75 && refused.stderr.contains("no host (force-released by "), "{refused:?}");
     assert!(refused.stderr.lines().all(|line| line.chars().count() <= 80), "{refused:?}");
     fleet["a"].signal(Signal::CONT);

@@ -5,8 +5,8 @@ use rustix::process::Signal;
 use crate::operator::{NEVER, ask};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("report", NEVER, "true", &[]);
@@ -14,7 +14,7 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     fleet.wait_until_up();
     let config = fleet.config_path("a");
     fleet["c"].signal(Signal::TERM);
-    assert!(fleet["c"].wait_exit(PATIENCE).success());
+    assert!(fleet["c"].wait_exit(WAIT_TIMEOUT).success());
     let of_kind = |kind: &str| -> Vec<_> {
         let all = ask(&config, &["status", "--json"]).objects();
         all.into_iter().filter(|o| o["kind"] == kind).map(|o| o["host"].as_str().unwrap().to_owned()).collect()
@@ -25,7 +25,7 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     };
     assert_eq!((of_kind("dead_host"), dead_in_doctor()["status"].clone()), (vec![], "ok".into()));
     fleet["b"].kill9();
-    eventually("b counts as dead", PATIENCE, || of_kind("dead_host") == ["b"]);
+    eventually("b counts as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["b"]);
     assert_eq!(of_kind("host"), ["a"], "dead hosts are not listed as live");
     let status = ask(&config, &["status"]);
     let line = status.stdout.lines().find(|line| line.starts_with("b ")).unwrap_or_else(|| panic!("{status:?}"));
@@ -37,13 +37,13 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
 
     fleet.launch("b");
     fleet["b"].wait_for_event("daemon.started", |_| true);
-    eventually("b is back", PATIENCE, || of_kind("host").len() == 2);
+    eventually("b is back", WAIT_TIMEOUT, || of_kind("host").len() == 2);
     assert_eq!((of_kind("dead_host"), dead_in_doctor()["status"].clone()), (vec![], "ok".into()));
 
     for host in ["a", "b"] {
         fleet[host].kill9();
     }
-    eventually("all count as dead", PATIENCE, || of_kind("dead_host") == ["a", "b"]);
+    eventually("all count as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["a", "b"]);
     assert!(ask(&config, &["status"]).stdout.starts_with("No daemon is running.\n"));
 }
 

@@ -7,10 +7,10 @@ use std::process::Command;
 
 use self::Outcome::{Encrypted, Plain, Refused};
 use super::certificates::{Authority, serve_with};
-use crate::support::answer::Answer;
-use crate::support::asking;
+use crate::support::output::CommandOutput;
+use crate::support::cli;
 use crate::support::postgres::{Cluster, Setup, Shutdown};
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 const PASSWORD: &str = "hunter2";
 
@@ -215,7 +215,7 @@ impl Bench {
         }
     }
 
-    fn run(&self, mut command: Command, environment: &str, application: &str) -> Answer {
+    fn run(&self, mut command: Command, environment: &str, application: &str) -> CommandOutput {
         command.current_dir(self.folder.path()).env_clear().env("PGAPPNAME", application);
         let defaults = "HOME=no-home SSL_CERT_FILE=ours.crt".split(' ');
         command.envs(defaults.chain(environment.split_whitespace()).map(|pair| pair.split_once('=').unwrap()));

@@ -5,22 +5,22 @@ mod check;
 mod cluster;
 mod contention;
 mod dead_hosts;
-mod instants;
+mod time_formats;
 mod libpq;
 mod names;
 mod roles;
 mod secrets;
-mod untaken;
+mod unclaimed;
 
 use std::path::Path;
 
-use crate::support::asking::ask;
+use crate::support::cli::run_cli;
 use crate::support::schedule::NEVER;
 
 /// Asserts that a command exits with `code` and prints nothing to stdout. Returns its stderr.
 #[track_caller]
 fn refused(config: &Path, arguments: &[&str], code: i32) -> String {
-    let output = ask(config, arguments);
+    let output = run_cli(config, arguments);
     assert_eq!((output.code, output.stdout.as_str()), (code, ""), "{arguments:?}: {output:?}");
     output.stderr
 }

@@ -5,8 +5,8 @@ use std::fs;
 use crate::operator::{NEVER, ask, refused};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
     let schedule = Schedule::new(fleet, database).job("tick", EVERY_SECOND, "true", &[]).job(
@@ -73,7 +73,7 @@ fn an_expired_lock_is_listed_only_when_requested_by_name() {
     let config = fleet.config_path("a");
     assert!(ask(&config, &["locks"]).stdout.contains("job:holder"));
     fleet["a"].kill9();
-    eventually("the lock has expired", PATIENCE, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
+    eventually("the lock has expired", WAIT_TIMEOUT, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
     assert_eq!(ask(&config, &["locks", "--json"]).stdout, "[]\n");
     let listing = ask(&config, &["locks", "job:holder"]).stdout;
     assert!(listing.contains("expired"), "{listing}");

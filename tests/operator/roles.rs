@@ -5,13 +5,13 @@ use std::process::{Command, Stdio};
 
 use tokio::runtime::Runtime;
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::fixture::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::WAIT_TIMEOUT;
 
 const ROLES: &str = include_str!("../../config/postgresql-roles.sql");
 
@@ -89,7 +89,7 @@ fn schedule(fleet: &Fleet, database: &Database) -> Schedule {
         .job("by-hand", NEVER, "echo asked", &["alert_if_no_success = \"300d\""])
 }
 
-fn ask(config: &Path, arguments: &[&str]) -> Answer {
+fn ask(config: &Path, arguments: &[&str]) -> CommandOutput {
     let mut command = Command::new(BINARY);
     command.args(arguments).env("CRONLATCH_CONFIG", config).stdin(Stdio::null()).output().unwrap().into()
 }
@@ -118,7 +118,7 @@ fn the_daemon_role_runs_all_commands_and_the_reader_role_only_reads() {
     assert_eq!(refused.code, 69, "{refused:?}");
     assert!(refused.stderr.contains("refused the request: permission denied for table"), "{refused:?}");
 
-    fleet.drain_and_keep(PATIENCE);
+    fleet.drain_and_keep(WAIT_TIMEOUT);
     let refusals = fixture.cluster.errors_in_log().into_iter().filter(|line| line.contains("permission denied"));
     assert_eq!(refusals.count(), 1, "only the reader's pause is denied: {:?}", fixture.cluster.errors_in_log());
 }

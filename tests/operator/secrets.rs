@@ -5,8 +5,8 @@ use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::PATIENCE;
+use crate::support::database::Database;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// Used in the database URL, `env`, `env_file` and `ping_url`, which is as sensitive as a password.
 const SECRET: &str = "hunter2";
@@ -61,7 +61,7 @@ fn secrets_never_appear_in_logs_or_output_even_during_an_outage() {
     fleet["a"].wait_for_event("database.lost", |_| true);
     proxy.set(Mode::Ok);
     fleet["a"].wait_for_event("database.recovered", |_| true);
-    fleet.drain_and_keep(PATIENCE);
+    fleet.drain_and_keep(WAIT_TIMEOUT);
     let lines = fleet["a"].log().lines();
     let leak = lines.iter().find(|line| line.to_string().contains(SECRET));
     assert!(leak.is_none(), "{leak:?}");

@@ -1,18 +1,18 @@
 //! Tests schedules against recorded times, independent implementations and general properties.
 
 mod blackouts;
-mod cautions;
+mod warnings;
 mod clock_changes;
 mod croner;
 mod grammar;
-mod instants;
+mod examples;
 mod naive;
 mod oracle;
 mod other_sources;
-mod passed;
+mod counts;
 mod properties;
 mod relative_days;
-mod words;
+mod descriptions;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;

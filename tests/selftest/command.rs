@@ -4,10 +4,10 @@ use std::fs;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::selftest::corner::{Corner, kept};
+use crate::selftest::fixtures::{Fixture, assert_passed};
 use crate::support::length::is_long;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Returns the self-test's duration, which is longer with `tests/run --long`.
 fn duration() -> &'static str {
@@ -15,26 +15,26 @@ fn duration() -> &'static str {
 }
 
 #[track_caller]
-fn check_guarantees_under_faults(corner: &Corner, seed: &str) {
+fn check_guarantees_under_faults(corner: &Fixture, seed: &str) {
     let command = corner.start(&["--chaos", "--for", duration(), "--seed", seed, "--json"], &[]);
-    let outcome = kept(&command.wait_with_output().unwrap());
+    let outcome = assert_passed(&command.wait_with_output().unwrap());
     assert!(outcome["faults"]["daemon killed (-9)"].as_u64().unwrap() > 1, "{outcome:#}");
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
 #[test]
 fn guarantees_hold_under_faults_on_postgresql() {
-    check_guarantees_under_faults(&Corner::new(|_| Database::postgres()), "3");
+    check_guarantees_under_faults(&Fixture::new(|_| Database::postgres()), "3");
 }
 
 #[test]
 fn guarantees_hold_under_faults_on_sqlite() {
-    check_guarantees_under_faults(&Corner::new(Database::sqlite_in), "4");
+    check_guarantees_under_faults(&Fixture::new(Database::sqlite_in), "4");
 }
 
 #[test]
 fn selftest_cleans_up_on_sigterm() {
-    let corner = Corner::new(|_| Database::postgres());
+    let corner = Fixture::new(|_| Database::postgres());
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_work();
     kill_process(Pid::from_child(&command), Signal::TERM).unwrap();
@@ -44,7 +44,7 @@ fn selftest_cleans_up_on_sigterm() {
 
 #[test]
 fn no_daemon_survives_when_selftest_is_killed() {
-    let corner = Corner::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::sqlite_in);
     let mut command = corner.start(&["--for", "10m"], &[]);
     corner.wait_for_work();
     let folder = corner.scratch.path().to_str().unwrap().to_owned();
@@ -52,7 +52,7 @@ fn no_daemon_survives_when_selftest_is_killed() {
     assert!(commands().iter().any(is_daemon));
     command.kill().unwrap();
     command.wait().unwrap();
-    eventually("no daemon is left", PATIENCE, || !commands().iter().any(is_daemon));
+    eventually("no daemon is left", WAIT_TIMEOUT, || !commands().iter().any(is_daemon));
 }
 
 /// The command lines of all processes.
@@ -65,17 +65,17 @@ fn commands() -> Vec<String> {
 #[test]
 fn selftest_gives_up_on_an_unresponsive_database() {
     let silent = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
-    let corner = Corner::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::sqlite_in);
     corner.lead_to(&format!("postgres://nobody@{}/none", silent.local_addr().unwrap()));
     let mut command = corner.start(&[], &[]);
-    let status = eventually_some("selftest exits", PATIENCE, || command.try_wait().unwrap());
+    let status = eventually_some("selftest exits", WAIT_TIMEOUT, || command.try_wait().unwrap());
     assert_eq!(status.code(), Some(69));
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
 #[test]
 fn selftest_reports_an_unreachable_database() {
-    let corner = Corner::new(Database::sqlite_in);
+    let corner = Fixture::new(Database::sqlite_in);
     corner.lead_to("postgres://nobody@127.0.0.1:1/none");
     let output = corner.start(&[], &[]).wait_with_output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -5,9 +5,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::selftest::corner::Corner;
-use crate::selftest::server::{judged, start, wait_for_silence};
-use crate::support::tables::Database;
+use crate::selftest::fixtures::Fixture;
+use crate::selftest::server::{stop_and_verify, start, wait_until_jobs_stop};
+use crate::support::database::Database;
 
 /// A small tmpfs, unmounted on drop.
 struct SmallDisk(PathBuf);
@@ -44,14 +44,14 @@ impl Drop for SmallDisk {
 #[ignore = "needs root with namespaces"]
 fn guarantees_hold_on_sqlite_when_the_disk_is_temporarily_full() {
     let mut disk = None;
-    let corner = Corner::new(|folder| {
+    let corner = Fixture::new(|folder| {
         disk = Some(SmallDisk::mount(&folder.join("disk")));
         Database::sqlite_in(&folder.join("disk"))
     });
     let disk = disk.unwrap();
     let command = start(&corner, &[]);
     disk.fill();
-    wait_for_silence(&corner);
+    wait_until_jobs_stop(&corner);
     disk.clear();
-    judged(&corner, command);
+    stop_and_verify(&corner, command);
 }

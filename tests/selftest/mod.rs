@@ -1,6 +1,6 @@
 //! `cronlatch selftest`: the guarantees hold under faults, and the command cleans up after itself.
 
 mod command;
-mod corner;
+mod fixtures;
 mod disk;
 mod server;

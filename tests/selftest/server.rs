@@ -9,18 +9,18 @@ use tokio::runtime::Runtime;
 
 use cronlatch::store::Server;
 
-use crate::selftest::corner::{Corner, kept};
+use crate::selftest::fixtures::{Fixture, assert_passed};
 use crate::support::machine::libfaketime;
 use crate::support::postgres::{Cluster, Setup, Shutdown};
 use crate::support::proxy::Proxy;
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// The server's `max_connections`.
 const CONNECTIONS: usize = 50;
 
 /// Starts a self-test that runs until [`judged`] stops it.
-pub fn start(corner: &Corner, env: &[(&str, &str)]) -> Child {
+pub fn start(corner: &Fixture, env: &[(&str, &str)]) -> Child {
     let command = corner.start(&["--for", "10m", "--json"], env);
     corner.wait_for_work();
     command
@@ -28,25 +28,25 @@ pub fn start(corner: &Corner, env: &[(&str, &str)]) -> Child {
 
 /// Stops a self-test and asserts that it passed and cleaned up. Jobs run for a while first, to give it data to check.
 #[track_caller]
-pub fn judged(corner: &Corner, command: Child) {
+pub fn stop_and_verify(corner: &Fixture, command: Child) {
     wait_for_a_while(corner);
     kill_process(Pid::from_child(&command), Signal::INT).unwrap();
-    kept(&command.wait_with_output().unwrap());
+    assert_passed(&command.wait_with_output().unwrap());
     assert_eq!(corner.left(), Vec::<String>::new());
 }
 
 /// Waits until jobs have done several seconds of work.
 #[track_caller]
-fn wait_for_a_while(corner: &Corner) {
+fn wait_for_a_while(corner: &Fixture) {
     let written = corner.written();
-    eventually("jobs run for a while", PATIENCE, || corner.written() > written + 200_000);
+    eventually("jobs run for a while", WAIT_TIMEOUT, || corner.written() > written + 200_000);
 }
 
 /// Waits until jobs have stopped writing.
 #[track_caller]
-pub fn wait_for_silence(corner: &Corner) {
+pub fn wait_until_jobs_stop(corner: &Fixture) {
     let mut last = (0, Instant::now());
-    eventually("jobs stop writing", PATIENCE, || {
+    eventually("jobs stop writing", WAIT_TIMEOUT, || {
         let written = corner.written();
         if written != last.0 {
             last = (written, Instant::now());
@@ -59,7 +59,7 @@ pub fn wait_for_silence(corner: &Corner) {
 fn guarantees_hold_under_database_server_faults() {
     let settings = vec![("max_connections".to_owned(), CONNECTIONS.to_string())];
     let mut cluster = Cluster::start_with(Setup { settings, ..Setup::default() });
-    let corner = Corner::new(|_| Database::postgres_in(&cluster));
+    let corner = Fixture::new(|_| Database::postgres_in(&cluster));
     let command = start(&corner, &[]);
     for how in [Shutdown::Fast, Shutdown::Immediate] {
         cluster.restart(how);
@@ -67,24 +67,24 @@ fn guarantees_hold_under_database_server_faults() {
     }
     cluster.kill9();
     // The outage outlasts a lease, so the hosts must stop their jobs without the database.
-    wait_for_silence(&corner);
+    wait_until_jobs_stop(&corner);
     cluster.start_again();
     corner.wait_for_work();
     let paused = cluster.pause_all();
-    wait_for_silence(&corner);
+    wait_until_jobs_stop(&corner);
     paused.resume();
     corner.wait_for_work();
     let runtime = Runtime::new().unwrap();
     // Reject writes, as a standby or a server with a full disk would.
     runtime.block_on(set_writable(&cluster, false));
-    wait_for_silence(&corner);
+    wait_until_jobs_stop(&corner);
     runtime.block_on(set_writable(&cluster, true));
     corner.wait_for_work();
     let others = runtime.block_on(take_all_connections(&cluster));
-    wait_for_silence(&corner);
+    wait_until_jobs_stop(&corner);
     drop(others);
     corner.wait_for_work();
-    judged(&corner, command);
+    stop_and_verify(&corner, command);
 }
 
 /// Allows or forbids writes in all sessions.
@@ -104,7 +104,7 @@ async fn take_all_connections(cluster: &Cluster) -> Vec<PgConnection> {
     // Repeat, because a terminated client may reconnect before we take its slot and is not visible until it has.
     let terminate_others = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
                      WHERE backend_type = 'client backend' AND application_name <> 'taker'";
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + WAIT_TIMEOUT;
     while own.len() < CONNECTIONS {
         assert!(Instant::now() < until, "the hosts keep reconnecting");
         sqlx::query(terminate_others).execute(&mut own[0]).await.unwrap();
@@ -120,7 +120,7 @@ async fn take_all_connections(cluster: &Cluster) -> Vec<PgConnection> {
 fn guarantees_hold_when_a_synchronous_standby_takes_over() {
     let runtime = Runtime::new().unwrap();
     let mut primary = Cluster::start();
-    let corner = Corner::new(|_| Database::postgres_in(&primary));
+    let corner = Fixture::new(|_| Database::postgres_in(&primary));
     let standby = runtime.block_on(primary.start_standby());
     let proxy = Proxy::to_port(primary.port());
     corner.lead_to(&proxy.url(corner.database.url()));
@@ -131,12 +131,12 @@ fn guarantees_hold_when_a_synchronous_standby_takes_over() {
     proxy.redirect(Server::Tcp("127.0.0.1".to_owned(), standby.port()));
     wait_for_a_while(&corner);
     kill_process(Pid::from_child(&command), Signal::INT).unwrap();
-    kept(&command.wait_with_output().unwrap());
+    assert_passed(&command.wait_with_output().unwrap());
 }
 
 #[test]
 fn guarantees_hold_when_host_clocks_are_an_hour_off_and_drift() {
-    let corner = Corner::new(|_| Database::postgres());
+    let corner = Fixture::new(|_| Database::postgres());
     let library = libfaketime();
     for offset in ["+1h x1.01", "-1h x0.99"] {
         let env = [
@@ -146,6 +146,6 @@ fn guarantees_hold_when_host_clocks_are_an_hour_off_and_drift() {
             ("NO_FAKE_STAT", "1"),
         ];
         let command = start(&corner, &env);
-        judged(&corner, command);
+        stop_and_verify(&corner, command);
     }
 }

@@ -10,8 +10,8 @@ use cronlatch::shim::{Child, ChildEvent, Ended, Executable, Program, SpawnError,
 use tokio::io::AsyncReadExt;
 
 use crate::support::daemon::BINARY;
-use crate::support::scratch::{Farewell, Scratch};
-use crate::support::wait::PATIENCE;
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// A C program that starts chains of processes, each of which creates a session, forks the next and exits. A process
 /// found by a scan is usually gone before it can be killed. The chains end by themselves after 40 seconds.
@@ -32,23 +32,23 @@ int main(void) {
 "#;
 
 /// A spawner and a directory whose processes are killed when the test ends.
-pub struct Stage {
+pub struct Fixture {
     pub spawner: Spawner,
     scratch: Scratch,
 }
 
 /// The events that a child reported until it ended.
 #[derive(Debug, Default)]
-pub struct Heard {
+pub struct Outcome {
     pub ended: Option<Ended>,
     pub left_behind: Option<Survivors>,
 }
 
-impl Stage {
+impl Fixture {
     pub fn new() -> Self {
         let executable = Executable::at(Path::new(BINARY)).expect("the binary exists");
         let spawner = Spawner::start(executable).expect("the fork server starts");
-        Self { spawner, scratch: Scratch::new("shim", Farewell::Kill) }
+        Self { spawner, scratch: Scratch::new("shim", CleanupSignal::Kill) }
     }
 
     pub fn folder(&self) -> &Path {
@@ -67,9 +67,9 @@ impl Stage {
             env: Vec::new(),
             directory: Some(self.folder().to_owned()),
             setup: ProcessSetup::default(),
-            deadline: BootInstant::now() + 10 * PATIENCE,
+            deadline: BootInstant::now() + 10 * WAIT_TIMEOUT,
             kill_grace: Duration::from_millis(300),
-            start_within: PATIENCE,
+            start_within: WAIT_TIMEOUT,
         }
     }
 
@@ -81,7 +81,7 @@ impl Stage {
 
     pub async fn spawn(&self, request: &SpawnRequest) -> Result<Child, SpawnError> {
         let spawned = self.spawner.spawn(request, std::future::pending());
-        tokio::time::timeout(PATIENCE, spawned).await.expect("the spawner responds")
+        tokio::time::timeout(WAIT_TIMEOUT, spawned).await.expect("the spawner responds")
     }
 
     pub async fn start(&self, shell: &str) -> Child {
@@ -92,7 +92,7 @@ impl Stage {
     pub async fn run(&self, request: &SpawnRequest) -> (Ended, String) {
         let mut child = self.spawn(request).await.unwrap_or_else(|error| panic!("{request:?}: {error}"));
         let mut output = child.take_output().expect("the output was not taken yet");
-        let outcome = to_the_end(&mut child).await;
+        let outcome = wait_for_end(&mut child).await;
         let mut text = String::new();
         output.stdout.read_to_string(&mut text).await.expect("the output is UTF-8");
         output.stderr.read_to_string(&mut text).await.expect("the output is UTF-8");
@@ -117,10 +117,10 @@ impl Stage {
 }
 
 /// Collects a child's events until its process tree or its shim is gone.
-pub async fn to_the_end(child: &mut Child) -> Heard {
-    let mut outcome = Heard::default();
+pub async fn wait_for_end(child: &mut Child) -> Outcome {
+    let mut outcome = Outcome::default();
     loop {
-        match tokio::time::timeout(PATIENCE, child.next()).await.expect("the child ends") {
+        match tokio::time::timeout(WAIT_TIMEOUT, child.next()).await.expect("the child ends") {
             ChildEvent::LeftBehind(survivors) => outcome.left_behind = Some(survivors),
             // Some processes are only slow to die. `Ended` confirms that they did.
             ChildEvent::Unkillable(_) => {}

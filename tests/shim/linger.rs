@@ -6,13 +6,13 @@ use std::time::Duration;
 use cronlatch::clock::BootInstant;
 use cronlatch::shim::Exit;
 
-use crate::shim::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Fixture, wait_for_end};
 use crate::support::length::is_long;
 
 #[tokio::test]
 async fn tee_in_a_process_substitution_writes_the_last_line() {
     let runs = if is_long() { 1_000 } else { 20 };
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let request = stage.request("exec bash -c 'exec > >(tee -a log); echo last'");
     for _ in 0..runs {
         stage.run(&request).await;
@@ -22,7 +22,7 @@ async fn tee_in_a_process_substitution_writes_the_last_line() {
 
 #[tokio::test]
 async fn the_run_ends_as_soon_as_the_leftovers_exit_and_keeps_its_exit_code() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let request = stage.lingering("(sleep 0.2; echo late; exit 9) & exit 3", Duration::from_secs(3_600));
     let (ended, output) = stage.run(&request).await;
     assert_eq!((ended.exit, output.as_str()), (Exit::Code(3), "late\n"));
@@ -30,10 +30,10 @@ async fn the_run_ends_as_soon_as_the_leftovers_exit_and_keeps_its_exit_code() {
 
 #[tokio::test]
 async fn the_lease_deadline_ends_the_wait_and_does_not_change_the_result() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.lingering("trap '' TERM; sleep 600 &", Duration::from_secs(3_600));
     request.deadline = BootInstant::now() + Duration::from_secs(4);
-    let outcome = to_the_end(&mut stage.spawn(&request).await.unwrap()).await;
+    let outcome = wait_for_end(&mut stage.spawn(&request).await.unwrap()).await;
     let ended = outcome.ended.unwrap();
     assert_eq!((ended.exit, ended.by_itself), (Exit::Code(0), None));
     assert_eq!(outcome.left_behind.unwrap().names, ["sleep"]);

@@ -7,10 +7,10 @@ use cronlatch::shim::{Child, Exit};
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
-use crate::shim::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Fixture, wait_for_end};
 use crate::support::length::is_long;
 use crate::support::machine::write_script;
-use crate::support::wait::PATIENCE;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// `./slow` reports on standard error that it has started, then blocks. The next command is a shell builtin, which runs
 /// much sooner than a program would.
@@ -26,13 +26,13 @@ const SCRIPTS: [&str; 8] = [
 ];
 
 async fn wait_for_output(stream: &mut pipe::Receiver) {
-    tokio::time::timeout(PATIENCE, stream.read_u8()).await.expect("the script starts").unwrap();
+    tokio::time::timeout(WAIT_TIMEOUT, stream.read_u8()).await.expect("the script starts").unwrap();
 }
 
 /// Starts and stops the scripts in turn, and fails if any of them continued.
 async fn assert_no_script_continues(prefix: &str, stop: impl Fn(Child) -> Option<Child>) {
     let stops = if is_long() { 1_000 } else { 40 };
-    let stage = Stage::new();
+    let stage = Fixture::new();
     write_script(&stage.file("slow"), "echo >&2; exec sleep 600");
     let mut continued = Vec::new();
     for script in SCRIPTS.iter().cycle().take(stops) {
@@ -40,10 +40,10 @@ async fn assert_no_script_continues(prefix: &str, stop: impl Fn(Child) -> Option
         let mut output = child.take_output().unwrap();
         wait_for_output(&mut output.stderr).await;
         if let Some(mut child) = stop(child) {
-            to_the_end(&mut child).await;
+            wait_for_end(&mut child).await;
         }
         let mut rest = Vec::new();
-        let closed = tokio::time::timeout(PATIENCE, output.stderr.read_to_end(&mut rest)).await;
+        let closed = tokio::time::timeout(WAIT_TIMEOUT, output.stderr.read_to_end(&mut rest)).await;
         closed.expect("every process exits").unwrap();
         if fs::remove_file(stage.file("next")).is_ok() {
             continued.push(script);
@@ -56,7 +56,7 @@ async fn assert_no_script_continues(prefix: &str, stop: impl Fn(Child) -> Option
 async fn after_term() {
     assert_no_script_continues("", |child| {
         // KILL comes after the test's timeout, so TERM alone must reach every process.
-        child.terminate(BootInstant::now() + 2 * PATIENCE);
+        child.terminate(BootInstant::now() + 2 * WAIT_TIMEOUT);
         Some(child)
     })
     .await;
@@ -92,25 +92,25 @@ async fn after_the_daemon_is_gone() {
 /// A daemon that dies closes the output pipes. SIGPIPE would end the current command before the shell gets TERM.
 #[tokio::test]
 async fn closed_output_does_not_end_the_current_command() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut child = stage.start("until test -e closed; do sleep 0.01; done; /bin/echo a && /bin/echo b >&2").await;
     drop(child.take_output());
     fs::write(stage.file("closed"), "").unwrap();
-    assert_eq!(to_the_end(&mut child).await.ended.unwrap().exit, Exit::Code(0));
+    assert_eq!(wait_for_end(&mut child).await.ended.unwrap().exit, Exit::Code(0));
 }
 
 /// The kernel sends HUP to a process group that loses its parent while it has suspended members.
 #[tokio::test]
 async fn a_handler_in_another_process_group_gets_one_term_and_no_hup() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let handler = "trap 'echo HUP' HUP; trap 'echo TERM' TERM; sh -c 'echo >&2; exec sleep 600' & wait; wait";
     write_script(&stage.file("handler"), handler);
     for _ in 0..if is_long() { 1_000 } else { 20 } {
         let mut child = stage.start("exec bash -c 'set -m; ./handler; true'").await;
         let mut output = child.take_output().unwrap();
         wait_for_output(&mut output.stderr).await;
-        child.terminate(BootInstant::now() + PATIENCE);
-        to_the_end(&mut child).await;
+        child.terminate(BootInstant::now() + WAIT_TIMEOUT);
+        wait_for_end(&mut child).await;
         let mut signals = String::new();
         output.stdout.read_to_string(&mut signals).await.unwrap();
         assert_eq!(signals, "TERM\n");
@@ -120,25 +120,25 @@ async fn a_handler_in_another_process_group_gets_one_term_and_no_hup() {
 /// The signals often arrive in the middle of a fork here. KILL comes after the test's timeout.
 #[tokio::test]
 async fn term_ends_a_script_that_forks_all_the_time() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let busy = "echo >&2; while :; do /bin/true || echo >> next; (setsid -w /bin/true || echo >> next) | cat; done";
     write_script(&stage.file("busy"), busy);
     for _ in 0..if is_long() { 1_000 } else { 20 } {
         let mut child = stage.start("sh busy & sh busy; echo >> next").await;
         let mut output = child.take_output().unwrap();
         wait_for_output(&mut output.stderr).await;
-        child.terminate(BootInstant::now() + 2 * PATIENCE);
-        to_the_end(&mut child).await;
+        child.terminate(BootInstant::now() + 2 * WAIT_TIMEOUT);
+        wait_for_end(&mut child).await;
     }
     assert!(!stage.file("next").exists());
 }
 
 #[tokio::test]
 async fn a_process_that_is_suspended_after_term_is_resumed() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut child = stage.start("trap 'kill -STOP $$; exit 5' TERM; sh -c 'echo >&2; exec sleep 600' & wait").await;
     let mut output = child.take_output().unwrap();
     wait_for_output(&mut output.stderr).await;
-    child.terminate(BootInstant::now() + PATIENCE / 2);
-    assert_eq!(to_the_end(&mut child).await.ended.unwrap().exit, Exit::Code(5));
+    child.terminate(BootInstant::now() + WAIT_TIMEOUT / 2);
+    assert_eq!(wait_for_end(&mut child).await.ended.unwrap().exit, Exit::Code(5));
 }

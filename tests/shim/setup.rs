@@ -7,12 +7,12 @@ use std::time::Duration;
 use cronlatch::job::{Stdin, Umask};
 use cronlatch::shim::Exit;
 
-use crate::shim::fixtures::Stage;
+use crate::shim::fixtures::Fixture;
 
 #[tokio::test]
 #[ignore = "needs a non-root user"]
 async fn without_root_a_job_cannot_run_as_another_user() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.request("true");
     request.setup.user = Some("nobody".to_owned());
     let error = stage.spawn(&request).await.unwrap_err().to_string();
@@ -24,7 +24,7 @@ async fn without_root_a_job_cannot_run_as_another_user() {
 async fn a_job_has_its_users_groups_and_none_of_the_daemons() {
     // Set groups that the job must not inherit, because root may have none in a container.
     nix::unistd::setgroups(&[nix::unistd::Gid::from_raw(0), nix::unistd::Gid::from_raw(4)]).unwrap();
-    let stage = Stage::new();
+    let stage = Fixture::new();
     fs::set_permissions(stage.folder(), fs::Permissions::from_mode(0o777)).unwrap();
     let mut request = stage.request("id -un; id -gn; id -G; echo $HOME $USER $LOGNAME; touch made");
     request.setup.user = Some("nobody".to_owned());
@@ -40,7 +40,7 @@ async fn a_job_has_its_users_groups_and_none_of_the_daemons() {
 #[tokio::test]
 #[ignore = "needs root"]
 async fn an_inaccessible_directory_is_reported() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     fs::create_dir(stage.file("secret")).unwrap();
     fs::set_permissions(stage.file("secret"), fs::Permissions::from_mode(0o700)).unwrap();
     let mut request = stage.request("true");
@@ -52,7 +52,7 @@ async fn an_inaccessible_directory_is_reported() {
 
 #[tokio::test]
 async fn umask_niceness_and_limits_are_set() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.request("umask; nice; ulimit -n; ulimit -t; ulimit -Ht; ulimit -v; ulimit -u");
     request.setup.umask = Umask(0o027);
     request.setup.nice = 7;
@@ -67,7 +67,7 @@ async fn umask_niceness_and_limits_are_set() {
 
 #[tokio::test]
 async fn exceeding_the_cpu_time_limit_ends_the_job_with_sigxcpu() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.request("while :; do :; done");
     request.setup.limits.cpu_time = Some(Duration::from_secs(1));
     let (ended, _) = stage.run(&request).await;
@@ -76,7 +76,7 @@ async fn exceeding_the_cpu_time_limit_ends_the_job_with_sigxcpu() {
 
 #[tokio::test]
 async fn environment_variables_follow_the_documented_precedence() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     fs::write(stage.file("env"), "HOME=/from/file\nA='of the file'\nB=of the file\n").unwrap();
     let mut request = stage.request("echo $HOME, $A, $B, $C; env | wc -l");
     request.base_env.extend([("A", "of the base"), ("C", "of the base")].map(|(n, v)| (n.to_owned(), v.to_owned())));
@@ -88,7 +88,7 @@ async fn environment_variables_follow_the_documented_precedence() {
 
 #[tokio::test]
 async fn standard_input_is_empty_a_text_or_a_file() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.request("cat; readlink /proc/self/fd/0");
     let (_, text) = stage.run(&request).await;
     assert_eq!(text, "/dev/null\n");
@@ -103,7 +103,7 @@ async fn standard_input_is_empty_a_text_or_a_file() {
 
 #[tokio::test]
 async fn a_job_starts_with_three_streams_its_own_session_and_default_signals() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let line = "ls /proc/self/fd | wc -w; grep -E 'Sig(Blk|Ign)' /proc/$$/status | cut -f 2 | sort -u; \
                 test $(ps -o sid= -p $$) = $$ && echo leader";
     let (_, text) = stage.run(&stage.request(line)).await;

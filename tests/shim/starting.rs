@@ -7,14 +7,14 @@ use std::time::Duration;
 use cronlatch::job::Stdin;
 use cronlatch::shim::{Exit, Program, SpawnError, SpawnRequest};
 
-use crate::shim::fixtures::{Stage, to_the_end};
+use crate::shim::fixtures::{Fixture, wait_for_end};
 
-fn exec_request(stage: &Stage, argv: &[&str]) -> SpawnRequest {
+fn exec_request(stage: &Fixture, argv: &[&str]) -> SpawnRequest {
     let program = Program::Execute(argv.iter().map(|argument| (*argument).to_owned()).collect());
     SpawnRequest { program, ..stage.request("") }
 }
 
-async fn spawn_error(stage: &Stage, request: &SpawnRequest) -> String {
+async fn spawn_error(stage: &Fixture, request: &SpawnRequest) -> String {
     match stage.spawn(request).await {
         Err(SpawnError::Job(message) | SpawnError::NoProgram(message)) => message,
         other => panic!("{other:?}"),
@@ -23,7 +23,7 @@ async fn spawn_error(stage: &Stage, request: &SpawnRequest) -> String {
 
 #[tokio::test]
 async fn a_missing_or_forbidden_program_is_reported_with_the_cause() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     fs::write(stage.file("plain"), "#!/bin/sh\n").unwrap();
     fs::write(stage.file("odd"), "#!/no/such/interpreter\n").unwrap();
     fs::set_permissions(stage.file("odd"), fs::Permissions::from_mode(0o755)).unwrap();
@@ -41,7 +41,7 @@ async fn a_missing_or_forbidden_program_is_reported_with_the_cause() {
 
 #[tokio::test]
 async fn setup_failures_are_reported_with_the_cause() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut folder = stage.request("touch happened");
     folder.directory = Some("/no/such/folder".into());
     let mut user = stage.request("touch happened");
@@ -71,7 +71,7 @@ async fn setup_failures_are_reported_with_the_cause() {
 
 #[tokio::test]
 async fn a_script_without_a_shebang_is_run_by_the_shell() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     fs::write(stage.file("script"), "echo $1 of $0\n").unwrap();
     fs::set_permissions(stage.file("script"), fs::Permissions::from_mode(0o755)).unwrap();
     let (ended, text) = stage.run(&exec_request(&stage, &["./script", "one"])).await;
@@ -80,7 +80,7 @@ async fn a_script_without_a_shebang_is_run_by_the_shell() {
 
 #[tokio::test]
 async fn a_hanging_setup_times_out_and_executes_nothing() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let fifo = stage.file("fifo");
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::from_bits_truncate(0o600)).unwrap();
     let mut request = stage.request("touch happened");
@@ -94,7 +94,7 @@ async fn a_hanging_setup_times_out_and_executes_nothing() {
 
 #[tokio::test]
 async fn a_request_of_many_megabytes_is_started() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let mut request = stage.request("cat | wc -c");
     request.setup.stdin = Stdin::Text("x".repeat(5_000_000));
     let (ended, text) = stage.run(&request).await;
@@ -103,7 +103,7 @@ async fn a_request_of_many_megabytes_is_started() {
 
 #[tokio::test]
 async fn an_argument_list_that_is_too_long_is_refused() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let long = "x".repeat(3_000_000);
     let message = spawn_error(&stage, &exec_request(&stage, &["/bin/true", &long])).await;
     assert!(message.contains("Argument list too long"), "{message}");
@@ -111,13 +111,13 @@ async fn an_argument_list_that_is_too_long_is_refused() {
 
 #[tokio::test]
 async fn many_concurrent_jobs_all_start() {
-    let stage = Stage::new();
+    let stage = Fixture::new();
     let request = stage.request("true");
     let mut children = Vec::new();
     for _ in 0..40 {
         children.push(stage.spawn(&request).await.unwrap());
     }
     for mut child in children {
-        assert_eq!(to_the_end(&mut child).await.ended.unwrap().exit, Exit::Code(0));
+        assert_eq!(wait_for_end(&mut child).await.ended.unwrap().exit, Exit::Code(0));
     }
 }

@@ -152,7 +152,7 @@ async fn responses_never_contain_the_owner_secret(db: &TestDb) {
     let mut answers = vec![
         format!("{:?}", store.acquire(&attempt("report", "b")).await.unwrap()),
         format!("{:?}", store.release(&resource("report"), &owner("b"), None).await.unwrap()),
-        format!("{:?}", store.renew(&[renewal("report", "b", None)], WITHIN).await.unwrap()),
+        format!("{:?}", store.renew(&[renewal("report", "b", None)], RENEWAL_TIMEOUT).await.unwrap()),
         format!("{:?}", store.lock(&resource("report")).await.unwrap()),
         format!("{:?}", store.locks().await.unwrap()),
     ];

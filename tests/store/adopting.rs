@@ -40,7 +40,7 @@ async fn adoption_ignores_pauses_and_the_watermark(db: &TestDb) {
     host.register("rotate", "digest").await;
     db.freeze_clock(noon()).await;
     db.sql("UPDATE job_progress SET caught_up_through = '2031-05-01T12:00:00.000Z'").await;
-    host.store.pause(&job("rotate"), &pausing()).await.unwrap();
+    host.store.pause(&job("rotate"), &pause_request()).await.unwrap();
     let refused = host.claim("rotate", noon());
     assert!(matches!(host.store.claim(&refused).await, Ok(Claimed::Paused)));
     host.store.adopt(&refused, noon()).await.unwrap().granted();

@@ -76,7 +76,7 @@ async fn cancelling_a_finished_or_unknown_run_creates_no_request(db: &TestDb) {
     let now = db.now().await;
     for state in RunState::ALL.iter().copied().filter(|state| state.is_final()) {
         let run = host.run(&host.claim(state.as_str(), now)).await;
-        host.store.finish(&run, &ending(state), &[]).await.unwrap();
+        host.store.finish(&run, &run_result(state), &[]).await.unwrap();
         assert_eq!(request_cancel(&host, run.run).await, CancelOutcome::Over(state));
         assert_eq!(row(&host.store, run.run).await.state, state);
     }
@@ -88,7 +88,7 @@ async fn repeated_cancellations_create_one_request(db: &TestDb) {
     let run = running(&host, db).await;
     let stores = warm_stores(db, 4).await;
     let requests = stores.into_iter().map(|store| async move { store.request_cancel(run.run, &cancel()).await.unwrap() });
-    assert_eq!(at_once(requests).await, [CancelOutcome::Asked; 4]);
+    assert_eq!(run_concurrently(requests).await, [CancelOutcome::Asked; 4]);
     let listed = open_cancels(&host).await;
     assert_eq!(listed.len(), 1);
     let again = Cancel { by: "bert".to_owned(), reason: None };
@@ -156,7 +156,7 @@ async fn a_cancelled_run_that_is_lost_is_not_rerun(db: &TestDb) {
     assert_eq!(row(&host.store, run.run).await.reason, Some(expected_reason));
     let other = host.run(&Claim { reruns_left: 2, ..host.claim("other", db.now().await) }).await;
     request_cancel(&host, other.run).await;
-    host.store.finish(&other, &ending(RunState::Lost), &[]).await.unwrap();
+    host.store.finish(&other, &run_result(RunState::Lost), &[]).await.unwrap();
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
 }
 
@@ -204,7 +204,7 @@ async fn a_cancel_racing_with_a_take_is_never_lost(db: &TestDb) {
             (Taken::Granted(grant), CancelOutcome::Asked) => {
                 let key = RunKey { owner: claimant.owner, token: grant.token, ..run };
                 assert_eq!(open_cancels(&host).await.len(), 1);
-                host.store.finish(&key, &ending(RunState::Cancelled), &[]).await.unwrap();
+                host.store.finish(&key, &run_result(RunState::Cancelled), &[]).await.unwrap();
             }
             (Taken::Gone, CancelOutcome::Cancelled) => {}
             other => panic!("{other:?}"),

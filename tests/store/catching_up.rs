@@ -203,7 +203,7 @@ async fn one_of_ten_concurrent_hosts_applies_a_plan(db: &TestDb) {
         let plan = plan(noon());
         async move { store.catch_up(&plan).await.unwrap() }
     });
-    let applied = at_once(plans).await;
+    let applied = run_concurrently(plans).await;
     assert_eq!(applied.iter().filter(|done| **done).count(), 1);
     assert_eq!((db.count("trigger_ranges", "1 = 1").await, db.count("runs", "1 = 1").await), (1, 1));
     assert_eq!(progress(&host).await.caught_up_through, minute(3));
@@ -286,7 +286,7 @@ async fn a_concurrent_claim_and_plan_have_one_winner(db: &TestDb) {
                 host.store.catch_up(&plan).await.unwrap()
             }
         });
-        let answers = at_once(both).await;
+        let answers = run_concurrently(both).await;
         assert_eq!(answers.iter().filter(|done| **done).count(), 1, "round {round}: {answers:?}");
         db.freeze_clock(noon()).await;
     }
@@ -421,7 +421,7 @@ async fn a_plan_without_late_runs_ignores_newer_triggers(db: &TestDb) {
 async fn a_plan_with_late_runs_is_rejected_while_the_job_is_paused(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
-    host.store.pause(&job("backup"), &PauseRequest { until: Some(minute(5)), ..pausing() }).await.unwrap();
+    host.store.pause(&job("backup"), &PauseRequest { until: Some(minute(5)), ..pause_request() }).await.unwrap();
     assert!(!host.store.catch_up(&plan(noon())).await.unwrap());
     assert_eq!(db.count("runs", "1 = 1").await + db.count("trigger_ranges", "1 = 1").await, 0);
     assert_eq!(progress(&host).await.caught_up_through, noon());
@@ -432,7 +432,7 @@ async fn a_plan_with_late_runs_is_rejected_while_the_job_is_paused(db: &TestDb) 
 async fn a_plan_without_late_runs_is_applied_during_a_pause(db: &TestDb) {
     let host = registered(db).await;
     db.freeze_clock(minute(4)).await;
-    host.store.pause(&job("backup"), &pausing()).await.unwrap();
+    host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     assert!(host.store.catch_up(&CatchUpPlan { late: vec![], ..plan(noon()) }).await.unwrap());
     assert_eq!(db.count("trigger_ranges", "1 = 1").await, 1);
 }

@@ -52,7 +52,7 @@ pub async fn each_is_won_once(db: &TestDb, stores: &[SharedStore], claimants: us
             answers
         }
     });
-    let answers = at_once(claimants).await;
+    let answers = run_concurrently(claimants).await;
     let mut tokens = BTreeSet::new();
     for trigger in 0..triggers {
         let responses: Vec<_> = answers.iter().map(|answers| &answers[trigger]).collect();

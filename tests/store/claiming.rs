@@ -246,7 +246,7 @@ async fn at_most_one_trigger_of_a_job_waits_under_concurrent_claims(db: &TestDb)
             let claim = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim(&name, at) };
             async move { host.store.claim(&claim).await.unwrap() }
         });
-        for answer in at_once(claims).await {
+        for answer in run_concurrently(claims).await {
             assert!(matches!(answer, Claimed::Held { .. }), "{answer:?}");
         }
         assert_eq!(db.count("runs", &format!("job = '{name}' AND state = 'waiting'")).await, 1, "round {round}");
@@ -389,7 +389,7 @@ async fn hosts_that_disagree_about_a_jobs_lock_never_run_it_concurrently(db: &Te
             claim.claimant.resource = resource(&format!("lock-{number}-{round}"));
             async move { host.store.claim(&claim).await.unwrap() }
         });
-        let granted = at_once(claims).await.into_iter().filter(Claimed::is_granted).count();
+        let granted = run_concurrently(claims).await.into_iter().filter(Claimed::is_granted).count();
         assert_eq!(granted, 1, "round {round}");
     }
 }

@@ -34,7 +34,7 @@ async fn a_lock_is_held_a_millisecond_before_its_expiry(db: &TestDb) {
     assert_eq!(held.remaining, MILLISECOND);
     assert_eq!(store.acquire(&attempt("report", "b")).await.unwrap(), Acquired::Held(held.clone()));
     assert_eq!(lock(&store, "report").await.holder, held);
-    let renewed = store.renew(&[renewal("renewed", "a", None)], WITHIN).await.unwrap();
+    let renewed = store.renew(&[renewal("renewed", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
     assert!(matches!(renewed[..], [Renewed::Renewed { .. }]), "{renewed:?}");
     assert_eq!(store.release(&resource("released"), &owner("a"), None).await.unwrap(), Released::Released);
     assert_eq!(acquire(&store, "report", "a").await.token, grant.token);
@@ -46,7 +46,7 @@ async fn a_lock_is_expired_exactly_at_its_expiry(db: &TestDb) {
     let grant = acquire(&store, "report", "a").await;
     db.freeze_clock(noon() + TTL).await;
     assert!(!is_held(&store, "report").await);
-    assert_eq!(store.renew(&[renewal("report", "a", None)], WITHIN).await.unwrap(), [Renewed::Lost(Loss::Expired)]);
+    assert_eq!(store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.unwrap(), [Renewed::Lost(Loss::Expired)]);
     assert_eq!(store.release(&resource("report"), &owner("a"), None).await.unwrap(), Released::NotFound);
     let taken = acquire(&store, "report", "b").await;
     assert_eq!(taken.taken_from.map(|from| from.token), Some(grant.token));
@@ -108,7 +108,7 @@ async fn a_backward_clock_step_does_not_revive_a_released_lock(db: &TestDb) {
     for back in [TimeDelta::seconds(30), TimeDelta::hours(1), TimeDelta::days(3650)] {
         db.freeze_clock(noon() - back).await;
         assert!(!is_held(&store, "report").await);
-        let answers = store.renew(&[renewal("report", "a", grant.token)], WITHIN).await.unwrap();
+        let answers = store.renew(&[renewal("report", "a", grant.token)], RENEWAL_TIMEOUT).await.unwrap();
         assert_eq!(answers, [Renewed::Lost(Loss::Gone)]);
         assert_eq!(store.release(&resource("report"), &owner("a"), None).await.unwrap(), Released::NotFound);
     }
@@ -141,7 +141,7 @@ async fn a_backward_clock_step_extends_a_lease(db: &TestDb) {
     assert_eq!(lock(&store, "report").await.holder.token, grant.token);
     // The acquisition time is in the future, so the held duration is clamped to zero.
     assert_eq!(lock(&store, "report").await.holder.held, Duration::ZERO);
-    let renewed = store.renew(&[renewal("report", "a", grant.token)], WITHIN).await.unwrap();
+    let renewed = store.renew(&[renewal("report", "a", grant.token)], RENEWAL_TIMEOUT).await.unwrap();
     assert!(matches!(renewed[..], [Renewed::Renewed { .. }]), "{renewed:?}");
 }
 

@@ -26,7 +26,7 @@ async fn host(db: &TestDb, name: &str, jobs: &[(&str, &str)]) -> Host {
 }
 
 async fn load_config(host: &Host, jobs: &[(&str, &str)]) {
-    let seen: Vec<_> = jobs.iter().map(|(name, digest)| seen(name, digest)).collect();
+    let seen: Vec<_> = jobs.iter().map(|(name, digest)| job_registration(name, digest)).collect();
     host.store.register(host.instance, &seen, Duration::ZERO).await.unwrap();
     let schedule_digest = jobs.iter().map(|(name, digest)| format!("{name} {digest}")).collect::<Vec<_>>().join(";");
     host.store.beat(&HostHeartbeat { schedule_digest, ..beat(host) }).await.unwrap();
@@ -107,6 +107,6 @@ async fn jobs_are_not_compared_if_schedule_digests_match(db: &TestDb) {
     let one = host(db, "web-1", &[("backup", "one")]).await;
     let two = host(db, "web-2", &[("backup", "one")]).await;
     // No real daemon produces this state: the jobs differ but the schedule digests match.
-    two.store.register(two.instance, &[seen("backup", "two")], Duration::ZERO).await.unwrap();
+    two.store.register(two.instance, &[job_registration("backup", "two")], Duration::ZERO).await.unwrap();
     assert_eq!(one.store.disagreements().await.unwrap(), []);
 }

@@ -3,7 +3,7 @@
 use cronlatch::store::{Claimed, DrainRequest, Drained, HostDrain, ManualRequest, PendingRequests, Recorded, Taken};
 use cronlatch::trigger::RunState;
 
-use super::by_hand::wish;
+use super::manual_triggers::manual_request;
 use super::database::TestDb;
 use super::fixtures::*;
 
@@ -104,7 +104,7 @@ async fn a_drain_waits_for_the_hosts_in_flight_claims(db: &TestDb) {
             store.drain(&request).await.unwrap();
             store.under_way().await.unwrap().get(request.host.as_str()).copied().unwrap_or_default()
         };
-        let (counted, answers) = tokio::join!(drain, at_once(claims));
+        let (counted, answers) = tokio::join!(drain, run_concurrently(claims));
         let granted = answers.iter().filter(|answer| matches!(answer, Claimed::Granted(_))).count();
         assert_eq!(usize::try_from(counted).unwrap(), granted, "{answers:?}");
     }
@@ -126,8 +126,8 @@ async fn one_poll_returns_all_requests_and_skips_unreadable_ones(db: &TestDb) {
     let key = one.run(&one.claim("backup", noon())).await;
     one.store.request_cancel(key.run, &cancel()).await.unwrap();
     one.store.drain(&drain_request(&two, Some("a disk"))).await.unwrap();
-    let targeted = ManualRequest { host: Some(two.name.clone()), ..wish("backup") };
-    for wish in [wish("backup"), targeted, wish("report")] {
+    let targeted = ManualRequest { host: Some(two.name.clone()), ..manual_request("backup") };
+    for wish in [manual_request("backup"), targeted, manual_request("report")] {
         one.store.request_start(&wish).await.unwrap();
     }
     // Simulate a version that accepts host names that this one rejects.

@@ -64,7 +64,7 @@ async fn tokens_are_unique_during_concurrent_pruning(db: &TestDb) {
         }
     };
     let owners = async {
-        let tokens = at_once(owners).await;
+        let tokens = run_concurrently(owners).await;
         done.store(true, Ordering::Relaxed);
         tokens
     };

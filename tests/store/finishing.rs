@@ -63,7 +63,7 @@ async fn every_final_state_can_be_recorded(db: &TestDb) {
     let now = db.now().await;
     for state in RunState::ALL.iter().copied().filter(|state| state.is_final()) {
         let run = host.run(&host.claim(state.as_str(), now)).await;
-        assert_eq!(host.store.finish(&run, &ending(state), &[]).await.unwrap(), RECORDED);
+        assert_eq!(host.store.finish(&run, &run_result(state), &[]).await.unwrap(), RECORDED);
         assert_eq!(row(&host.store, run.run).await.state, state);
     }
 }
@@ -115,7 +115,7 @@ async fn a_different_result_for_a_finished_run_is_not_recorded(db: &TestDb) {
     host.store.finish(&run, &success(), &[]).await.unwrap();
     let first = row(&host.store, run.run).await;
     for state in [RunState::Failed, RunState::Lost, RunState::Cancelled] {
-        assert_eq!(host.store.finish(&run, &ending(state), &[]).await.unwrap(), NOT_RECORDED);
+        assert_eq!(host.store.finish(&run, &run_result(state), &[]).await.unwrap(), NOT_RECORDED);
         assert_eq!(row(&host.store, run.run).await, first);
     }
 }
@@ -141,7 +141,7 @@ async fn a_loss_found_by_recovery_is_kept_and_distinct_from_a_reported_loss(db: 
     db.let_expire("job:backup").await;
     host.store.recover(None).await.unwrap();
     let found = row(&host.store, run.run).await;
-    let own = RunResult { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..ending(RunState::Lost) };
+    let own = RunResult { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..run_result(RunState::Lost) };
     for _ in 0..2 {
         let answer = host.store.finish(&run, &own, &[]).await.unwrap();
         assert_eq!(answer.recorded, Recorded::AfterLoss);
@@ -186,16 +186,16 @@ async fn finishing_as_lost_queues_a_rerun(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&Claim { reruns_left: 1, ..host.claim("backup", now) }).await;
-    assert_eq!(host.store.finish(&run, &ending(RunState::Lost), &[]).await.unwrap(), RECORDED);
+    assert_eq!(host.store.finish(&run, &run_result(RunState::Lost), &[]).await.unwrap(), RECORDED);
     // Neither a repeated result nor recovery queues a second rerun.
-    assert_eq!(host.store.finish(&run, &ending(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
+    assert_eq!(host.store.finish(&run, &run_result(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
     assert_eq!(host.store.recover(None).await.unwrap().lost, []);
     let waiting = host.store.waiting(&host.name).await.unwrap();
     assert_eq!(waiting.len(), 1);
     assert_eq!((waiting[0].attempt, waiting[0].kind), (2, TriggerKind::Rerun));
     assert_eq!(waiting[0].trigger.scheduled_at, now);
     let rerun = host.take(waiting[0].run, "job:backup").await;
-    assert_eq!(host.store.finish(&rerun, &ending(RunState::Lost), &[]).await.unwrap(), RECORDED);
+    assert_eq!(host.store.finish(&rerun, &run_result(RunState::Lost), &[]).await.unwrap(), RECORDED);
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
 }
 
@@ -208,7 +208,7 @@ async fn a_late_result_does_not_affect_the_rerun(db: &TestDb) {
     assert_eq!(one.store.finish(&run, &success(), &[]).await.unwrap().lock, LockAtEnd::Gone);
     assert_eq!(row(&one.store, rerun.run).await.state, RunState::Claimed);
     assert_eq!(lock(&one.store, "job:backup").await.holder.run, Some(rerun.run));
-    assert_eq!(other.store.finish(&rerun, &ending(RunState::Failed), &[]).await.unwrap(), RECORDED);
+    assert_eq!(other.store.finish(&rerun, &run_result(RunState::Failed), &[]).await.unwrap(), RECORDED);
     assert_eq!(row(&one.store, run.run).await.state, RunState::Succeeded);
 }
 
@@ -227,7 +227,7 @@ async fn a_job_records_its_last_run_and_last_success(db: &TestDb) {
     let minute = |number| noon() - TimeDelta::minutes(10) + TimeDelta::minutes(number);
     for (number, state, (last_run, last_success)) in runs {
         let run = host.run(&host.claim("backup", minute(number))).await;
-        host.store.finish(&run, &ending(state), &[]).await.unwrap();
+        host.store.finish(&run, &run_result(state), &[]).await.unwrap();
         let success = last_success.map_or("last_success_at IS NULL".to_owned(), |number| {
             format!("last_success_at = '{}'", text(minute(number)))
         });

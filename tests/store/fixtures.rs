@@ -30,7 +30,7 @@ pub const TTL: Duration = Duration::from_secs(60);
 pub const PAUSE: Duration = Duration::from_secs(10);
 
 /// The timeout of renewals.
-pub const WITHIN: Duration = Duration::from_secs(20);
+pub const RENEWAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The time at which tests freeze the database's clock. It is far from any host's clock.
 pub fn noon() -> DateTime<Utc> {
@@ -202,7 +202,7 @@ impl Host {
 
     /// Registers a job so that it has a row.
     pub async fn register(&self, name: &str, digest: &str) {
-        self.store.register(self.instance, &[seen(name, digest)], Duration::ZERO).await.unwrap();
+        self.store.register(self.instance, &[job_registration(name, digest)], Duration::ZERO).await.unwrap();
     }
 
     /// Sends a heartbeat, which marks the host as live for 30 s.
@@ -212,7 +212,7 @@ impl Host {
 }
 
 /// The registration of a job that runs on any one host, with no start delay.
-pub fn seen(name: &str, digest: &str) -> JobRegistration {
+pub fn job_registration(name: &str, digest: &str) -> JobRegistration {
     JobRegistration {
         job: job(name),
         digest: digest.to_owned(),
@@ -224,7 +224,7 @@ pub fn seen(name: &str, digest: &str) -> JobRegistration {
 }
 
 /// A downstream job of `upstreams`, with the lock `job:NAME`.
-pub fn follower(name: &str, upstreams: &[&str]) -> DownstreamJob {
+pub fn downstream_job(name: &str, upstreams: &[&str]) -> DownstreamJob {
     DownstreamJob {
         run: RunId::generate(),
         job: job(name),
@@ -236,7 +236,7 @@ pub fn follower(name: &str, upstreams: &[&str]) -> DownstreamJob {
 }
 
 /// A request for an indefinite pause.
-pub fn pausing() -> PauseRequest {
+pub fn pause_request() -> PauseRequest {
     PauseRequest { by: "anna".to_owned(), reason: Some("a test".to_owned()), until: None }
 }
 
@@ -273,7 +273,7 @@ pub fn key(claim: &Claim, grant: &Grant) -> RunKey {
 }
 
 /// A run result with no details.
-pub fn ending(state: RunState) -> RunResult {
+pub fn run_result(state: RunState) -> RunResult {
     RunResult {
         state,
         exit_code: None,
@@ -289,7 +289,7 @@ pub fn ending(state: RunState) -> RunResult {
 
 /// The result of a successful run.
 pub fn success() -> RunResult {
-    RunResult { exit_code: Some(0), ..ending(RunState::Succeeded) }
+    RunResult { exit_code: Some(0), ..run_result(RunState::Succeeded) }
 }
 
 /// Opens one store per host and connects it in advance, so that concurrent calls really overlap.
@@ -303,7 +303,7 @@ pub async fn warm_stores(db: &TestDb, hosts: usize) -> Vec<SharedStore> {
 }
 
 /// Starts all futures at the same time and returns their results in order.
-pub async fn at_once<F>(contenders: impl IntoIterator<Item = F>) -> Vec<F::Output>
+pub async fn run_concurrently<F>(contenders: impl IntoIterator<Item = F>) -> Vec<F::Output>
 where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
@@ -324,7 +324,7 @@ where
 }
 
 /// A catch-up plan that only moves the watermark to `through`.
-pub fn accounted(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
+pub fn watermark_plan(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
     CatchUpPlan {
         job: job("backup"),
         target: Target::fleet(),
@@ -340,7 +340,7 @@ pub fn accounted(from: DateTime<Utc>, through: DateTime<Utc>) -> CatchUpPlan {
 
 /// The result of a run whose process failed.
 pub fn failure() -> RunResult {
-    RunResult { exit_code: Some(1), ..ending(RunState::Failed) }
+    RunResult { exit_code: Some(1), ..run_result(RunState::Failed) }
 }
 
 /// The key of the next attempt under the same lease.

@@ -11,7 +11,7 @@ use cronlatch::store::{
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::forcing::{force, take_away};
+use super::forced_release::{force, force_release};
 
 on_both_databases!(
     a_repeated_hold_is_recorded_once,
@@ -29,7 +29,7 @@ on_both_databases!(
     holds_are_pruned_by_age_and_open_holds_are_kept,
 );
 
-pub fn holding() -> CommandHolder {
+pub fn command_holder() -> CommandHolder {
     CommandHolder {
         host: HostName::new("web-1").unwrap(),
         user: "anna".to_owned(),
@@ -39,7 +39,7 @@ pub fn holding() -> CommandHolder {
 }
 
 async fn hold(store: &SharedStore, owner: &str) -> Grant {
-    match store.hold(&attempt("shared", owner), &holding()).await.unwrap() {
+    match store.hold(&attempt("shared", owner), &command_holder()).await.unwrap() {
         Acquired::Granted(grant) => grant,
         other => panic!("{other:?}"),
     }
@@ -54,9 +54,9 @@ async fn a_repeated_hold_is_recorded_once(db: &TestDb) {
     let first = hold(&store, "a").await;
     assert_eq!(hold(&store, "a").await.token, first.token);
     assert_eq!(db.count("holds", "resource = 'shared' AND owner = 'a' AND ended_at IS NULL").await, 1);
-    assert_eq!(store.holdings().await.unwrap(), [(first.token, holding())].into());
+    assert_eq!(store.holdings().await.unwrap(), [(first.token, command_holder())].into());
     store.note_process(first.token, 4242).await.unwrap();
-    let noted = CommandHolder { pid: Some(4242), ..holding() };
+    let noted = CommandHolder { pid: Some(4242), ..command_holder() };
     assert_eq!(store.holdings().await.unwrap(), [(first.token, noted)].into());
 }
 
@@ -71,13 +71,13 @@ async fn a_blocked_trigger_reports_a_reacquired_hold(db: &TestDb) {
     host.store.claim(&claim).await.unwrap();
     let attempts = host.store.attempts(&job("backup"), &(noon()..noon() + SECOND)).await.unwrap();
     let held = attempts[0].held.as_ref().expect("the trigger was blocked");
-    assert_eq!((held.since, held.holding.as_ref()), (Some(again.acquired_at), Some(&holding())), "{held:?}");
+    assert_eq!((held.since, held.holding.as_ref()), (Some(again.acquired_at), Some(&command_holder())), "{held:?}");
 }
 
 async fn a_refused_hold_is_not_recorded(db: &TestDb) {
     let store = db.store();
     acquire(&store, "shared", "b").await;
-    let answer = store.hold(&attempt("shared", "a"), &holding()).await.unwrap();
+    let answer = store.hold(&attempt("shared", "a"), &command_holder()).await.unwrap();
     assert!(matches!(&answer, Acquired::Held(holder) if holder.owner.as_str() == "b"), "{answer:?}");
     assert_eq!(db.count("holds", "1 = 1").await, 0);
 }
@@ -134,7 +134,7 @@ async fn ended_at(store: &SharedStore) -> DateTime<Utc> {
 async fn a_force_released_lock_is_freed_when_its_command_ends(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let grant = hold(&host.store, "a").await;
-    take_away(&host, "shared").await;
+    force_release(&host, "shared").await;
     assert!(is_held(&host.store, "shared").await);
     let answer = let_go(&host.store, "a", grant.token).await;
     assert!(!matches!(answer, Released::Released), "{answer:?}");
@@ -173,7 +173,7 @@ async fn pruning_closes_abandoned_holds_with_their_actual_end_time(db: &TestDb) 
     db.sql("DELETE FROM holds").await;
 
     hold(store, "forced").await;
-    take_away(&host, "shared").await;
+    force_release(&host, "shared").await;
     store.prune(&retention).await.unwrap();
     assert_eq!(endings(db).await, ["open"], "its command may still be stopping");
     db.freeze_clock(noon() + SECOND + TTL).await;

@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, SharedStore, Taken};
 
-use super::by_hand::wish;
+use super::manual_triggers::manual_request;
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
-use super::forcing::force;
+use super::forced_release::force;
 
 on_postgres!(
     a_listener_is_notified_of_requests_and_departing_hosts,
@@ -47,7 +47,7 @@ async fn a_listener_is_notified_of_requests_and_departing_hosts(db: &TestDb) {
     let run = host.run(&host.claim("backup", noon())).await;
     let mut listener = listener(db).await;
     let by = || "anna@web-1".to_owned();
-    host.store.request_start(&wish("backup")).await.unwrap();
+    host.store.request_start(&manual_request("backup")).await.unwrap();
     assert_eq!(next_notification(&mut listener, "a manual trigger").await, Notified::Asked);
     host.store.request_cancel(run.run, &Cancel { by: by(), reason: None }).await.unwrap();
     assert_eq!(next_notification(&mut listener, "a cancellation").await, Notified::Asked);
@@ -67,7 +67,7 @@ async fn a_listener_can_poll_over_the_same_connection(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("backup", "digest").await;
     let mut listener = listener(db).await;
-    host.store.request_start(&wish("backup")).await.unwrap();
+    host.store.request_start(&manual_request("backup")).await.unwrap();
     let pending = listener.asked_for(host.instance, false).await.unwrap();
     assert_eq!(pending, host.store.asked_for(host.instance, false).await.unwrap());
     assert_eq!(pending.starts.len(), 1);
@@ -80,7 +80,7 @@ async fn a_burst_of_requests_is_coalesced(db: &TestDb) {
     host.register("backup", "digest").await;
     let mut listener = listener(db).await;
     for _ in 0..MANY {
-        host.store.request_start(&wish("backup")).await.unwrap();
+        host.store.request_start(&manual_request("backup")).await.unwrap();
     }
     let mut received = 0;
     while tokio::time::timeout(SECOND, listener.notified()).await.is_ok() {

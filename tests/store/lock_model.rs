@@ -10,8 +10,8 @@ use cronlatch::store::{Acquired, Forced, ForcedRelease, ForcedReleaseMode, Loss,
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::forcing::force;
-use super::holding::holding;
+use super::forced_release::force;
+use super::holding::command_holder;
 use crate::support::length::is_long;
 
 on_both_databases!(lock_operations_match_the_reference_model);
@@ -90,7 +90,7 @@ impl Model {
     async fn hold(&mut self, store: &SharedStore, caller: Caller) {
         let Caller { resource, owner, .. } = caller;
         let expires_at = self.now + TTL_SECONDS;
-        let answer = store.hold(&attempt(resource, owner), &holding()).await.unwrap();
+        let answer = store.hold(&attempt(resource, owner), &command_holder()).await.unwrap();
         match (self.live(resource), answer) {
             (None, Acquired::Granted(granted)) => {
                 let token = granted.token;
@@ -109,7 +109,7 @@ impl Model {
 
     async fn renew(&mut self, store: &SharedStore, caller: Caller) {
         let expires_at = self.now + TTL_SECONDS;
-        let answer = store.renew(&[renewal(caller.resource, caller.owner, caller.token)], WITHIN).await.unwrap();
+        let answer = store.renew(&[renewal(caller.resource, caller.owner, caller.token)], RENEWAL_TIMEOUT).await.unwrap();
         if let Some(held) = self.held_by(caller) {
             assert!(matches!(answer[0], Renewed::Renewed { .. }), "{answer:?}");
             held.expires_at = expires_at;

@@ -19,7 +19,7 @@ on_both_databases!(
 
 async fn run_and_finish(host: &Host, name: &str, at: i64, state: RunState) {
     let run = host.run(&host.claim(name, minute(at))).await;
-    host.store.finish(&run, &ending(state), &[]).await.unwrap();
+    host.store.finish(&run, &run_result(state), &[]).await.unwrap();
 }
 
 /// The last outcomes as (job, target, scheduled minute, state).
@@ -83,14 +83,14 @@ async fn outcomes_are_per_target_and_omit_removed_jobs(db: &TestDb) {
     for (host, state) in hosts.iter().zip([RunState::Succeeded, RunState::Failed]) {
         db.freeze_clock(minute(60)).await;
         let target = Target::of_host(&host.name);
-        let seen = JobRegistration { target: target.clone(), ..seen("backup", "digest") };
+        let seen = JobRegistration { target: target.clone(), ..job_registration("backup", "digest") };
         host.store.register(host.instance, &[seen], Duration::ZERO).await.unwrap();
         db.freeze_clock(minute(61)).await;
         let mut claim = host.claim("backup", minute(61));
         claim.trigger.target = target;
         claim.claimant.resource = resource(&format!("job:backup@{}", host.name));
         let run = host.run(&claim).await;
-        host.store.finish(&run, &ending(state), &[]).await.unwrap();
+        host.store.finish(&run, &run_result(state), &[]).await.unwrap();
     }
     let reported: Vec<_> = outcomes(&hosts[0]).await.into_iter().map(|(_, target, _, state)| (target, state)).collect();
     assert_eq!(reported, [("web-1".to_owned(), RunState::Succeeded), ("web-2".to_owned(), RunState::Failed)]);
@@ -110,7 +110,7 @@ async fn successes(host: &Host) -> Vec<(String, i64)> {
 async fn finish_ten_minutes_later(host: &Host, claim: &Claim, state: RunState) {
     let run = host.run(claim).await;
     let finished_at = claim.trigger.scheduled_at + 10 * 60 * SECOND;
-    host.store.finish(&run, &RunResult { finished_at, ..ending(state) }, &[]).await.unwrap();
+    host.store.finish(&run, &RunResult { finished_at, ..run_result(state) }, &[]).await.unwrap();
 }
 
 async fn the_last_success_is_reported_despite_later_failures(db: &TestDb) {
@@ -136,7 +136,7 @@ async fn a_per_host_job_has_a_last_success_on_each_host(db: &TestDb) {
         host.store
             .register(
                 host.instance,
-                &[JobRegistration { target: target.clone(), ..seen("rotate", "digest") }],
+                &[JobRegistration { target: target.clone(), ..job_registration("rotate", "digest") }],
                 Duration::ZERO,
             )
             .await

@@ -32,7 +32,7 @@ on_both_databases!(
 );
 
 fn until(at: DateTime<Utc>) -> PauseRequest {
-    PauseRequest { until: Some(at), ..pausing() }
+    PauseRequest { until: Some(at), ..pause_request() }
 }
 
 async fn registered(db: &TestDb) -> Host {
@@ -62,7 +62,7 @@ async fn all_pauses(host: &Host) -> Vec<Pause> {
 
 async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
     let host = registered(db).await;
-    assert_eq!(pause(&host, &pausing()).await, Paused::Paused { from: noon(), closed: 0 });
+    assert_eq!(pause(&host, &pause_request()).await, Paused::Paused { from: noon(), closed: 0 });
     db.freeze_clock(noon() + TTL).await;
     let claim = host.claim("backup", noon() + TTL);
     assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::Paused);
@@ -96,7 +96,7 @@ async fn a_pause_closes_waiting_runs_but_not_running_ones(db: &TestDb) {
     host.store.give_back(&host.run(&other).await, "drain").await.unwrap();
 
     db.freeze_clock(noon() + SECOND).await;
-    assert_eq!(pause(&host, &pausing()).await, Paused::Paused { from: noon() + SECOND, closed: 3 });
+    assert_eq!(pause(&host, &pause_request()).await, Paused::Paused { from: noon() + SECOND, closed: 3 });
     for run in [requeued.run, waits.run, on_host.run] {
         let closed = row(&host.store, run).await;
         assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));
@@ -133,7 +133,7 @@ async fn a_pause_that_ends_in_the_past_changes_nothing(db: &TestDb) {
 
 async fn an_unregistered_job_cannot_be_paused_or_resumed(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    assert_eq!(pause(&host, &pausing()).await, Paused::Unknown);
+    assert_eq!(pause(&host, &pause_request()).await, Paused::Unknown);
     assert_eq!(resume(&host).await, Resumed::Unknown);
     host.run(&host.claim("backup", db.now().await)).await;
 }
@@ -153,13 +153,13 @@ async fn watermark(host: &Host) -> DateTime<Utc> {
 }
 
 async fn account_through(host: &Host, through: DateTime<Utc>) {
-    assert!(host.store.catch_up(&accounted(watermark(host).await, through)).await.unwrap());
+    assert!(host.store.catch_up(&watermark_plan(watermark(host).await, through)).await.unwrap());
 }
 
 async fn a_pause_is_reported_until_the_watermark_reaches_its_end(db: &TestDb) {
     let host = registered(db).await;
     assert_eq!(last_pause(&host, Target::fleet()).await, None);
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
     account_through(&host, noon() + SECOND).await;
     assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: None }));
@@ -182,7 +182,7 @@ async fn a_pause_is_reported_to_each_target_by_its_own_watermark(db: &TestDb) {
         text(noon() + TTL)
     ))
     .await;
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     db.freeze_clock(noon() + TTL).await;
     resume(&host).await;
     assert!(last_pause(&host, Target::from_column("web-1")).await.is_some());
@@ -191,7 +191,7 @@ async fn a_pause_is_reported_to_each_target_by_its_own_watermark(db: &TestDb) {
 
 async fn a_changed_pause_keeps_its_start_time(db: &TestDb) {
     let host = registered(db).await;
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     db.freeze_clock(noon() + TTL).await;
     account_through(&host, noon() + TTL).await;
     assert_eq!(pause(&host, &until(noon() + 2 * TTL)).await, Paused::Paused { from: noon(), closed: 0 });
@@ -217,7 +217,7 @@ async fn consecutive_pauses_are_recorded_separately(db: &TestDb) {
 
     let paused = |from, to| TriggerRange { kind: RangeKind::Paused, from, to, count: 1, reason: MissedReason::Paused };
     let ranges = vec![paused(at(1), at(1)), paused(at(3), at(3))];
-    let plan = CatchUpPlan { ranges, ..accounted(watermark(&host).await, at(3)) };
+    let plan = CatchUpPlan { ranges, ..watermark_plan(watermark(&host).await, at(3)) };
     assert!(host.store.catch_up(&plan).await.unwrap());
     assert_eq!(all_pauses(&host).await, []);
     for (instant, name) in [(at(1), "anna"), (at(3), "bert")] {
@@ -235,7 +235,7 @@ async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
     pause(&host, &until(noon() + SECOND)).await;
     let week = Duration::from_secs(7 * 24 * 60 * 60);
     db.freeze_clock(noon() + week).await;
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     let retention = Retention { keep: TTL, keep_runs: 1, horizon: TTL, after: None };
     host.store.prune(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up may still need the old pause");
@@ -248,7 +248,7 @@ async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
 async fn a_run_requeued_during_a_pause_is_closed_on_resume(db: &TestDb) {
     let host = registered(db).await;
     let requeued = host.run(&host.claim("backup", noon() - SECOND)).await;
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     host.store.give_back(&requeued, "drain").await.unwrap();
     assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
     assert_eq!(resume(&host).await, Resumed::Resumed { from: noon(), closed: 1 });
@@ -259,7 +259,7 @@ async fn a_run_requeued_during_a_pause_is_closed_on_resume(db: &TestDb) {
 
 async fn a_resumed_job_stays_resumed_when_the_clock_steps_back(db: &TestDb) {
     let host = registered(db).await;
-    pause(&host, &pausing()).await;
+    pause(&host, &pause_request()).await;
     db.freeze_clock(noon() + TTL).await;
     resume(&host).await;
     db.freeze_clock(noon() + SECOND).await;
@@ -280,7 +280,7 @@ async fn no_run_is_left_waiting_when_a_pause_races_with_claims(db: &TestDb) {
             async move {
                 loop {
                     let answer = match number {
-                        0 => host.store.pause(&job(&name), &pausing()).await.map(|_| None),
+                        0 => host.store.pause(&job(&name), &pause_request()).await.map(|_| None),
                         _ => host.store.claim(&claim).await.map(Some),
                     };
                     match answer {
@@ -291,7 +291,7 @@ async fn no_run_is_left_waiting_when_a_pause_races_with_claims(db: &TestDb) {
                 }
             }
         });
-        let answers: Vec<_> = at_once(claims).await.into_iter().flatten().collect();
+        let answers: Vec<_> = run_concurrently(claims).await.into_iter().flatten().collect();
         let is_answer = |answer: &Claimed| matches!(answer, Claimed::Held { .. } | Claimed::Paused);
         assert!(answers.iter().all(is_answer), "{answers:?}");
         assert_eq!(db.count("runs", "state = 'waiting'").await, 0, "round {round}: {answers:?}");
@@ -312,13 +312,13 @@ async fn a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take(
             let (host, name, run) = (host.clone(), name.clone(), waiting.run);
             async move {
                 if pauses {
-                    let paused = host.store.pause(&job(&name), &pausing()).await.unwrap();
+                    let paused = host.store.pause(&job(&name), &pause_request()).await.unwrap();
                     return matches!(paused, Paused::Paused { closed: 1, .. });
                 }
                 host.store.take(run, &host.claimant(&format!("job:{name}"))).await.unwrap().is_granted()
             }
         });
-        let answers = at_once(both).await;
+        let answers = run_concurrently(both).await;
         assert_eq!(answers.iter().filter(|done| **done).count(), 1, "round {round}: {answers:?}");
     }
     assert_eq!(db.deadlocks_logged(), [""; 0]);

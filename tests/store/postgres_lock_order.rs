@@ -12,7 +12,7 @@ use cronlatch::trigger::RunState;
 use super::catching_up::{claimed_and_finished, plan};
 use super::database::{Blocker, TestDb, text};
 use super::fixtures::*;
-use crate::support::wait::{PATIENCE, eventually_async};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 
 on_postgres!(
     a_claim_does_not_wait_for_a_run_that_is_finishing,
@@ -65,7 +65,7 @@ async fn commit_during<T>(db: &TestDb, transaction: Blocker, call: impl Future<O
     };
     let commit = async {
         let is_due = async || has_returned.load(Ordering::Relaxed) || is_a_session_waiting(db).await;
-        eventually_async("the call returns or waits", PATIENCE, is_due).await;
+        eventually_async("the call returns or waits", WAIT_TIMEOUT, is_due).await;
         transaction.commit().await;
     };
     tokio::join!(call, commit).0
@@ -127,9 +127,9 @@ async fn a_finish_locks_its_downstream_jobs_before_its_run(db: &TestDb) {
     host.register("load", "digest").await;
     let key = host.run(&host.claim("extract", db.now().await)).await;
     let resuming = uncommitted(db, "SELECT cronlatch_resume_v1('load')").await;
-    let (success, downstream) = (success(), [follower("load", &["extract"])]);
+    let (success, downstream) = (success(), [downstream_job("load", &["extract"])]);
     let inspect = async {
-        eventually_async("the finish waits", PATIENCE, async || is_a_session_waiting(db).await).await;
+        eventually_async("the finish waits", WAIT_TIMEOUT, async || is_a_session_waiting(db).await).await;
         assert_eq!(db.sql("SELECT state FROM runs FOR UPDATE SKIP LOCKED").await, ["claimed"]);
         resuming.end().await;
     };

@@ -14,7 +14,7 @@ use super::catching_up::plan;
 use super::database::{Blocker, TestDb, text};
 use super::fixtures::*;
 use super::restoring::restore;
-use crate::support::wait::{PATIENCE, eventually_async};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 
 on_postgres!(
     a_locked_lock_row_returns_busy_in_time_and_is_not_granted,
@@ -141,7 +141,7 @@ async fn blocked_claims_in_a_batch_do_not_delay_the_others(db: &TestDb) {
         (0..24).map(|number| Claim { claimant: host.claimant(&blocked(number)), ..host.claim(&blocked(number), now) });
     wanted.splice(30..30, waiting);
     let began = Instant::now();
-    let answers = at_once(wanted.into_iter().map(|claim| {
+    let answers = run_concurrently(wanted.into_iter().map(|claim| {
         let store = host.store.clone();
         async move { (store.claim(&claim).await, began.elapsed()) }
     }))
@@ -161,7 +161,7 @@ async fn a_finish_returns_busy_in_time_while_its_downstream_job_is_being_claimed
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let run = host.run(&host.claim("extract", now)).await;
-    let follower = follower("backup", &["extract"]);
+    let follower = downstream_job("backup", &["extract"]);
     let blocker = claiming(db, now).await;
     assert_busy("a finish", async || host.store.finish(&run, &success(), std::slice::from_ref(&follower)).await).await;
     // The finish is atomic.
@@ -185,36 +185,36 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
             assert!(matches!(error, None | Some(StoreError::Busy { .. })), "{error:?}");
         }
     });
-    at_once(everything).await;
+    run_concurrently(everything).await;
     assert_eq!(db.deadlocks_logged(), [""; 0]);
 }
 
 /// The dependencies have no cycle, because a configuration with one is rejected.
 fn downstream_jobs_of(name: &str) -> Vec<DownstreamJob> {
     match name {
-        "extract" => ["report", "load"].map(|name| follower(name, &["extract"])).into(),
-        "load" => vec![follower("report", &["load"])],
+        "extract" => ["report", "load"].map(|name| downstream_job(name, &["extract"])).into(),
+        "load" => vec![downstream_job("report", &["load"])],
         _ => vec![],
     }
 }
 
 async fn run_mixed_operations(host: &Host, name: &str, which: usize, at: DateTime<Utc>) -> Result<(), StoreError> {
     let digest = format!("digest-{}", which % 3);
-    let jobs = ["report", "load", "extract", "clean"].map(|name| seen(name, &digest));
+    let jobs = ["report", "load", "extract", "clean"].map(|name| job_registration(name, &digest));
     host.store.register(host.instance, &jobs, Duration::ZERO).await?;
     let claim = Claim { when_held: WhenHeld::Wait(TTL), reruns_left: 1, ..host.claim(name, at) };
     if let Claimed::Granted(grant) = host.store.claim(&claim).await? {
         let run = key(&claim, &grant);
         match which % 4 {
             0 => drop(host.store.give_back(&run, "drain").await?),
-            1 => drop(host.store.finish(&run, &ending(RunState::Lost), &[]).await?),
+            1 => drop(host.store.finish(&run, &run_result(RunState::Lost), &[]).await?),
             _ => {
                 host.store.finish(&run, &success(), &downstream_jobs_of(name)).await?;
             }
         }
     }
     match which % 5 {
-        0 => drop(host.store.pause(&job(name), &pausing()).await?),
+        0 => drop(host.store.pause(&job(name), &pause_request()).await?),
         1 | 2 => drop(host.store.resume(&job(name)).await?),
         3 => drop(host.store.prune(&Retention { keep: TTL, keep_runs: 2, horizon: SECOND, after: None }).await?),
         _ => drop(host.store.recover(None).await?),
@@ -267,7 +267,7 @@ async fn a_renewal_of_a_locked_row_is_unknown_and_delays_no_other(db: &TestDb) {
     let batch = ["one", "locked", "three", "foreign", "none"].map(|name| renewal(name, "a", None));
     let blocker = db.block("distributed_locks", "resource IN ('locked', 'foreign')").await;
     let began = Instant::now();
-    let answers = store.renew(&batch, WITHIN).await.unwrap();
+    let answers = store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap();
     assert!(began.elapsed() < 5 * BOUND, "{:?}", began.elapsed());
     let [Renewed::Renewed { .. }, Renewed::Unknown, Renewed::Renewed { .. }, taken, gone] = &answers[..] else {
         panic!("{answers:?}")
@@ -278,7 +278,7 @@ async fn a_renewal_of_a_locked_row_is_unknown_and_delays_no_other(db: &TestDb) {
         assert_eq!(lock(&store, name).await.renewed_at, renewed_at, "{name}");
     }
     blocker.end().await;
-    assert!(matches!(store.renew(&batch[1..2], WITHIN).await.unwrap()[..], [Renewed::Renewed { .. }]));
+    assert!(matches!(store.renew(&batch[1..2], RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Renewed { .. }]));
 }
 
 /// Creates three expired runs that may be rerun, and one overdue run. Returns the expired runs in recovery order.
@@ -356,7 +356,7 @@ async fn a_restore_waits_for_claims_in_progress(db: &TestDb) {
     restoring.spawn(async move { store.restore(&restore()).await.map(drop) });
     let blocked = "NOT granted AND relation = 'restores'::regclass AND datname = current_database()";
     let waits = async || db.count("pg_locks JOIN pg_database d ON d.oid = database", blocked).await > 0;
-    eventually_async("the restore waits for the claim", PATIENCE, waits).await;
+    eventually_async("the restore waits for the claim", WAIT_TIMEOUT, waits).await;
     assert!(restoring.try_join_next().is_none());
     claiming.end().await;
     restoring.join_next().await.unwrap().unwrap().unwrap();

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::database::{Blocker, TestDb, text};
 use super::fixtures::*;
-use crate::support::wait::{PATIENCE, eventually_async};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_async};
 
 on_postgres!(
     a_migration_waiting_for_a_long_reader_does_not_block_claims,
@@ -51,7 +51,7 @@ async fn a_migration_waiting_for_a_long_reader_does_not_block_claims(db: &TestDb
     let mut migrating = JoinSet::new();
     migrating.spawn(async move { store.migrate().await.unwrap() });
     for number in 0..2 {
-        eventually_async("the migration waits for the table", PATIENCE, async || waiting(&old).await > 0).await;
+        eventually_async("the migration waits for the table", WAIT_TIMEOUT, async || waiting(&old).await > 0).await;
         let took = claim(&old, number).await;
         assert!(took < BOUND, "it took {took:?}");
     }
@@ -86,7 +86,7 @@ async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
     let waits = async || {
         old.count("pg_stat_progress_create_index", "phase LIKE 'waiting%' AND datname = current_database()").await > 0
     };
-    eventually_async("the index build waits for the dump", PATIENCE, waits).await;
+    eventually_async("the index build waits for the dump", WAIT_TIMEOUT, waits).await;
     let took = claim(&old, 0).await;
     assert!(took < BOUND, "it took {took:?}");
     let claimed = other.history(&everything()).await.unwrap()[0].run;

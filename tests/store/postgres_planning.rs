@@ -8,7 +8,7 @@ use cronlatch::trigger::{RunId, RunIdSuffix, RunState, Target};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
-use crate::support::wait::{PATIENCE, eventually, eventually_some_async};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some_async};
 
 on_postgres!(
     a_repeated_listing_does_not_scan_the_history,
@@ -75,7 +75,7 @@ async fn counter_increase(db: &TestDb, counter: &str, work: impl AsyncFnOnce(&Ho
         true => Some(count(db, counter).await - before).filter(|read| *read > 0),
         false => None,
     };
-    eventually_some_async("the statistics are updated", PATIENCE, more).await
+    eventually_some_async("the statistics are updated", WAIT_TIMEOUT, more).await
 }
 
 async fn a_renewal_plan_cached_for_one_lease_scales_to_many(db: &TestDb) {
@@ -182,7 +182,7 @@ async fn a_listing_uses_no_parallel_workers(db: &TestDb) {
     let since = RunFilter { since: Some("1970-01-01T00:00:10Z".parse().unwrap()), ..everything() };
     Host::new(db, "web-1").store.history(&since).await.unwrap();
     // No other test has its plans logged.
-    eventually("the plan is logged", PATIENCE, || cluster().log().contains("using runs_by_creation"));
+    eventually("the plan is logged", WAIT_TIMEOUT, || cluster().log().contains("using runs_by_creation"));
     assert!(!cluster().log().contains("Workers Planned"));
 }
 
@@ -201,7 +201,7 @@ async fn a_pruning_step_reads_little_more_than_it_deletes(db: &TestDb) {
 }
 
 async fn a_new_daemon_registers_ten_thousand_jobs_in_time(db: &TestDb) {
-    let jobs: Vec<_> = (0..10_000).map(|n| seen(&format!("job-{n}"), "d")).collect();
+    let jobs: Vec<_> = (0..10_000).map(|n| job_registration(&format!("job-{n}"), "d")).collect();
     let register = async |host: &Host| {
         let begun = Instant::now();
         host.store.register(host.instance, &jobs, Duration::ZERO).await.unwrap();
@@ -237,7 +237,7 @@ async fn a_progress_query_does_not_scan_the_history(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let names: Vec<_> = (0..100).map(|n| format!("job-{n}")).collect();
     host.store
-        .register(host.instance, &names.iter().map(|name| seen(name, "d")).collect::<Vec<_>>(), Duration::ZERO)
+        .register(host.instance, &names.iter().map(|name| job_registration(name, "d")).collect::<Vec<_>>(), Duration::ZERO)
         .await
         .unwrap();
     let query = |name: &String| ProgressQuery { job: job(name), target: Target::fleet() };

@@ -39,7 +39,7 @@ pub fn keep(days: u32) -> Retention {
 async fn run_at(db: &TestDb, host: &Host, at: DateTime<Utc>, state: RunState) -> RunKey {
     db.freeze_clock(at).await;
     let run = host.run(&host.claim("backup", at)).await;
-    host.store.finish(&run, &RunResult { finished_at: at, ..ending(state) }, &[]).await.unwrap();
+    host.store.finish(&run, &RunResult { finished_at: at, ..run_result(state) }, &[]).await.unwrap();
     run
 }
 
@@ -126,7 +126,7 @@ async fn fail_and_retry(host: &Host, name: &str, at: DateTime<Utc>, state: RunSt
     let run = host.run(&host.claim(name, at)).await;
     let next = next_attempt(&run);
     host.store.retry(&run, &RunResult { finished_at: at, ..failure() }, next.run, PAUSE).await.unwrap();
-    let result = RunResult { finished_at: at, reason: reason.map(str::to_owned), ..ending(state) };
+    let result = RunResult { finished_at: at, reason: reason.map(str::to_owned), ..run_result(state) };
     host.store.finish(&next, &result, &[]).await.unwrap();
 }
 
@@ -178,7 +178,7 @@ async fn requests_are_closed_when_their_run_ends_and_pruned_with_the_history(db:
         host.store.request_cancel(run.run, &cancel()).await.unwrap();
         runs.push(run);
     }
-    host.store.finish(&runs[0], &RunResult { finished_at: day(0), ..ending(RunState::Cancelled) }, &[]).await.unwrap();
+    host.store.finish(&runs[0], &RunResult { finished_at: day(0), ..run_result(RunState::Cancelled) }, &[]).await.unwrap();
     db.sql(format!("UPDATE runs SET state = 'lost', finished_at = created_at WHERE id = '{}'", runs[2].run)).await;
     db.freeze_clock(day(1)).await;
     host.store.prune(&keep(3)).await.unwrap();
@@ -198,7 +198,7 @@ async fn the_run_limit_applies_per_job(db: &TestDb) {
     for (name, runs) in [("backup", 5), ("restore", 2)] {
         for number in 0..runs {
             let run = host.run(&host.claim(name, day(number))).await;
-            host.store.finish(&run, &ending(RunState::Skipped), &[]).await.unwrap();
+            host.store.finish(&run, &run_result(RunState::Skipped), &[]).await.unwrap();
         }
     }
     let three = Retention { keep_runs: 3, ..keep(1000) };
@@ -289,7 +289,7 @@ async fn concurrent_pruning_causes_no_errors(db: &TestDb) {
         }
         runs
     });
-    let pruned: u64 = at_once(pruning).await.into_iter().sum();
+    let pruned: u64 = run_concurrently(pruning).await.into_iter().sum();
     assert_eq!(pruned + db.count("runs", "1 = 1").await, 6000);
     assert_eq!(db.count("jobs", "pruned_through IS NOT NULL").await, 100);
     assert_eq!(db.errors_logged(), [""; 0]);

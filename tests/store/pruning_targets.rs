@@ -18,7 +18,7 @@ on_both_databases!(
 
 /// A job that each host runs.
 fn per_host_job(host: &Host, name: &str) -> JobRegistration {
-    JobRegistration { target: Target::from_column(host.name.as_str()), ..seen(name, "digest") }
+    JobRegistration { target: Target::from_column(host.name.as_str()), ..job_registration(name, "digest") }
 }
 
 async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
@@ -26,11 +26,11 @@ async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
     db.freeze_clock(day(0)).await;
     for host in [&stays, &goes, &crashes] {
         host.beat().await;
-        let jobs = [per_host_job(host, "rotate"), per_host_job(host, "taken out"), seen("backup", "digest")];
+        let jobs = [per_host_job(host, "rotate"), per_host_job(host, "taken out"), job_registration("backup", "digest")];
         host.store.register(host.instance, &jobs, Duration::ZERO).await.unwrap();
     }
     // The hosts stay up for a long time without a reload, and then two of them disappear.
-    let jobs = [per_host_job(&stays, "rotate"), seen("backup", "digest")];
+    let jobs = [per_host_job(&stays, "rotate"), job_registration("backup", "digest")];
     stays.store.register(stays.instance, &jobs, Duration::ZERO).await.unwrap();
     for number in 1..=40 {
         db.freeze_clock(day(number)).await;

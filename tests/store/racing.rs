@@ -73,7 +73,7 @@ async fn race(db: &TestDb, racers: usize, rounds: usize, initial_state: InitialS
             let attempt = attempt(&name, &format!("racer-{racer}"));
             async move { store.acquire(&attempt).await }
         });
-        let answers = at_once(attempts).await;
+        let answers = run_concurrently(attempts).await;
         let answers: Vec<_> = answers.into_iter().map(|answer| answer.unwrap()).collect();
         let winners: Vec<_> = (0..racers).filter(|racer| answers[*racer].is_granted()).collect();
         assert_eq!(winners.len(), 1, "round {round}: {answers:?}");
@@ -98,7 +98,7 @@ async fn concurrent_callers_with_the_same_owner_get_the_same_token(db: &TestDb) 
             let attempt = attempt(&name, "a");
             async move { store.acquire(&attempt).await }
         });
-        let answers = at_once(attempts).await;
+        let answers = run_concurrently(attempts).await;
         let mut tokens: Vec<_> = answers.into_iter().map(|answer| answer.unwrap().granted().token).collect();
         tokens.dedup();
         assert_eq!(tokens.len(), 1, "{tokens:?}");
@@ -116,7 +116,7 @@ async fn concurrent_hosts_cause_no_database_errors(db: &TestDb) {
                 let run = host.run(&claim).await;
                 let shared = host.store.acquire(&attempt("shared", &format!("owner-{number}"))).await.unwrap();
                 assert!(host.store.start(&run, due).await.unwrap());
-                host.store.renew(&[renewal("shared", &format!("owner-{number}"), None)], WITHIN).await.unwrap();
+                host.store.renew(&[renewal("shared", &format!("owner-{number}"), None)], RENEWAL_TIMEOUT).await.unwrap();
                 assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
                 if shared.is_granted() {
                     host.store.release(&resource("shared"), &owner(&format!("owner-{number}")), None).await.unwrap();
@@ -124,7 +124,7 @@ async fn concurrent_hosts_cause_no_database_errors(db: &TestDb) {
             }
         }
     });
-    at_once(work).await;
+    run_concurrently(work).await;
     assert_eq!(db.count("runs", "state = 'succeeded'").await, 200);
     assert_eq!(db.errors_logged(), [""; 0]);
 }

@@ -50,7 +50,7 @@ async fn progress_of(host: &Host, target: Target) -> Option<JobProgress> {
 
 /// A job that runs on every host, as registered by `host`.
 fn per_host_job(host: &Host, digest: &str) -> JobRegistration {
-    JobRegistration { target: Target::from_column(host.name.as_str()), ..seen("backup", digest) }
+    JobRegistration { target: Target::from_column(host.name.as_str()), ..job_registration("backup", digest) }
 }
 
 async fn register(host: &Host, jobs: &[JobRegistration]) {
@@ -68,11 +68,11 @@ async fn a_new_jobs_watermark_starts_when_its_host_read_the_configuration(db: &T
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon() + TTL).await;
     for digest in ["one", "one", "two"] {
-        host.store.register(host.instance, &[seen("backup", digest)], TTL).await.unwrap();
+        host.store.register(host.instance, &[job_registration("backup", digest)], TTL).await.unwrap();
         assert!(watermark(&host).await >= noon());
     }
     db.sql("DELETE FROM job_progress").await;
-    host.store.register(host.instance, &[seen("backup", "two")], TTL).await.unwrap();
+    host.store.register(host.instance, &[job_registration("backup", "two")], TTL).await.unwrap();
     assert_eq!(watermark(&host).await, noon());
 }
 
@@ -130,7 +130,7 @@ async fn many_hosts_register_the_same_jobs_at_once(db: &TestDb) {
     let hosts = warm_stores(db, 8).await.into_iter().map(|store| Host::with_store(store, "web")).enumerate();
     let registering = hosts.map(|(number, host)| {
         let digest = format!("digest-{}", number % 2);
-        let mut jobs: Vec<_> = names.iter().map(|name| seen(name, &digest)).collect();
+        let mut jobs: Vec<_> = names.iter().map(|name| job_registration(name, &digest)).collect();
         // The configurations also list the jobs in different orders.
         jobs.rotate_left(number * 6);
         async move {
@@ -139,7 +139,7 @@ async fn many_hosts_register_the_same_jobs_at_once(db: &TestDb) {
             }
         }
     });
-    at_once(registering).await;
+    run_concurrently(registering).await;
     assert_eq!((db.count("jobs", "1 = 1").await, db.count("job_definitions", "1 = 1").await), (50, 400));
     assert_eq!(db.errors_logged(), [""; 0]);
 }
@@ -154,7 +154,7 @@ async fn hosts_that_disagree_on_targets_can_register_concurrently(db: &TestDb) {
             let is_per_host = (number + round) % 2 == 0;
             let target = if is_per_host { Target::from_column(host.name.as_str()) } else { Target::fleet() };
             let seen =
-                (0..50).map(|job| JobRegistration { target: target.clone(), ..seen(&format!("job-{job}"), "digest") });
+                (0..50).map(|job| JobRegistration { target: target.clone(), ..job_registration(&format!("job-{job}"), "digest") });
             let mut jobs: Vec<_> = seen.collect();
             jobs.rotate_left(number * 6);
             register(&host, &jobs).await;
@@ -162,13 +162,13 @@ async fn hosts_that_disagree_on_targets_can_register_concurrently(db: &TestDb) {
             host.store.watch(&jobs.into_iter().map(watched).collect::<Vec<_>>()).await.unwrap();
         }
     });
-    at_once(registering).await;
+    run_concurrently(registering).await;
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
 async fn an_edit_allows_for_claims_in_flight_during_the_start_delay(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let late = |digest| JobRegistration { start_delay: 90 * SECOND, ..seen("backup", digest) };
+    let late = |digest| JobRegistration { start_delay: 90 * SECOND, ..job_registration("backup", digest) };
     db.freeze_clock(noon()).await;
     register(&host, &[late("one")]).await;
     // A new job has no claims in flight.
@@ -203,7 +203,7 @@ async fn each_target_is_registered_and_edited_independently(db: &TestDb) {
 
 async fn changing_a_jobs_target_resets_the_watermark(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let fleet = seen("backup", "one");
+    let fleet = job_registration("backup", "one");
     db.freeze_clock(noon()).await;
     for (number, job) in (0..).zip([fleet.clone(), per_host_job(&host, "every"), fleet, per_host_job(&host, "every")]) {
         let now = noon() + number * TTL;
@@ -216,11 +216,11 @@ async fn changing_a_jobs_target_resets_the_watermark(db: &TestDb) {
 
 async fn a_removed_job_gets_a_new_watermark_when_it_returns(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let both = [seen("backup", "one"), JobRegistration { job: job("rotate"), ..per_host_job(&host, "one") }];
+    let both = [job_registration("backup", "one"), JobRegistration { job: job("rotate"), ..per_host_job(&host, "one") }];
     db.freeze_clock(noon()).await;
     host.beat().await;
     register(&host, &both).await;
-    register(&host, &[seen("restore", "one")]).await;
+    register(&host, &[job_registration("restore", "one")]).await;
     db.freeze_clock(noon() + TTL).await;
     register(&host, &both).await;
     assert_eq!(watermark(&host).await, noon() + TTL - 10 * SECOND);
@@ -233,11 +233,11 @@ async fn a_removed_job_keeps_its_watermark_if_another_host_has_it(db: &TestDb) {
     db.freeze_clock(noon()).await;
     for host in [&one, &other] {
         host.beat().await;
-        register(host, &[seen("backup", "one")]).await;
+        register(host, &[job_registration("backup", "one")]).await;
     }
     register(&one, &[]).await;
     db.freeze_clock(noon() + TTL).await;
-    register(&one, &[seen("backup", "one")]).await;
+    register(&one, &[job_registration("backup", "one")]).await;
     assert_eq!(watermark(&one).await, noon());
 }
 
@@ -246,12 +246,12 @@ async fn a_removed_job_keeps_its_watermark_if_a_starting_daemon_has_it(db: &Test
     let (one, starting) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
     one.beat().await;
-    register(&one, &[seen("backup", "one")]).await;
-    register(&starting, &[seen("backup", "one")]).await;
+    register(&one, &[job_registration("backup", "one")]).await;
+    register(&starting, &[job_registration("backup", "one")]).await;
     register(&one, &[]).await;
     starting.beat().await;
     db.freeze_clock(noon() + TTL).await;
-    register(&starting, &[seen("backup", "one")]).await;
+    register(&starting, &[job_registration("backup", "one")]).await;
     assert_eq!(watermark(&starting).await, noon());
 }
 
@@ -315,10 +315,10 @@ async fn a_job_counts_as_edited_on_a_host_that_becomes_eligible_again(db: &TestD
 async fn a_fleet_job_has_a_watermark_regardless_of_eligibility(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
-    register(&one, &[JobRegistration { serves: false, ..seen("backup", "one") }]).await;
+    register(&one, &[JobRegistration { serves: false, ..job_registration("backup", "one") }]).await;
     assert_eq!(watermark(&one).await, noon());
     db.freeze_clock(noon() + TTL).await;
-    register(&other, &[seen("backup", "one")]).await;
+    register(&other, &[job_registration("backup", "one")]).await;
     assert_eq!(watermark(&one).await, noon());
 }
 
@@ -361,7 +361,7 @@ async fn an_edit_time_in_the_future_is_ignored(db: &TestDb) {
 
 async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let with_schedule = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..seen("backup", digest) };
+    let with_schedule = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..job_registration("backup", digest) };
     let former = async || {
         let progress = progress_of(&host, Target::fleet()).await.unwrap();
         (progress.caught_up_through, progress.former)
@@ -382,7 +382,7 @@ async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb
     assert_eq!(former().await.1, None);
     register(&host, &[with_schedule("four")]).await;
     assert_eq!(former().await.1, None);
-    register(&host, &[seen("backup", "off")]).await;
+    register(&host, &[job_registration("backup", "off")]).await;
     register(&host, &[with_schedule("on")]).await;
     assert_eq!(former().await, (noon() + 3 * TTL - 10 * SECOND, None));
 }
@@ -391,7 +391,7 @@ async fn only_a_changed_schedule_counts_as_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let (released, current) = (r#"[["at","1"]]"#, r#"[["at","1"],["local_times","x"]]"#);
     for (digest, schedule, edits) in [("1", released, 0), ("2", current, 0), ("3", current, 0), ("4", "[]", 1)] {
-        let job = JobRegistration { schedule: Some(schedule.to_owned()), ..seen("backup", digest) };
+        let job = JobRegistration { schedule: Some(schedule.to_owned()), ..job_registration("backup", digest) };
         host.store.register(host.instance, &[job], Duration::ZERO).await.unwrap();
         assert_eq!(db.count("job_progress", "edited_at IS NOT NULL").await, edits, "digest {digest}");
     }

@@ -35,7 +35,7 @@ async fn lease(renewer: &LeaseRenewer, store: &SharedStore, name: &str, timing: 
 
 /// Opens the renewal connection and suspends its server process, so that the next renewal gets no answer.
 async fn suspend_renewal_session(db: &TestDb, store: &SharedStore) -> Paused {
-    store.renew(&[renewal("unused", "a", None)], WITHIN).await.unwrap();
+    store.renew(&[renewal("unused", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
     let session = "SELECT pid FROM pg_stat_activity \
                    WHERE datname = current_database() AND pid <> pg_backend_pid() AND query LIKE '%cronlatch_renew%'";
     cluster().pause_backend(db.sql(session).await.concat().parse().unwrap())
@@ -74,5 +74,5 @@ async fn a_lease_can_be_stopped_while_its_renewal_hangs(db: &TestDb) {
     let long = lease(&renewer, &store, "long", long(), long().heartbeat()).await;
     // A round trip, during which the renewal is sent.
     assert!(is_held(&store, "long").await);
-    assert!(tokio::time::timeout(WITHIN, long.stop()).await.is_ok());
+    assert!(tokio::time::timeout(RENEWAL_TIMEOUT, long.stop()).await.is_ok());
 }

@@ -54,12 +54,12 @@ pub async fn state_of(host: &Host, run: RunId) -> (RunState, Option<String>) {
     (row.state, row.reason)
 }
 
-pub fn because(state: RunState, reason: &str) -> (RunState, Option<String>) {
+pub fn state_with_reason(state: RunState, reason: &str) -> (RunState, Option<String>) {
     (state, Some(reason.to_owned()))
 }
 
 pub async fn stop(host: &Host, run: &RunKey) {
-    host.store.finish(run, &ending(RunState::Cancelled), &[]).await.unwrap();
+    host.store.finish(run, &run_result(RunState::Cancelled), &[]).await.unwrap();
 }
 
 async fn the_active_run_is_asked_to_stop_and_the_trigger_waits_for_its_lock(db: &TestDb) {
@@ -110,7 +110,7 @@ async fn an_unrelated_holder_is_not_stopped_and_the_trigger_is_skipped(db: &Test
     let mut claim = replacing(&host, now);
     claim.claimant.resource = resource("shared");
     assert_eq!(blocked_outcome(&host, &claim).await, held);
-    assert_eq!(state_of(&host, claim.run).await, because(RunState::Skipped, "lock_held"));
+    assert_eq!(state_of(&host, claim.run).await, state_with_reason(RunState::Skipped, "lock_held"));
     assert_eq!(db.count("requests", "1 = 1").await, 0);
 }
 
@@ -150,7 +150,7 @@ async fn an_older_waiting_trigger_is_superseded(db: &TestDb) {
     assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Skipped, Some("superseded")));
     assert_eq!((closed.blocked_by, closed.finished_at), (Some(newer), Some(noon())));
     assert_eq!(closed.host, None, "no host is recorded for a superseded run");
-    assert_eq!(state_of(&host, newer).await, because(RunState::Waiting, "replacing"));
+    assert_eq!(state_of(&host, newer).await, state_with_reason(RunState::Waiting, "replacing"));
     assert_eq!(host.store.take(older, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     assert_eq!(open_cancels(&host).await.len(), 1);
 }
@@ -164,7 +164,7 @@ async fn an_older_trigger_replaces_neither_a_newer_run_nor_a_waiting_one(db: &Te
     assert_eq!(open_cancels(&host).await, []);
     let waiting_run = wait_to_replace(&host, now - SECOND).await;
     assert_eq!(blocked_outcome(&host, &replacing(&host, now - 2 * SECOND)).await, superseded);
-    assert_eq!(state_of(&host, waiting_run).await, because(RunState::Waiting, "replacing"));
+    assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Waiting, "replacing"));
     stop(&host, &run).await;
     host.take(waiting_run, "job:backup").await;
 }
@@ -176,14 +176,14 @@ async fn a_granted_trigger_supersedes_waiting_runs(db: &TestDb) {
     let older = wait_to_replace(&host, now - 5 * SECOND).await;
     stop(&host, &run).await;
     let newest = host.run(&replacing(&host, now - 3 * SECOND)).await;
-    assert_eq!(state_of(&host, older).await, because(RunState::Skipped, "superseded"));
+    assert_eq!(state_of(&host, older).await, state_with_reason(RunState::Skipped, "superseded"));
     stop(&host, &newest).await;
     // A requeued run is superseded too, by a trigger that waits to replace a run and is then taken.
     let requeued = host.run(&replacing(&host, now - 2 * SECOND)).await;
     host.store.give_back(&requeued, "draining").await.unwrap();
     let run = host.run(&Claim { kind: TriggerKind::Manual, ..manual(&host, now - SECOND) }).await;
     let waiting_run = wait_to_replace(&host, now).await;
-    assert_eq!(state_of(&host, requeued.run).await, because(RunState::Skipped, "superseded"));
+    assert_eq!(state_of(&host, requeued.run).await, state_with_reason(RunState::Skipped, "superseded"));
     stop(&host, &run).await;
     host.take(waiting_run, "job:backup").await;
 }
@@ -218,7 +218,7 @@ async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
     assert!(host.store.give_back(&second, "draining").await.unwrap());
     assert_eq!(row(&host.store, second.run).await.state, RunState::Waiting);
     host.take(waiting_run, "job:backup").await;
-    assert_eq!(state_of(&host, second.run).await, because(RunState::Skipped, "superseded"));
+    assert_eq!(state_of(&host, second.run).await, state_with_reason(RunState::Skipped, "superseded"));
 }
 
 async fn an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait(db: &TestDb) {
@@ -232,7 +232,7 @@ async fn an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait(db:
     let answer = host.store.take(waiting_run, &claimant).await.unwrap();
     let Taken::Skipped(SkipReason::LockHeld, holder) = answer else { panic!("{answer:?}") };
     assert_eq!(holder.token, grant.token);
-    assert_eq!(state_of(&host, waiting_run).await, because(RunState::Skipped, "lock_held"));
+    assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Skipped, "lock_held"));
     let closed = row(&host.store, waiting_run).await;
     assert!(closed.finished_at.is_some() && closed.host.as_deref() == Some("web-1"), "{closed:?}");
     assert_eq!(host.store.take(waiting_run, &claimant).await.unwrap(), Taken::Gone);
@@ -287,9 +287,9 @@ async fn of_ten_concurrent_triggers_the_newest_waits(db: &TestDb) {
     let claims = hosts.iter().cloned().zip(claims).map(|(host, claim)| async move {
         host.store.claim(&claim).await.unwrap();
     });
-    at_once(claims).await;
+    run_concurrently(claims).await;
     assert_eq!(db.count("runs", "state = 'skipped' AND reason = 'superseded'").await, 9);
-    assert_eq!(state_of(&hosts[0], newest).await, because(RunState::Waiting, "replacing"));
+    assert_eq!(state_of(&hosts[0], newest).await, state_with_reason(RunState::Waiting, "replacing"));
     assert_eq!(db.count("requests", "1 = 1").await, 1);
 }
 
@@ -299,6 +299,6 @@ async fn a_replaced_run_that_is_requeued_is_cancelled(db: &TestDb) {
     let run = host.run(&replacing(&host, now - SECOND)).await;
     let waiting_run = wait_to_replace(&host, now).await;
     assert!(host.store.give_back(&run, "draining").await.unwrap());
-    assert_eq!(state_of(&host, run.run).await, because(RunState::Cancelled, "replaced"));
+    assert_eq!(state_of(&host, run.run).await, state_with_reason(RunState::Cancelled, "replaced"));
     host.take(waiting_run, "job:backup").await;
 }

@@ -147,17 +147,17 @@ async fn the_attempts_of_a_trigger_are_listed_in_order(db: &TestDb) {
 fn range(kind: RangeKind, reason: MissedReason) -> CatchUpPlan {
     let (from, to) = (noon() - TimeDelta::hours(1), noon());
     let range = TriggerRange { kind, from, to, count: 60, reason };
-    CatchUpPlan { ranges: vec![range], ..accounted("2001-01-01T00:00:00Z".parse().unwrap(), noon()) }
+    CatchUpPlan { ranges: vec![range], ..watermark_plan("2001-01-01T00:00:00Z".parse().unwrap(), noon()) }
 }
 
 async fn a_paused_range_records_who_paused_the_job(db: &TestDb) {
     let host = at_noon(db).await;
     register_long_ago(db, &host, "backup", "digest").await;
-    host.store.pause(&job("backup"), &pausing()).await.unwrap();
+    host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     host.store.resume(&job("backup")).await.unwrap();
     assert!(host.store.catch_up(&range(RangeKind::Paused, MissedReason::Paused)).await.unwrap());
     // A different user makes the next pause.
-    let other = cronlatch::store::PauseRequest { by: "bert".to_owned(), ..pausing() };
+    let other = cronlatch::store::PauseRequest { by: "bert".to_owned(), ..pause_request() };
     host.store.pause(&job("backup"), &other).await.unwrap();
     let found = host.store.ranges_at(&job("backup"), noon() - TimeDelta::minutes(30)).await.unwrap();
     let reported: Vec<_> = found.iter().map(|at| (at.paused_by.as_deref(), at.paused_reason.as_deref())).collect();
@@ -214,7 +214,7 @@ async fn twelve_runs(db: &TestDb, host: &Host) -> Vec<RunRow> {
         db.freeze_clock(at).await;
         let run = host.run(&host.claim(["backup", "report"][usize::try_from(number % 2).unwrap()], at)).await;
         let state = if number % 3 == 0 { RunState::Cancelled } else { RunState::Succeeded };
-        host.store.finish(&run, &ending(state), &[]).await.unwrap();
+        host.store.finish(&run, &run_result(state), &[]).await.unwrap();
     }
     let mut rows = host.store.history(&everything()).await.unwrap();
     rows.reverse();

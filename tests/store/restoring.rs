@@ -11,7 +11,7 @@ use cronlatch::store::{
 };
 use cronlatch::trigger::{MissedReason, RangeKind, RunState, Target};
 
-use super::by_hand::{ask, open, wish};
+use super::manual_triggers::{submit_request, open, manual_request};
 use super::database::TestDb;
 use super::fixtures::*;
 
@@ -98,7 +98,7 @@ async fn open_runs_are_lost_unless_their_lock_is_live(db: &TestDb) {
         token: Some(held.token),
         ttl: ttl(TTL),
     };
-    host.store.renew(&[renewal], WITHIN).await.unwrap();
+    host.store.renew(&[renewal], RENEWAL_TIMEOUT).await.unwrap();
     db.freeze_clock(noon() + TTL).await;
     let restored = repair(&host).await;
     let mut lost: Vec<_> = restored.lost.iter().map(|(run, job, at)| (*run, job.as_str(), *at)).collect();
@@ -200,8 +200,8 @@ async fn an_exact_hold_overrides_earlier_holds(db: &TestDb) {
 
 async fn manual_requests_are_cancelled_unless_they_are_in_the_future(db: &TestDb) {
     let host = at_noon(db).await;
-    ask(&host, &wish("backup")).await;
-    let later = ask(&host, &ManualRequest { at: Some(noon() + TTL), ..wish("backup") }).await;
+    submit_request(&host, &manual_request("backup")).await;
+    let later = submit_request(&host, &ManualRequest { at: Some(noon() + TTL), ..manual_request("backup") }).await;
     assert_eq!(repair(&host).await.starts, 1);
     let remaining: Vec<_> = open(&host).await.into_iter().map(|open| open.request).collect();
     assert_eq!(remaining, [later.request]);
@@ -255,7 +255,7 @@ async fn a_detection_from_before_the_repair_does_not_block_grants(db: &TestDb) {
 async fn a_dry_run_returns_the_same_result_and_writes_nothing(db: &TestDb) {
     let host = at_noon(db).await;
     host.run(&host.claim("backup", noon())).await;
-    ask(&host, &wish("backup")).await;
+    submit_request(&host, &manual_request("backup")).await;
     db.freeze_clock(noon() + TTL).await;
     let before = host.store.counter().await.unwrap();
     let predicted = host.store.restore(&Restore { dry_run: true, hold: TTL, ..restore() }).await.unwrap();

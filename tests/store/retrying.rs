@@ -137,7 +137,7 @@ async fn concurrent_identical_retries_create_one_attempt(db: &TestDb) {
             let first = first.clone();
             async move { store.retry(&first, &failure(), next, PAUSE).await.unwrap() }
         });
-        assert_eq!(at_once(tries).await, [SECOND_ATTEMPT; 4]);
+        assert_eq!(run_concurrently(tries).await, [SECOND_ATTEMPT; 4]);
         assert_eq!(db.count("runs", &format!("job = 'backup-{round}'")).await, 2);
     }
 }
@@ -231,7 +231,7 @@ async fn a_lost_retry_is_rerun_as_the_next_attempt(db: &TestDb) {
 async fn a_retry_after_a_rerun_gets_the_next_attempt_number(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let first = running(&host, db, "backup").await;
-    assert_eq!(host.store.finish(&first, &ending(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
+    assert_eq!(host.store.finish(&first, &run_result(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
     let rerun = host.store.waiting(&host.name).await.unwrap()[0].run;
     let second = host.take(rerun, "job:backup").await;
     let third = next_attempt(&second);
@@ -263,7 +263,7 @@ async fn a_retry_can_be_requeued_and_taken_by_another_host(db: &TestDb) {
 
 async fn a_success_of_any_attempt_queues_downstream_jobs_once(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let load = follower("load", &["extract"]);
+    let load = downstream_job("load", &["extract"]);
     let first = running(&host, db, "extract").await;
     let second = try_again(&host, &first).await;
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), [], "a retried failure queues no downstream job");
@@ -272,7 +272,7 @@ async fn a_success_of_any_attempt_queues_downstream_jobs_once(db: &TestDb) {
     // The downstream run can be retried too, and is not queued a second time.
     let downstream = host.take(load.run, "job:load").await;
     let again = try_again(&host, &downstream).await;
-    let same = host.store.finish(&second, &success(), &[follower("load", &["extract"])]).await.unwrap();
+    let same = host.store.finish(&second, &success(), &[downstream_job("load", &["extract"])]).await.unwrap();
     assert_eq!(same.followed, [(load.job, load.run)]);
     host.store.finish(&again, &success(), &[]).await.unwrap();
     assert_eq!(db.count("runs", "job = 'load'").await, 2);
@@ -294,7 +294,7 @@ async fn claims_and_catch_up_consider_only_the_first_attempt(db: &TestDb) {
     let queries = [cronlatch::store::ProgressQuery { job: job("backup"), target: claim.trigger.target.clone() }];
     let progress = host.store.progress(&queries).await.unwrap().remove(0);
     assert_eq!(progress.with_row, [noon()]);
-    let plan = cronlatch::store::CatchUpPlan { rows_seen: 1, ..accounted(progress.caught_up_through, noon()) };
+    let plan = cronlatch::store::CatchUpPlan { rows_seen: 1, ..watermark_plan(progress.caught_up_through, noon()) };
     assert!(host.store.catch_up(&plan).await.unwrap());
 }
 

@@ -54,7 +54,7 @@ async fn with_late_runs(db: &TestDb, late: Vec<LateRun>) -> (Host, DateTime<Utc>
 
 async fn catch_up(db: &TestDb, host: &Host, from: DateTime<Utc>, through: DateTime<Utc>, late: Vec<LateRun>) {
     db.freeze_clock(minute(60)).await;
-    let plan = CatchUpPlan { late, ..accounted(from, through) };
+    let plan = CatchUpPlan { late, ..watermark_plan(from, through) };
     assert!(host.store.catch_up(&plan).await.unwrap());
 }
 
@@ -115,7 +115,7 @@ async fn late_runs_are_taken_oldest_first(db: &TestDb) {
             // The next run now waits for the lock like any other run.
             assert!(matches!(try_to_take(&host, *next).await, Taken::Held(_)));
         }
-        host.store.finish(&run, &ending(RunState::Failed), &[]).await.unwrap();
+        host.store.finish(&run, &run_result(RunState::Failed), &[]).await.unwrap();
     }
 }
 
@@ -212,7 +212,7 @@ async fn ten_hosts_racing_for_three_late_runs_take_only_the_oldest(db: &TestDb) 
         let host = Host::with_store(store, "web");
         async move { (run, host.store.take(run, &host.claimant("job:backup")).await.unwrap()) }
     });
-    let answers = at_once(takers).await;
+    let answers = run_concurrently(takers).await;
     let granted: Vec<_> = answers.iter().filter(|(_, answer)| answer.is_granted()).map(|(run, _)| *run).collect();
     assert_eq!(granted, [ids[0]], "{answers:?}");
     assert_eq!(db.errors_logged(), [""; 0]);

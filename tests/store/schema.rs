@@ -81,7 +81,7 @@ async fn migrate_at_once(db: &TestDb, hosts: usize, rounds: usize) {
                 migrated.unwrap()
             }
         });
-        let migrated = at_once(migrating).await;
+        let migrated = run_concurrently(migrating).await;
         let first = migrated.iter().filter(|migrated| migrated.from == 0).count();
         assert_eq!(first, 1, "{migrated:?}");
         assert!(migrated.iter().all(|migrated| migrated.to == SCHEMA_VERSION), "{migrated:?}");
@@ -170,7 +170,7 @@ async fn only_one_of_several_concurrent_clusters_names_the_database(db: &TestDb)
         for store in &stores {
             store.check_schema().await.unwrap();
         }
-        let answers = at_once(stores.map(|store| async move { store.name_cluster().await.is_ok() })).await;
+        let answers = run_concurrently(stores.map(|store| async move { store.name_cluster().await.is_ok() })).await;
         assert_eq!(answers.iter().filter(|is_named| **is_named).count(), 1, "{answers:?}");
     }
 }

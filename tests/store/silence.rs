@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::catching_up::minute;
 use super::database::{TestDb, text};
 use super::fixtures::*;
-use super::telling::{tell, telling};
+use super::notification_leases::{record_notification, notification_lease};
 
 on_both_databases!(
     a_job_that_never_ran_is_silent_since_it_was_first_seen,
@@ -60,7 +60,7 @@ async fn silent_seconds_at(db: &TestDb, host: &Host, at: i64) -> u64 {
 async fn run_backup(db: &TestDb, host: &Host, at: i64, state: RunState) {
     db.freeze_clock(minute(at)).await;
     let run = host.run(&host.claim("backup", minute(at))).await;
-    let ending = cronlatch::store::RunResult { finished_at: minute(at) + SECOND, ..ending(state) };
+    let ending = cronlatch::store::RunResult { finished_at: minute(at) + SECOND, ..run_result(state) };
     db.freeze_clock(minute(at) + SECOND).await;
     host.store.finish(&run, &ending, &[]).await.unwrap();
 }
@@ -73,7 +73,7 @@ async fn start_alert(host: &Host, lease: &NotificationLease, seen: &Silence) -> 
 async fn notify_if_due(host: &Host) -> Option<SilenceAlert> {
     let seen = silence(host).await;
     let due = seen.due()?;
-    let lease = telling();
+    let lease = notification_lease();
     assert!(start_alert(host, &lease, &seen).await);
     let notified_for = (due == SilenceAlert::Alert).then_some(seen.since);
     assert!(host.store.stop_alert(&lease, notified_for).await.unwrap());
@@ -120,7 +120,7 @@ async fn a_success_recorded_by_the_previous_version_counts(db: &TestDb) {
 async fn paused_time_does_not_count(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(4)).await;
-    host.store.pause(&job("backup"), &pausing()).await.unwrap();
+    host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     db.freeze_clock(minute(30)).await;
     let seen = silence(&host).await;
     assert!(seen.is_paused && seen.quiet.as_secs() == 4 * 60 && seen.due().is_none(), "{seen:?}");
@@ -128,13 +128,13 @@ async fn paused_time_does_not_count(db: &TestDb) {
     assert_eq!(silent_seconds_at(db, &host, 35).await, 9 * 60);
     // A second pause with an end time, such as a nightly one.
     host.store
-        .pause(&job("backup"), &cronlatch::store::PauseRequest { until: Some(minute(40)), ..pausing() })
+        .pause(&job("backup"), &cronlatch::store::PauseRequest { until: Some(minute(40)), ..pause_request() })
         .await
         .unwrap();
     assert_eq!(silent_seconds_at(db, &host, 41).await, 10 * 60);
     assert!(silence(&host).await.is_overdue());
     // A job that was already overdue is not overdue while it is paused.
-    host.store.pause(&job("backup"), &pausing()).await.unwrap();
+    host.store.pause(&job("backup"), &pause_request()).await.unwrap();
     assert!(!silence(&host).await.is_overdue());
 }
 
@@ -162,9 +162,9 @@ async fn only_one_concurrent_host_gets_the_alert_lease(db: &TestDb) {
     let seen = silence(&host).await;
     let acquire_lease = |store: cronlatch::store::SharedStore| {
         let seen = seen.clone();
-        async move { store.start_alert(&telling(), &seen, TTL).await.unwrap() }
+        async move { store.start_alert(&notification_lease(), &seen, TTL).await.unwrap() }
     };
-    let answers = at_once(warm_stores(db, 4).await.into_iter().map(acquire_lease)).await;
+    let answers = run_concurrently(warm_stores(db, 4).await.into_iter().map(acquire_lease)).await;
     assert_eq!(answers.into_iter().filter(|granted| *granted).count(), 1);
     assert!(silence(&host).await.is_being_told);
 }
@@ -172,36 +172,36 @@ async fn only_one_concurrent_host_gets_the_alert_lease(db: &TestDb) {
 async fn an_expired_alert_lease_passes_to_the_next_host(db: &TestDb) {
     let host = host(db).await;
     db.freeze_clock(minute(11)).await;
-    let (failed, seen) = (telling(), silence(&host).await);
+    let (failed, seen) = (notification_lease(), silence(&host).await);
     for _ in 0..2 {
         assert!(start_alert(&host, &failed, &seen).await);
     }
     db.freeze_clock(minute(11) + TTL - MILLISECOND).await;
-    assert!(!start_alert(&host, &telling(), &seen).await && silence(&host).await.is_being_told);
+    assert!(!start_alert(&host, &notification_lease(), &seen).await && silence(&host).await.is_being_told);
     db.freeze_clock(minute(11) + TTL).await;
     assert!(!silence(&host).await.is_being_told);
-    let next = telling();
+    let next = notification_lease();
     assert!(start_alert(&host, &next, &seen).await);
     // The first holder is still alive, but cannot record anything after losing the lease.
     assert!(!host.store.stop_alert(&failed, Some(seen.since)).await.unwrap());
     assert!(host.store.stop_alert(&next, Some(seen.since)).await.unwrap());
-    assert!(!start_alert(&host, &telling(), &seen).await, "the alert was sent after `seen` was read");
+    assert!(!start_alert(&host, &notification_lease(), &seen).await, "the alert was sent after `seen` was read");
     // A lease that was written while the clock was ahead is ignored.
     let seen = silence(&host).await;
     let far = text(minute(500));
     db.sql(format!("UPDATE silences SET teller = '{}', telling_until = '{far}'", Uuid::now_v7())).await;
-    assert!(!silence(&host).await.is_being_told && start_alert(&host, &telling(), &seen).await);
+    assert!(!silence(&host).await.is_being_told && start_alert(&host, &notification_lease(), &seen).await);
 }
 
 async fn a_recovery_notification_covers_the_end_of_the_silence(db: &TestDb) {
     let host = host(db).await;
     run_backup(db, &host, 1, RunState::Failed).await;
-    tell(&host, minute(1) + SECOND, true).await;
+    record_notification(&host, minute(1) + SECOND, true).await;
     db.freeze_clock(minute(11)).await;
     assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
     run_backup(db, &host, 12, RunState::Succeeded).await;
     assert!(!silence(&host).await.recovery_was_told, "the recovery has not been notified yet");
-    tell(&host, minute(12) + SECOND, false).await;
+    record_notification(&host, minute(12) + SECOND, false).await;
     assert!(silence(&host).await.recovery_was_told);
     run_backup(db, &host, 13, RunState::Succeeded).await;
     assert!(!silence(&host).await.recovery_was_told, "the notification was for the previous success");
@@ -234,7 +234,7 @@ async fn a_per_host_job_has_a_separate_silence_on_each_host(db: &TestDb) {
     let hosts = [Host::new(db, "web-1"), Host::new(db, "web-2")];
     for host in &hosts {
         let target = Target::of_host(&host.name);
-        let seen = cronlatch::store::JobRegistration { target: target.clone(), ..seen("backup", "digest") };
+        let seen = cronlatch::store::JobRegistration { target: target.clone(), ..job_registration("backup", "digest") };
         host.store.register(host.instance, &[seen], Duration::ZERO).await.unwrap();
         host.beat().await;
         host.store.watch(&[watched(target)]).await.unwrap();

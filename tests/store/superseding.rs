@@ -7,7 +7,7 @@ use cronlatch::trigger::{RunId, RunState, TriggerKind};
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::replacing::{because, manual, replacing, state_of, stop, wait_to_replace};
+use super::replacing::{state_with_reason, manual, replacing, state_of, stop, wait_to_replace};
 
 on_both_databases!(
     late_downstream_and_manual_runs_are_not_superseded,
@@ -54,7 +54,7 @@ async fn retries_and_reruns_of_older_triggers_are_superseded(db: &TestDb) {
     let waiting = queue_retry_and_rerun(&host, db, older).await;
     let run = host.run(&replacing(&host, now - 5 * SECOND)).await;
     for attempt in waiting {
-        assert_eq!(state_of(&host, attempt).await, because(RunState::Skipped, "superseded"));
+        assert_eq!(state_of(&host, attempt).await, state_with_reason(RunState::Skipped, "superseded"));
         assert_eq!(row(&host.store, attempt).await.blocked_by, Some(run.run));
     }
     stop(&host, &run).await;
@@ -63,7 +63,7 @@ async fn retries_and_reruns_of_older_triggers_are_superseded(db: &TestDb) {
     host.run(&manual(&host, now - SECOND)).await;
     wait_to_replace(&host, now).await;
     for attempt in waiting {
-        assert_eq!(state_of(&host, attempt).await, because(RunState::Skipped, "superseded"));
+        assert_eq!(state_of(&host, attempt).await, state_with_reason(RunState::Skipped, "superseded"));
     }
 }
 

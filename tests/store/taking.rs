@@ -149,7 +149,7 @@ async fn one_of_ten_concurrent_takes_is_granted(db: &TestDb) {
             let claimant = host.claimant(&format!("job:{name}"));
             async move { host.store.take(first.run, &claimant).await.unwrap() }
         });
-        let answers = at_once(takers).await;
+        let answers = run_concurrently(takers).await;
         let tokens: Vec<_> = answers.iter().filter_map(|answer| answer.clone().grant()).map(|g| g.token).collect();
         assert_eq!(tokens.len(), 1, "{answers:?}");
         assert!(answers.iter().all(|answer| matches!(answer, Taken::Granted(_) | Taken::Held(_) | Taken::Gone)));
@@ -183,7 +183,7 @@ async fn concurrent_takes_by_one_claimant_get_the_same_token(db: &TestDb) {
             let claimant = claimant.clone();
             async move { store.take(first.run, &claimant).await.unwrap().granted().token }
         });
-        let tokens = at_once(tries).await;
+        let tokens = run_concurrently(tries).await;
         assert!(tokens.iter().all(|token| *token == tokens[0]), "{tokens:?}");
     }
 }

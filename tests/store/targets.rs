@@ -26,7 +26,7 @@ async fn registered_for_itself(db: &TestDb, number: u32) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, web(number).as_str());
     host.store
-        .register(host.instance, &[JobRegistration { target: web(number), ..seen("backup", "digest") }], Duration::ZERO)
+        .register(host.instance, &[JobRegistration { target: web(number), ..job_registration("backup", "digest") }], Duration::ZERO)
         .await
         .unwrap();
     host
@@ -96,7 +96,7 @@ async fn one_of_ten_concurrent_plans_for_a_target_is_applied(db: &TestDb) {
         let plan = CatchUpPlan { target: web(1), ..plan(noon()) };
         async move { store.catch_up(&plan).await.unwrap() }
     });
-    let applied = at_once(plans).await;
+    let applied = run_concurrently(plans).await;
     assert_eq!(applied.iter().filter(|done| **done).count(), 1);
     assert_eq!((db.count("trigger_ranges", "1 = 1").await, db.count("runs", "1 = 1").await), (1, 1));
     assert_eq!(progress_for(&host, web(2)).await.caught_up_through, noon());
@@ -110,6 +110,6 @@ async fn concurrent_plans_for_different_targets_are_all_applied(db: &TestDb) {
         let plan = CatchUpPlan { target: web(number), ..plan(noon()) };
         async move { store.catch_up(&plan).await.unwrap() }
     });
-    assert_eq!(at_once(plans).await, [true; 5]);
+    assert_eq!(run_concurrently(plans).await, [true; 5]);
     assert_eq!(db.count("job_progress", &format!("caught_up_through = '{}'", text(minute(3)))).await, 5);
 }

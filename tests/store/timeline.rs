@@ -8,7 +8,7 @@ use cronlatch::trigger::Trigger;
 
 use super::database::{TestDb, text};
 use super::fixtures::*;
-use super::holding::holding;
+use super::holding::command_holder;
 
 on_both_databases!(
     the_most_contended_locks_come_first_and_short_holds_are_grouped,
@@ -107,7 +107,7 @@ async fn only_uses_that_overlap_the_window_are_reported(db: &TestDb) {
 async fn an_expired_hold_ends_at_its_expiry_even_if_that_was_not_recorded(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
-    host.store.hold(&attempt("shared", "deploy"), &holding()).await.unwrap();
+    host.store.hold(&attempt("shared", "deploy"), &command_holder()).await.unwrap();
     let ends = async |now: i64| {
         db.freeze_clock(at(now)).await;
         let reported = timeline(&host, &query(noon(), at(now))).await.holds.remove(0);

@@ -7,11 +7,11 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::support::wait::PATIENCE;
+use crate::support::wait::WAIT_TIMEOUT;
 
 /// Where a daemon listens.
 #[derive(Clone, Debug)]
-pub enum Door {
+pub enum Endpoint {
     Unix(PathBuf),
     /// An address with a port.
     Tcp(String),
@@ -46,13 +46,13 @@ impl Stream for TcpStream {
 /// A persistent connection.
 pub struct Connection(BufReader<Box<dyn Stream>>);
 
-impl Door {
+impl Endpoint {
     pub fn connect(&self) -> Connection {
         self.try_connect().unwrap_or_else(|error| panic!("can't connect to {self:?}: {error}"))
     }
 
     pub fn try_connect(&self) -> std::io::Result<Connection> {
-        let timeout = Some(PATIENCE);
+        let timeout = Some(WAIT_TIMEOUT);
         let stream: Box<dyn Stream> = match self {
             Self::Unix(path) => {
                 let stream = UnixStream::connect(path)?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::wait::{PATIENCE, eventually, eventually_some};
+use super::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// The program under test.
 pub const BINARY: &str = env!("CARGO_BIN_EXE_cronlatch");
@@ -82,7 +82,7 @@ impl Daemon {
 
     /// Waits for an event called `name` that matches `pred`, logged at any time since the start.
     ///
-    /// Panics with the whole log after [`PATIENCE`].
+    /// Panics with the whole log after [`WAIT_TIMEOUT`].
     #[track_caller]
     pub fn wait_for_event(&self, name: &str, pred: impl Fn(&Value) -> bool) -> Value {
         self.wait_for_event_after(0, name, pred)
@@ -92,7 +92,7 @@ impl Daemon {
     #[track_caller]
     pub fn wait_for_event_after(&self, mark: usize, name: &str, pred: impl Fn(&Value) -> bool) -> Value {
         let found = || self.log.events_after(mark, name).into_iter().find(&pred);
-        eventually_some(self.wait_context(format!("event {name}")), PATIENCE, found)
+        eventually_some(self.wait_context(format!("event {name}")), WAIT_TIMEOUT, found)
     }
 
     pub fn is_running(&mut self) -> bool {
@@ -118,7 +118,7 @@ impl Daemon {
         let what = WaitContext { what: "the exit".to_owned(), host: &self.host, log: &self.log };
         let status = eventually_some(what, timeout, || self.child.try_wait().expect("the process is a child of the test"));
         let what = self.wait_context("end-of-file (a process that the daemon started holds its output)".to_owned());
-        eventually(what, PATIENCE, || self.log.is_closed());
+        eventually(what, WAIT_TIMEOUT, || self.log.is_closed());
         status
     }
 

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::asking::ask;
+use super::cli::run_cli;
 use super::daemon::{BINARY, Daemon};
 use super::ledger::Ledger;
 use super::machine::copy_program;
-use super::scratch::{Farewell, Scratch};
+use super::scratch::{CleanupSignal, Scratch};
 
 /// Daemons by host name, each with its own directory and configuration, and one shared ledger.
 ///
@@ -32,7 +32,7 @@ pub struct Fleet {
 impl Fleet {
     /// Creates the directory and the ledger without starting a daemon.
     pub fn new() -> Self {
-        let scratch = Scratch::new("fleet", Farewell::Kill);
+        let scratch = Scratch::new("fleet", CleanupSignal::Kill);
         let ledger = Ledger::new(scratch.path());
         Self { scratch, daemons: BTreeMap::new(), ledger }
     }
@@ -103,7 +103,7 @@ impl Fleet {
     #[track_caller]
     pub fn trigger(&self, host: &str, job: &str) {
         self.wait_until_up();
-        let answer = ask(&self.config_path(host), &["trigger", job]);
+        let answer = run_cli(&self.config_path(host), &["trigger", job]);
         assert_eq!(answer.code, 0, "{answer:?}");
     }
 
@@ -162,7 +162,7 @@ impl IndexMut<&str> for Fleet {
 fn shared_binary_other_than(installed: &Path) -> PathBuf {
     const NAMES: [&str; 2] = ["first", "second"];
     static COPIES: LazyLock<Scratch> = LazyLock::new(|| {
-        let scratch = Scratch::new("binaries", Farewell::Kill);
+        let scratch = Scratch::new("binaries", CleanupSignal::Kill);
         for name in NAMES {
             copy_program(Path::new(BINARY), &scratch.path().join(name));
         }

@@ -65,7 +65,7 @@ pub fn libfaketime() -> PathBuf {
 
 /// The resource usage of a daemon and its descendants.
 #[derive(Debug)]
-pub struct Belongings {
+pub struct ResourceUsage {
     /// Descriptors of the daemon and its fork server.
     pub descriptors: usize,
     /// Anonymous and shared memory of both. It excludes pages of the executable, which the kernel maps 64 KiB at a time
@@ -76,7 +76,7 @@ pub struct Belongings {
 }
 
 /// Measures a daemon's current resource usage.
-pub fn belongings(pid: i32) -> Belongings {
+pub fn resource_usage(pid: i32) -> ResourceUsage {
     let tree: Vec<i32> = process_tree(pid);
     let status = |pid: i32| fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let field = |pid: i32, name: &str| -> Option<String> {
@@ -88,7 +88,7 @@ pub fn belongings(pid: i32) -> Belongings {
     let is_server = |pid: &i32| field(*pid, "Name:").is_some_and(|name| name == "cronlatch-fork");
     let long_lived: Vec<i32> = [pid].into_iter().chain(children_of(pid).into_iter().filter(is_server)).collect();
     let descriptors_of = |pid: &i32| fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count);
-    Belongings {
+    ResourceUsage {
         descriptors: long_lived.iter().map(descriptors_of).sum(),
         memory_kib: long_lived.iter().filter_map(memory).sum(),
         zombies: tree.iter().filter(|pid| field(**pid, "State:").is_some_and(|state| state.starts_with('Z'))).count(),

@@ -20,8 +20,8 @@
 //! to make progress, because the proxy and the log readers have their own threads.
 #![allow(dead_code, reason = "the benchmarks include this module and use only part of it")]
 
-pub mod answer;
-pub mod asking;
+pub mod output;
+pub mod cli;
 pub mod client;
 pub mod daemon;
 pub mod fleet;
@@ -33,5 +33,5 @@ pub mod postgres;
 pub mod proxy;
 pub mod schedule;
 pub mod scratch;
-pub mod tables;
+pub mod database;
 pub mod wait;

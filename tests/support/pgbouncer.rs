@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use super::postgres::{Cluster, Port};
-use super::scratch::{Farewell, Scratch, open_to_readers};
+use super::scratch::{CleanupSignal, Scratch, make_world_readable};
 use super::wait::eventually;
 
 /// A PgBouncer in transaction mode with default settings. It is killed on drop.
@@ -26,10 +26,10 @@ impl Pgbouncer {
 
     /// Like [`Self::before`], with additional lines of settings.
     pub fn before_with(cluster: &Cluster, pool_size: u32, more: &str) -> Self {
-        let folder = Scratch::new("pgbouncer", Farewell::Kill);
+        let folder = Scratch::new("pgbouncer", CleanupSignal::Kill);
         let port = Port::reserve();
         let path = folder.path();
-        open_to_readers(path);
+        make_world_readable(path);
         if let Some(user) = cluster.user() {
             chown(path, Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }

@@ -19,8 +19,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use sqlx::postgres::{PgConnection, PgRow};
 use sqlx::{AssertSqlSafe, Connection, Row, ValueRef};
 
-use super::scratch::{Farewell, Scratch};
-use super::wait::{PATIENCE, eventually, eventually_some, eventually_some_async};
+use super::scratch::{CleanupSignal, Scratch};
+use super::wait::{WAIT_TIMEOUT, eventually, eventually_some, eventually_some_async};
 
 mod installation;
 mod port;
@@ -92,7 +92,7 @@ impl Cluster {
     pub fn start_with(setup: Setup) -> Self {
         let installation = Installation::find();
         let template = installation.template();
-        let scratch = Scratch::new("pg", Farewell::Quit);
+        let scratch = Scratch::new("pg", CleanupSignal::Quit);
         if let Some(user) = &installation.user {
             chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }
@@ -107,7 +107,7 @@ impl Cluster {
     /// Starts a streaming standby that commits do not wait for.
     pub fn start_asynchronous_standby(&self) -> Self {
         let installation = Installation::find();
-        let scratch = Scratch::new("pg", Farewell::Quit);
+        let scratch = Scratch::new("pg", CleanupSignal::Quit);
         if let Some(user) = &installation.user {
             chown(scratch.path(), Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }
@@ -130,7 +130,7 @@ impl Cluster {
             let output = self.psql("postgres", "SELECT sync_state FROM pg_stat_replication").await;
             (output == "sync").then_some(())
         };
-        eventually_some_async("the standby is synchronous", PATIENCE, is_synchronous).await;
+        eventually_some_async("the standby is synchronous", WAIT_TIMEOUT, is_synchronous).await;
         standby
     }
 
@@ -246,7 +246,7 @@ impl Cluster {
     /// Kills the postmaster and waits for its children to exit. Recovery runs in `start_again`.
     pub fn kill9(&mut self) {
         self.end(Signal::KILL);
-        eventually("a killed server's other processes exit", PATIENCE, || self.processes().is_empty());
+        eventually("a killed server's other processes exit", WAIT_TIMEOUT, || self.processes().is_empty());
     }
 
     /// Starts a stopped or killed server on the same port and waits until it is ready.
@@ -290,7 +290,7 @@ impl Cluster {
             Err(sqlx::Error::Database(e)) if e.code().as_deref() == Some("55006") => None,
             Err(e) => panic!("{sql}: {e}"),
         };
-        eventually_some_async(format!("database {template} is not in use"), PATIENCE, create).await;
+        eventually_some_async(format!("database {template} is not in use"), WAIT_TIMEOUT, create).await;
         self.url(&name)
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
 use super::fleet::Fleet;
-use super::tables::Database;
+use super::database::Database;
 
 /// Fires at every full second.
 pub const EVERY_SECOND: &str = "* * * * * *";

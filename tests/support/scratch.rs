@@ -34,7 +34,7 @@ done
 
 /// How the guard stops the processes in a directory.
 #[derive(Clone, Copy, Debug)]
-pub enum Farewell {
+pub enum CleanupSignal {
     /// SIGKILL at once.
     Kill,
     /// SIGQUIT first: PostgreSQL's immediate shutdown, which frees its shared memory.
@@ -52,12 +52,12 @@ pub struct Scratch {
 
 impl Scratch {
     /// Creates an empty, world-readable directory whose name starts with `prefix`.
-    pub fn new(prefix: &str, farewell: Farewell) -> Self {
+    pub fn new(prefix: &str, farewell: CleanupSignal) -> Self {
         let path = create_unique_dir(prefix);
         let (reader, guard_pipe) = io::pipe().expect("create a pipe");
         let signal = match farewell {
-            Farewell::Kill => "KILL",
-            Farewell::Quit => "QUIT",
+            CleanupSignal::Kill => "KILL",
+            CleanupSignal::Quit => "QUIT",
         };
         let guard = Command::new("/bin/sh")
             .args(["-c", GUARD, "cronlatch-test-guard"])
@@ -99,12 +99,12 @@ pub fn base() -> PathBuf {
     }
     let found = fs::symlink_metadata(&base).expect("the directory exists");
     assert!(found.is_dir() && found.uid() == uid, "{} belongs to another user: remove it", base.display());
-    open_to_readers(&base);
+    make_world_readable(&base);
     base
 }
 
 /// Lets every user read and enter `folder`, whatever the umask is.
-pub fn open_to_readers(folder: &Path) {
+pub fn make_world_readable(folder: &Path) {
     fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("the test directory is writable");
 }
 
@@ -115,7 +115,7 @@ fn create_unique_dir(prefix: &str) -> PathBuf {
         let path = base.join(format!("{prefix}-{}-{}", process::id(), NEXT.fetch_add(1, Ordering::Relaxed)));
         match fs::create_dir(&path) {
             Ok(()) => {
-                open_to_readers(&path);
+                make_world_readable(&path);
                 return path;
             }
             // Left behind by an earlier process with the same ID whose guard was also killed.

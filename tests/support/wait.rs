@@ -8,7 +8,7 @@ use std::panic::Location;
 use std::time::{Duration, Instant};
 
 /// The default timeout, long enough for a loaded two-core machine.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The shortest and longest pause between two polls.
 const PAUSE: Duration = Duration::from_millis(10);

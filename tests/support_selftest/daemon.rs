@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::support::daemon::Daemon;
 use crate::support::fleet::Fleet;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Starts a shell script in place of a daemon.
 fn fake_daemon(script: &str) -> Daemon {
@@ -25,7 +25,7 @@ fn logged_events_are_found_by_name_and_fields() {
     );
     let found = daemon.wait_for_event("run.started", |event| event["job"] == "b");
     assert_eq!(found["run"], json!(7));
-    assert!(daemon.wait_exit(PATIENCE).success());
+    assert!(daemon.wait_exit(WAIT_TIMEOUT).success());
     assert_eq!(daemon.log().events("run.started").len(), 2);
     assert_eq!(daemon.log().stray_lines(), ["oops"]);
     assert!(daemon.log().events_after(1, "run.started").iter().all(|event| event["job"] == "b"));
@@ -36,7 +36,7 @@ fn a_daemon_receives_signals_and_reports_its_exit_status() {
     let mut daemon = fake_daemon(r#"trap 'exit 5' HUP; echo '{"event":"daemon.started"}'; while :; do sleep 0.01; done"#);
     daemon.wait_for_event("daemon.started", |_| true);
     daemon.signal(Signal::HUP);
-    assert_eq!(daemon.wait_exit(PATIENCE).code(), Some(5));
+    assert_eq!(daemon.wait_exit(WAIT_TIMEOUT).code(), Some(5));
 }
 
 #[test]
@@ -74,5 +74,5 @@ fn dropping_a_fleet_kills_the_processes_in_its_directory() {
     let fleet = Fleet::new();
     let mut left = Command::new("sleep").arg("600").current_dir(fleet.folder()).spawn().unwrap();
     drop(fleet);
-    eventually("the process exits", PATIENCE, || left.try_wait().unwrap().is_some());
+    eventually("the process exits", WAIT_TIMEOUT, || left.try_wait().unwrap().is_some());
 }

@@ -6,8 +6,8 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 use crate::support::ledger::{Entries, Ledger, Mark};
-use crate::support::scratch::{Farewell, Scratch};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Builds a ledger from `MARK RUN TOKEN` lines. All runs share one lock, and each has its own trigger.
 fn entries(lines: &[&str]) -> Entries {
@@ -83,7 +83,7 @@ fn a_trigger_that_ran_twice_is_counted() {
 
 #[test]
 fn a_job_records_the_values_from_its_environment() {
-    let scratch = Scratch::new("ledger", Farewell::Kill);
+    let scratch = Scratch::new("ledger", CleanupSignal::Kill);
     let ledger = Ledger::new(scratch.path());
     let status = run(&ledger, &ledger.job_then(Duration::from_millis(60), "exit 3"), "r-1").wait().unwrap();
     assert_eq!(status.code(), Some(3));
@@ -97,7 +97,7 @@ fn a_job_records_the_values_from_its_environment() {
 
 #[test]
 fn concurrent_jobs_do_not_corrupt_entries() {
-    let scratch = Scratch::new("ledger", Farewell::Kill);
+    let scratch = Scratch::new("ledger", CleanupSignal::Kill);
     let ledger = Ledger::new(scratch.path());
     let jobs: Vec<_> = (0..8).map(|n| run(&ledger, &ledger.job(Duration::from_millis(200)), &n.to_string())).collect();
     for mut job in jobs {
@@ -124,7 +124,7 @@ fn an_entry_truncated_at_a_page_boundary_is_ignored() {
 
 #[test]
 fn a_ledger_can_be_read_at_any_moment() {
-    let scratch = Scratch::new("ledger", Farewell::Kill);
+    let scratch = Scratch::new("ledger", CleanupSignal::Kill);
     let ledger = Ledger::new(scratch.path());
     let line = format!("{}; while :; do mark beat; done", ledger.prelude());
     // Vary the entry length. Otherwise every entry could end exactly on a page boundary.
@@ -142,17 +142,17 @@ fn a_ledger_can_be_read_at_any_moment() {
 
 #[test]
 fn scratch_cleanup_kills_a_job_and_child_that_ignore_sigterm() {
-    let scratch = Scratch::new("ledger", Farewell::Kill);
+    let scratch = Scratch::new("ledger", CleanupSignal::Kill);
     let folder = scratch.path().to_owned();
     let ledger = Ledger::new(&folder);
     let mut job = run(&ledger, &ledger.stubborn_job(), "r-1");
     let pids = || ledger.read().marked(Mark::Beat).map(|entry| entry.pid).collect::<std::collections::BTreeSet<_>>();
-    eventually("the job and its child write heartbeats", PATIENCE, || pids().len() == 2);
+    eventually("the job and its child write heartbeats", WAIT_TIMEOUT, || pids().len() == 2);
     let own = rustix::process::Pid::from_child(&job);
     rustix::process::kill_process(own, rustix::process::Signal::TERM).unwrap();
-    eventually("the job records SIGTERM", PATIENCE, || ledger.read().marked(Mark::Term).next().is_some());
+    eventually("the job records SIGTERM", WAIT_TIMEOUT, || ledger.read().marked(Mark::Term).next().is_some());
     let beats = ledger.read().marked(Mark::Beat).count();
-    eventually("both keep running", PATIENCE, || ledger.read().marked(Mark::Beat).count() > beats + 4);
+    eventually("both keep running", WAIT_TIMEOUT, || ledger.read().marked(Mark::Beat).count() > beats + 4);
     let pids = pids();
     drop(scratch);
     assert!(!folder.exists());

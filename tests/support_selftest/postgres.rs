@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::support::postgres::{Cluster, Setup, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const SHORT: Duration = Duration::from_millis(300);
 const CHILD: &str = "CRONLATCH_SELFTEST_CHILD";
@@ -60,7 +60,7 @@ async fn server_errors_are_found_in_the_log() {
     assert_eq!(cluster.errors_in_log(), Vec::<String>::new());
     cluster.try_psql("postgres", "SELECT 1/0").await.unwrap_err();
     let errors = || cluster.errors_in_log();
-    eventually("the error is logged", PATIENCE, || errors().iter().any(|line| line.contains("division by zero")));
+    eventually("the error is logged", WAIT_TIMEOUT, || errors().iter().any(|line| line.contains("division by zero")));
 }
 
 #[tokio::test]
@@ -113,7 +113,7 @@ async fn a_paused_backend_hangs_its_connection_and_no_other() {
         assert!(timeout(SHORT, &mut hanging).await.is_err(), "the paused backend responded");
         assert_eq!(cluster.psql("postgres", "SELECT 2").await, "2");
         paused.resume();
-        assert_eq!(timeout(PATIENCE, hanging).await.unwrap().unwrap(), 1);
+        assert_eq!(timeout(WAIT_TIMEOUT, hanging).await.unwrap().unwrap(), 1);
     }
 }
 
@@ -170,7 +170,7 @@ fn a_cluster_is_gone_after_its_test_process_was_killed() {
     assert!(folder.join("data/postmaster.pid").exists());
     child.kill().unwrap();
     child.wait().unwrap();
-    eventually("its folder is removed", PATIENCE, || !folder.exists());
+    eventually("its folder is removed", WAIT_TIMEOUT, || !folder.exists());
     assert_gone(&folder);
 }
 

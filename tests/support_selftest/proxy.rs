@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const SHORT: Duration = Duration::from_millis(200);
 
@@ -35,7 +35,7 @@ fn echo() -> (std::net::SocketAddr, std::sync::Arc<std::sync::Mutex<Vec<u8>>>) {
 
 fn connect(proxy: &Proxy) -> TcpStream {
     let stream = TcpStream::connect(proxy.address()).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     stream
 }
 
@@ -49,7 +49,7 @@ fn round_trip(stream: &mut TcpStream, text: &[u8]) -> std::io::Result<Vec<u8>> {
 fn times_out(stream: &mut TcpStream, text: &[u8]) -> bool {
     stream.set_read_timeout(Some(SHORT)).unwrap();
     let result = round_trip(stream, text);
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     matches!(result.map_err(|e| e.kind()), Err(ErrorKind::WouldBlock | ErrorKind::TimedOut))
 }
 
@@ -62,7 +62,7 @@ fn a_healthy_proxy_forwards_data_and_end_of_file() {
     assert_eq!(proxy.connections(), 1);
     stream.shutdown(std::net::Shutdown::Write).unwrap();
     assert_eq!(stream.read(&mut [0]).unwrap(), 0);
-    eventually("the connection count drops to zero", PATIENCE, || proxy.connections() == 0);
+    eventually("the connection count drops to zero", WAIT_TIMEOUT, || proxy.connections() == 0);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_cut_forwards_exactly_the_given_number_of_bytes() {
     round_trip(&mut stream, b"before").unwrap();
     proxy.set(Mode::CutAfter(3));
     assert!(round_trip(&mut stream, b"abcdef").is_err());
-    eventually("the server receives the bytes", PATIENCE, || *received.lock().unwrap() == b"beforeabc");
+    eventually("the server receives the bytes", WAIT_TIMEOUT, || *received.lock().unwrap() == b"beforeabc");
     assert_eq!(proxy.mode(), Mode::Reset);
 }
 

@@ -10,10 +10,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
-use crate::support::scratch::{Farewell, Scratch};
-use crate::support::wait::{PATIENCE, eventually, eventually_some};
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// The path of the binary under test in the container. It cannot be in `/usr`, which is the machine's own.
 const PROGRAM: &str = "/opt/cronlatch";
@@ -45,26 +45,26 @@ pub struct Host {
 impl Host {
     /// Boots a container with both units installed and waits for systemd. `config` is the text of `cronlatch.toml`.
     pub fn boot(name: &str, config: &str) -> Self {
-        let scratch = Scratch::new("systemd", Farewell::Kill);
+        let scratch = Scratch::new("systemd", CleanupSignal::Kill);
         create_root(&scratch.path().join("root"), name, config);
         let machine_name = scratch.path().file_name().unwrap().to_str().unwrap().to_owned();
         let groups = groups(&machine_name);
         groups.iter().for_each(|group| fs::create_dir_all(group).unwrap());
         let outside = start(&scratch, name, &machine_name, &groups);
         let mut host = Self { name: name.to_owned(), scratch, outside, init: 0, groups };
-        host.init = eventually_some("the container starts", PATIENCE, || {
+        host.init = eventually_some("the container starts", WAIT_TIMEOUT, || {
             let nspawn = only_child(i32::try_from(host.outside.id()).unwrap())?;
             only_child(nspawn).filter(|init| fs::read_to_string(format!("/proc/{init}/comm")).unwrap() == "systemd\n")
         });
         let console = host.scratch.path().join("console");
-        eventually(format!("{name} boots, see {}", console.display()), PATIENCE, || {
+        eventually(format!("{name} boots, see {}", console.display()), WAIT_TIMEOUT, || {
             host.run(["systemctl", "is-system-running"]).stdout == "running\n"
         });
         host
     }
 
     /// Runs a command in the container.
-    pub fn run<A: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = A>) -> Answer {
+    pub fn run<A: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = A>) -> CommandOutput {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.init.to_string(), "-m", "-u", "-i", "-n", "-p", "-C", "--"]).args(arguments);
         command.stdin(Stdio::null()).output().unwrap().into()
@@ -90,8 +90,8 @@ impl Host {
     pub fn wait_for(&self, matches: &[&str]) -> Vec<Value> {
         let what = || format!("{matches:?} on {}:\n{}", self.name, self.run(["journalctl", "-n", "100"]).stdout);
         let found = || Some(self.journal(matches)).filter(|entries| !entries.is_empty());
-        let until = std::time::Instant::now() + PATIENCE;
-        eventually_some(format!("{matches:?}"), 2 * PATIENCE, || {
+        let until = std::time::Instant::now() + WAIT_TIMEOUT;
+        eventually_some(format!("{matches:?}"), 2 * WAIT_TIMEOUT, || {
             let found = found();
             assert!(found.is_some() || std::time::Instant::now() < until, "timed out waiting for {}", what());
             found
@@ -130,7 +130,7 @@ impl Drop for Host {
     fn drop(&mut self) {
         self.outside.kill().ok();
         self.outside.wait().ok();
-        eventually("the container's cgroups are empty", PATIENCE, || {
+        eventually("the container's cgroups are empty", WAIT_TIMEOUT, || {
             self.groups.iter().for_each(|group| remove(group));
             self.groups.iter().all(|group| !group.exists())
         });

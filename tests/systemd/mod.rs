@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually, eventually_some, stays};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 use host::Host;
 
 const UNIT: &str = "cronlatch.service";
@@ -41,7 +41,7 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     let host = Host::boot("one", &config);
     host.must("systemctl start cronlatch");
     assert_eq!(host.property(UNIT, "ActiveState"), "active");
-    eventually("the status is shown", PATIENCE, || {
+    eventually("the status is shown", WAIT_TIMEOUT, || {
         host.property(UNIT, "StatusText") == "1 job, 0 running on this host, 1 live daemon"
     });
     let ended = &host.wait_for(&["CRONLATCH_JOB=tick", "CRONLATCH_EVENT=run.succeeded"])[0];
@@ -80,13 +80,13 @@ fn the_watchdog_kills_a_frozen_daemon_and_its_jobs_and_restarts_it() {
     host.must("systemctl start cronlatch");
     host.wait_for(&["CRONLATCH_JOB=long", "CRONLATCH_EVENT=run.started"]);
     let sleeps = || host.processes(UNIT).iter().filter(|line| line.contains("sleep 600")).count();
-    eventually("the job is a single process", PATIENCE, || sleeps() == 1);
+    eventually("the job is a single process", WAIT_TIMEOUT, || sleeps() == 1);
     // Wait longer than it takes to detect a stalled heartbeat plus the watchdog interval.
     stays("a healthy daemon is not restarted", Duration::from_secs(18), || host.property(UNIT, "NRestarts") == "0");
     assert_eq!(sleeps(), 1, "the job is still running");
     host.must(&format!("kill -STOP {}", host.property(UNIT, "MainPID")));
-    eventually("the daemon is restarted", PATIENCE, || host.property(UNIT, "NRestarts") == "1");
-    eventually("the daemon is ready", PATIENCE, || host.property(UNIT, "ActiveState") == "active");
+    eventually("the daemon is restarted", WAIT_TIMEOUT, || host.property(UNIT, "NRestarts") == "1");
+    eventually("the daemon is ready", WAIT_TIMEOUT, || host.property(UNIT, "ActiveState") == "active");
     let entries = host.journal(&["-u", UNIT, "_PID=1"]);
     let logged = |text: &str| entries.iter().any(|entry| field(entry, "MESSAGE").contains(text));
     assert!(logged("Watchdog timeout") && logged("Failed with result 'watchdog'"), "{entries:#?}");
@@ -113,7 +113,7 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     let first = database.wait_for_run("backup", "runs", |run| run.state == "running");
     let (holder, other) = if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
     let contention_filter = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended"];
-    let blocked = eventually_some("a report run is blocked", PATIENCE, || {
+    let blocked = eventually_some("a report run is blocked", WAIT_TIMEOUT, || {
         hosts.iter().flat_map(|host| host.journal(&contention_filter)).next()
     });
     assert_eq!(field(&blocked, "PRIORITY"), "4");
@@ -122,12 +122,12 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
     assert!(field(&blocked, "MESSAGE").contains("is blocked"));
 
     holder.must(&format!("kill -KILL {}", holder.property(UNIT, "MainPID")));
-    eventually("the unit has no processes left", PATIENCE, || holder.processes(UNIT).is_empty());
+    eventually("the unit has no processes left", WAIT_TIMEOUT, || holder.processes(UNIT).is_empty());
     let lost = database.wait_for_run("backup", "is lost", |run| run.id == first.id && run.state == "lost");
     assert_eq!(lost.reason.as_deref(), Some("lease_expired"));
     let next = database.wait_for_run("backup", "is taken over", |run| run.state == "running" && run.id != first.id);
     assert!(next.token > first.token, "{next:?}");
-    eventually("the host that crashed is back", PATIENCE, || holder.property(UNIT, "ActiveState") == "active");
+    eventually("the host that crashed is back", WAIT_TIMEOUT, || holder.property(UNIT, "ActiveState") == "active");
     assert_eq!((holder.property(UNIT, "NRestarts").as_str(), other.property(UNIT, "NRestarts").as_str()), ("1", "0"));
     for host in &hosts {
         let entries = host.journal(&[]);
@@ -168,16 +168,16 @@ fn a_frozen_or_restarted_journal_blocks_no_job_and_loses_no_event() {
     host.must(&format!("kill -STOP {journald}"));
     let mut before = ends();
     for _ in 0..3 {
-        eventually("another run has ended", PATIENCE, || ends() != before);
+        eventually("another run has ended", WAIT_TIMEOUT, || ends() != before);
         before = ends();
     }
     host.must(&format!("kill -KILL {journald}"));
-    eventually("the journal is back", PATIENCE, || host.property("systemd-journald.service", "MainPID") != journald);
+    eventually("the journal is back", WAIT_TIMEOUT, || host.property("systemd-journald.service", "MainPID") != journald);
     let runs = |event: &str| host.journal(&[&format!("CRONLATCH_EVENT={event}")]).len();
     let succeeded = runs("run.succeeded");
-    eventually("events arrive again", PATIENCE, || runs("run.succeeded") > succeeded);
+    eventually("events arrive again", WAIT_TIMEOUT, || runs("run.succeeded") > succeeded);
     // Queued events may arrive between the two queries, so retry. Lost events would never arrive.
-    eventually("start and success events match", PATIENCE, || {
+    eventually("start and success events match", WAIT_TIMEOUT, || {
         let (started, succeeded) = (runs("run.started"), runs("run.succeeded"));
         started.abs_diff(succeeded) <= 1
     });

@@ -14,7 +14,7 @@ use utoipa::{Modify, OpenApi};
 
 use crate::http::problem::ProblemBody;
 
-/// `tests/http/description.rs` checks that this list matches the routes.
+/// `tests/http/openapi.rs` checks that this list matches the routes.
 #[derive(OpenApi)]
 #[openapi(
     info(title = "cronlatch", description = "Distributed locks, Prometheus metrics and health checks."),

@@ -6,12 +6,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::asking::ask;
+use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 /// Each job runs `./worker`, which records TERM in a file named after the job. `./hidden-sh` is a shell whose file
 /// cannot be read, which makes its process non-dumpable.
@@ -58,7 +58,7 @@ fn hidden_processes_get_term_and_kill() {
     std::thread::scope(|scope| {
         for job in JOBS.iter().map(|(job, _)| *job).chain(["stubborn"]) {
             let config = fleet.config_path("a");
-            scope.spawn(move || assert_eq!(ask(&config, &["trigger", job]).code, 0));
+            scope.spawn(move || assert_eq!(run_cli(&config, &["trigger", job]).code, 0));
         }
     });
     for (job, _) in JOBS {

@@ -4,12 +4,12 @@ use std::fs;
 
 use rustix::process::Signal;
 
-use crate::support::asking::ask;
+use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A daemon whose job has exited with code 0 and left a process that runs until the file `go` exists.
 struct Lingering {
@@ -29,12 +29,12 @@ impl Lingering {
         fleet.install("a", BINARY.as_ref());
         let this = Self { daemon: fleet.start_installed("a", &[]), database, fleet };
         this.command(&["trigger", "job"]);
-        eventually("the main process is reaped", PATIENCE, || this.fleet.folder().join("exited").exists());
+        eventually("the main process is reaped", WAIT_TIMEOUT, || this.fleet.folder().join("exited").exists());
         this
     }
 
     fn command(&self, arguments: &[&str]) {
-        let answer = ask(&self.fleet.config_path("a"), arguments);
+        let answer = run_cli(&self.fleet.config_path("a"), arguments);
         assert_eq!(answer.code, 0, "{answer:?}");
     }
 
@@ -52,7 +52,7 @@ fn the_lock_is_renewed_until_the_leftovers_finish() {
     let job = Lingering::start(&[]);
     let first = job.database.lock("job:job").unwrap();
     let is_renewed = || job.database.lock("job:job").is_some_and(|lock| lock.expires_at > first.expires_at);
-    eventually("the lock is renewed", PATIENCE, is_renewed);
+    eventually("the lock is renewed", WAIT_TIMEOUT, is_renewed);
     assert!(!job.database.lock("job:job").unwrap().is_released);
     fs::write(job.fleet.folder().join("go"), "").unwrap();
     job.assert_succeeds(Some("late\n"));
@@ -77,7 +77,7 @@ fn a_cancel_ends_the_wait() {
 fn the_end_of_a_drain_ends_the_wait() {
     let mut job = Lingering::start(&[]);
     job.daemon.signal(Signal::TERM);
-    assert!(job.daemon.wait_exit(PATIENCE).success());
+    assert!(job.daemon.wait_exit(WAIT_TIMEOUT).success());
     job.assert_succeeds(None);
 }
 

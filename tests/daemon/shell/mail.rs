@@ -9,7 +9,7 @@ use nix::unistd::{Uid, User};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::tables::Database;
+use crate::support::database::Database;
 
 const MAILS: usize = 10;
 

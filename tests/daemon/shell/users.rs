@@ -4,12 +4,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use crate::support::answer::Answer;
+use crate::support::output::CommandOutput;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::tables::Database;
-use crate::support::wait::{PATIENCE, eventually};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Configures the job `job` without the `directory` that other tests set in `[defaults]`.
 fn configure(fleet: &Fleet, database: &Database, script: &str, keys: &[&str]) {
@@ -47,7 +47,7 @@ fn cronlatch_run_lets_a_job_reopen_the_callers_pipes_only_in_their_own_direction
     configure(&fleet, &Database::sqlite_in(fleet.folder()), script, &["user = \"nobody\"", "directory = \"/\""]);
     let mut command = Command::new("sh");
     command.args(["-c", "echo a | \"$0\" run --no-lock job", BINARY]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
-    let answer = Answer::from(command.output().unwrap());
+    let answer = CommandOutput::from(command.output().unwrap());
     assert_eq!((answer.code, answer.stdout.as_str()), (0, "a\n"), "{answer:?}");
     assert!(answer.stderr.ends_with("\nb\n"), "{answer:?}");
 }
@@ -81,6 +81,6 @@ fn the_home_directory_is_used_only_while_it_can_be_entered() {
         fleet.trigger("a", "job");
         assert_eq!(daemon.wait_for_event_after(mark, "run.output", |_| true)["line"], directory);
         let is_released = || database.lock("job:job").is_some_and(|lock| lock.is_released);
-        eventually("the lock is released", PATIENCE, is_released);
+        eventually("the lock is released", WAIT_TIMEOUT, is_released);
     }
 }

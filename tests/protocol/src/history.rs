@@ -3,7 +3,7 @@
 use stateright::{Model, Property};
 
 use crate::host::{Host, Process, Request};
-use crate::tables::{Answer, Attempt, Ownership, Row, Statement, TRIGGERS, Tables};
+use crate::database::{Answer, Attempt, Ownership, Row, Statement, TRIGGERS, Database};
 use crate::{Mutant, Protocol};
 
 const HOSTS: usize = 3;
@@ -13,7 +13,7 @@ const ATTEMPTS: usize = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct State {
-    tables: Tables,
+    tables: Database,
     hosts: [Host; HOSTS],
     /// A statement whose sender has stopped waiting, but which can still arrive.
     abandoned: Option<(u8, Statement)>,

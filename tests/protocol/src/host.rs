@@ -1,6 +1,6 @@
 //! A model of a host: its daemon, its one outstanding request and the process of its run.
 
-use crate::tables::{Answer, Attempt, Statement, TTL};
+use crate::database::{Answer, Attempt, Statement, TTL};
 use crate::{Mutant, Protocol};
 
 /// The number of steps between the deadline and the expiry, which allows for a slow clock.

@@ -15,7 +15,7 @@
 
 mod history;
 mod host;
-mod tables;
+mod database;
 
 use stateright::{Checker, HasDiscoveries, Model};
 

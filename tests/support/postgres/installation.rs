@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, process, thread};
 
-use crate::support::scratch::{base, open_to_readers};
+use crate::support::scratch::{base, make_world_readable};
 
 /// Names the directory of the server binaries, overriding Debian's locations.
 const BIN: &str = "CRONLATCH_TEST_PG_BIN";
@@ -83,7 +83,7 @@ impl Installation {
     fn initdb(&self, template: &Path) {
         let staging = template.with_added_extension(format!("{}-{:?}", process::id(), thread::current().id()));
         fs::create_dir(&staging).expect("the test directory is writable");
-        open_to_readers(&staging);
+        make_world_readable(&staging);
         if let Some(user) = &self.user {
             chown(&staging, Some(user.uid), Some(user.gid)).expect("root can change the owner");
         }

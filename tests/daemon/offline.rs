@@ -1,0 +1,191 @@
+//! Offline runs (`when_unreachable = "run"`), and how they are recorded when the database is reachable again.
+
+use std::fs;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use cronlatch::clock::BootInstant;
+use rustix::fs::{FlockOperation, flock};
+use rustix::process::Signal;
+
+use crate::daemon::accounting::wait_until_accounted;
+use crate::daemon::jobs::short;
+use crate::daemon::upgrade::{launch, upgrade};
+use crate::support::cli::run_cli;
+use crate::support::fleet::Fleet;
+use crate::support::ledger::{Entry, Mark};
+use crate::support::postgres::Cluster;
+use crate::support::proxy::{Mode, Proxy};
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+use crate::support::database::{Database, Run};
+use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
+
+const OFFLINE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
+
+/// Returns the start entries of offline runs, which have negative tokens.
+fn offline_starts(fleet: &Fleet) -> Vec<Entry> {
+    let entries = fleet.ledger().read();
+    entries.marked(Mark::Start).filter(|entry| entry.token < 0).cloned().collect()
+}
+
+fn scheduled_time(entry: &Entry) -> DateTime<Utc> {
+    entry.scheduled_at.parse().unwrap()
+}
+
+/// How long after its scheduled time the run started.
+fn lateness(entry: &Entry) -> TimeDelta {
+    Utc::now() - (BootInstant::now().since_boot() - entry.at) - scheduled_time(entry)
+}
+
+/// A job whose first offline run continues until it is killed. Other runs exit at once.
+fn first_offline_run_holds(fleet: &Fleet) -> String {
+    let holds = "trap '' TERM; while :; do mark beat; sleep 0.02; done";
+    format!(
+        "{}; mark start; if [ $CRONLATCH_FENCING_TOKEN -lt 0 ] && mkdir alone 2>/dev/null; then {holds}; fi; mark end",
+        fleet.ledger().prelude()
+    )
+}
+
+/// Waits until every offline run has a final row. A lease from before the outage can delay that until it expires,
+/// and a daemon that stops sooner leaves the records to its successor.
+#[track_caller]
+fn wait_until_recorded(fleet: &Fleet, database: &Database) {
+    eventually("all offline runs are recorded", WAIT_TIMEOUT, || {
+        let rows = database.runs();
+        offline_starts(fleet).iter().all(|entry| rows.iter().any(|run| run.id == entry.run && run.is_final()))
+    });
+}
+
+/// Asserts that each trigger ran once, without overlap, and has one row. The row of an offline run must be final and
+/// have a token from the database.
+#[track_caller]
+fn assert_recorded(fleet: &Fleet, database: &Database) {
+    let entries = fleet.ledger().read();
+    entries.assert_each_trigger_ran_once();
+    assert!(entries.overlaps_per_lock().is_empty(), "{:#?}", entries.overlaps_per_lock());
+    let rows = database.runs();
+    for entry in entries.marked(Mark::Start) {
+        let matching: Vec<&Run> = rows.iter().filter(|run| run.id == entry.run).collect();
+        let [run] = matching[..] else { panic!("{entry:?} has these rows: {matching:#?}") };
+        let is_recorded = entry.token > 0 || run.is_final() && run.token > Some(0);
+        assert!(is_recorded && run.attempt == 1, "{entry:?}: {run:#?}");
+    }
+}
+
+#[test]
+fn offline_runs_happen_once_per_trigger_and_are_recorded_after_the_outage() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let schedule = Schedule::new(&fleet, &database)
+        .url(proxy.url(database.url()))
+        .job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE)
+        .job("tick", EVERY_SECOND, &short(&fleet), &["run_on = \"every\""]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    database.wait_for_run("rotate", "ends", |run| run.state == "succeeded");
+    proxy.set(Mode::Reset);
+    eventually("offline runs start", WAIT_TIMEOUT, || offline_starts(&fleet).len() >= 4);
+    proxy.set(Mode::Ok);
+    let offline = offline_starts(&fleet);
+    assert!(offline.iter().all(|entry| entry.job == "rotate"), "{offline:#?}");
+    let run = database.wait_for_run("rotate", "is recorded", |run| run.id == offline[0].run && run.is_final());
+    assert_eq!((run.state.as_str(), run.exit_code, run.trigger.as_str()), ("succeeded", Some(0), "schedule"));
+    let last = scheduled_time(offline.last().unwrap());
+    let next = database.wait_for_run("rotate", "runs normally again", |run| run.scheduled_at > last && run.is_final());
+    wait_until_accounted(&database, "rotate", next.scheduled_at);
+    let why = || run_cli(&fleet.config_path("a"), &["why", "rotate", &offline[1].scheduled_at]);
+    eventually("`why` reports the outage", WAIT_TIMEOUT, || why().stdout.contains("while the database was unreachable"));
+    wait_until_recorded(&fleet, &database);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_recorded(&fleet, &database);
+}
+
+#[test]
+fn an_active_offline_run_is_adopted_and_the_triggers_it_blocked_are_recorded() {
+    let fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url()));
+    let schedule = schedule.job("long", EVERY_SECOND, &first_offline_run_holds(&fleet), &OFFLINE);
+    let mut a = launch(&fleet, "a", &schedule.on("a"));
+    database.wait_for_run("long", "ends", |run| run.state == "succeeded");
+    proxy.set(Mode::Reset);
+    let skip_event = a.wait_for_event("run.skipped", |event| event["reason"] == "lock_held");
+    let holder = offline_starts(&fleet).remove(0);
+    // No lease from before the outage would have let it run this long.
+    let beats = || fleet.ledger().read().of_run(&holder.run).last().unwrap().at - holder.at;
+    eventually("the run outlives a lease", WAIT_TIMEOUT, || beats() > schedule.ttl());
+    proxy.set(Mode::Ok);
+    let run = database.wait_for_run("long", "is adopted", |run| run.id == holder.run && run.state == "running");
+    assert!(database.lock("job:long@a").is_some_and(|lock| Some(lock.token) == run.token && !lock.is_released));
+    let skipped = database.wait_for_run("long", "is skipped", |run| skip_event["run"] == run.id.as_str());
+    assert_eq!((skipped.state.as_str(), skipped.reason.as_deref()), ("skipped", Some("lock_held")));
+    assert_eq!(skipped.blocked_by.as_ref(), Some(&run.id));
+    assert_eq!(upgrade(&fleet, &a)["runs"], 1, "the upgraded daemon inherits the run");
+    let cancelled = run_cli(&fleet.config_path("a"), &["cancel", "long", "--reason", "enough"]);
+    assert_eq!(cancelled.code, 0, "{cancelled:?}");
+    let run = database.wait_for_run("long", "is cancelled", |run| run.id == holder.run && run.is_final());
+    assert_eq!(run.state, "cancelled", "{run:#?}");
+    a.signal(Signal::TERM);
+    assert!(a.wait_exit(WAIT_TIMEOUT).success());
+    assert_recorded(&fleet, &database);
+}
+
+#[test]
+fn a_restarted_daemon_continues_offline_and_records_its_predecessors_runs() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let proxy = Proxy::to_port(Cluster::shared().port());
+    // The killed daemon's job survives for longer than the next daemon takes to start.
+    let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).timing(12_000, 2_000, 4_500);
+    let schedule = schedule.job("long", EVERY_SECOND, &first_offline_run_holds(&fleet), &OFFLINE);
+    let schedule = schedule.job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE);
+    fleet.start(&["a"], |host| schedule.on(host));
+    database.wait_for_run("long", "ends", |run| run.state == "succeeded");
+    proxy.set(Mode::Reset);
+    let killed = eventually_some("both jobs have started offline", WAIT_TIMEOUT, || {
+        let offline = offline_starts(&fleet);
+        let rotate_started = offline.iter().any(|entry| entry.job == "rotate");
+        fleet.ledger().read().marked(Mark::Beat).find(|entry| rotate_started && entry.token < 0).cloned()
+    });
+    fleet["a"].kill9();
+    let before = offline_starts(&fleet).len();
+    fleet.launch("a");
+    eventually("the new daemon runs jobs without ever reaching the database", WAIT_TIMEOUT, || {
+        offline_starts(&fleet)[before..].iter().filter(|entry| entry.job == "long").count() >= 2
+    });
+    // At least one run must be punctual, however busy the machine is.
+    eventually("a run starts on time", WAIT_TIMEOUT, || {
+        offline_starts(&fleet)[before..].iter().any(|entry| lateness(entry) < TimeDelta::milliseconds(500))
+    });
+    assert!(fleet["a"].log().events("daemon.started").is_empty());
+    proxy.set(Mode::Ok);
+    let run = database.wait_for_run("long", "is recorded", |run| run.id == killed.run && run.is_final());
+    assert_eq!((run.state.as_str(), run.reason.as_deref()), ("lost", Some("not_seen_out")));
+    fleet["a"].wait_for_event("daemon.started", |_| true);
+    let last = scheduled_time(offline_starts(&fleet).last().unwrap());
+    database.wait_for_run("rotate", "runs normally again", |run| run.scheduled_at > last && run.is_final());
+    wait_until_recorded(&fleet, &database);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_recorded(&fleet, &database);
+}
+
+#[test]
+fn jobs_run_offline_behind_a_stalled_sqlite_writer() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).job("rotate", EVERY_SECOND, &short(&fleet), &OFFLINE);
+    fleet.start(&["a"], |host| schedule.on(host));
+    database.wait_for_run("rotate", "ends", |run| run.state == "succeeded");
+    let gate = fs::File::open(fleet.folder().join("cronlatch.db-gate")).unwrap();
+    flock(&gate, FlockOperation::LockExclusive).unwrap();
+    eventually("offline runs start", WAIT_TIMEOUT, || offline_starts(&fleet).len() >= 2);
+    let offline = offline_starts(&fleet);
+    drop(gate);
+    for entry in &offline {
+        let run = database.wait_for_run("rotate", "is recorded", |run| run.id == entry.run && run.is_final());
+        assert_eq!(run.state, "succeeded", "{run:#?}");
+    }
+    wait_until_recorded(&fleet, &database);
+    fleet.drain(WAIT_TIMEOUT);
+    assert_recorded(&fleet, &database);
+}

@@ -1,0 +1,90 @@
+//! Web UI forms perform the same actions as the CLI and record who submitted them.
+
+use serde_json::json;
+
+use crate::http::browser::Browser;
+use crate::http::fixtures::{Fixture, WRITE, on_both, tokens};
+use crate::support::fleet::Fleet;
+use crate::support::schedule::NEVER;
+use crate::support::database::Database;
+
+on_both!(a_job_is_paused_and_resumed, a_forced_release_requires_and_records_a_reason);
+
+fn a_job_is_paused_and_resumed(stage: &Fixture) {
+    let mut browser = Browser::new(&stage.door);
+    let in_the_past = browser.act("/jobs/idle", "pause", &[("until", "2020-01-01")]);
+    in_the_past.has("note refused").has("the pause would end in the past");
+    let invalid = browser.act("/jobs/idle", "pause", &[("until", "soon")]);
+    invalid.has("note refused").has("soon&quot; is not a valid time");
+    assert_eq!(stage.database.rows("pauses").len(), 0);
+    browser
+        .act("/jobs/idle", "pause", &[("until", "8h"), ("reason", "new disks")])
+        .has("Job idle is paused from")
+        .has("(in ");
+    let paused = stage.database.rows("jobs").into_iter().find(|job| job["name"] == "idle").unwrap();
+    assert_eq!(paused["paused_reason"], "new disks");
+    let by = paused["paused_by"].as_str().unwrap();
+    assert!(by.ends_with("@web-1") && !by.starts_with("http"), "{by}");
+    browser.act("/jobs/idle", "resume", &[]).has("Resumed job idle").lacks("data-state=\"paused\"");
+    browser.read("/").lacks("data-paused=");
+}
+
+fn a_forced_release_requires_and_records_a_reason(stage: &Fixture) {
+    stage.take("report", "deploy-42", 600);
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/", "release", &[]).has("the reason field is required");
+    assert!(stage.database.rows("forced_releases").is_empty());
+    browser.act("/", "release", &[("reason", "it hangs")]).has("Force-released lock report, held by deploy-42");
+    let forced = stage.database.rows("forced_releases").remove(0);
+    assert_eq!((&forced["resource"], &forced["reason"]), (&json!("report"), &json!("it hangs")));
+    let by = forced["made_by"].as_str().unwrap();
+    let refusal = format!("Lock report was force-released by {by} and is not held by this owner.");
+    assert_eq!(stage.renew("report", "deploy-42", 600).problem(409), refusal);
+    assert_eq!(stage.release("report", "another").problem(403), refusal);
+}
+
+#[test]
+fn a_signed_in_user_triggers_and_cancels_a_run() {
+    let (_folder, keys) = tokens();
+    let parameters = "parameters = { day = { default = \"today\" }, mode = { values = [\"full\", \"quick\"], default = \"quick\" } }";
+    let stage = Fixture::tcp_with(&keys, |schedule| {
+        schedule.job("long", NEVER, "echo $CRONLATCH_PARAM_DAY $CRONLATCH_PARAM_MODE; exec sleep 60", &[parameters])
+    });
+    let mut browser = Browser::signed_in(&stage.door, WRITE);
+    browser.act("/jobs/long", "trigger", &[("param.mode", "slow")]).has("is not one of full, quick");
+    let fields = [("param.mode", "full"), ("reason", "the table was empty")];
+    let page = browser.act("/jobs/long", "trigger", &fields);
+    // The request waits only briefly for a host to claim the run, so either message is possible.
+    let messages = ["A host has claimed it.", "The first available host will run it."];
+    assert!(messages.iter().any(|message| page.text.contains(message)), "{}", page.text);
+    let run = stage.database.wait_for_run("long", "is running", |run| run.state == "running");
+    let path = format!("/runs/{}", run.id);
+    crate::support::wait::eventually("the page shows the output", crate::support::wait::WAIT_TIMEOUT, || {
+        browser.read(&path).text.contains("today full\n</pre>")
+    });
+    browser.read(&path).has("Requested by").has("anna@127.0.0.1: the table was empty").has("mode=full");
+    browser.act(&path, "cancel", &[("reason", "a mistake")]).has("Requested cancellation of run");
+    let run = stage.database.wait_for_run("long", "has ended", |run| run.state == "cancelled");
+    assert_eq!(run.reason.as_deref(), Some("cancelled by anna@127.0.0.1: a mistake"));
+    let hidden = [("run", run.id.as_str()), ("back", "/")];
+    let token = format!("Bearer {WRITE}");
+    // Browsers never attach a bearer token automatically, so this request needs no CSRF token.
+    let again = Browser::new(&stage.door).send_from("/actions/cancel", &hidden, &[("authorization", &token)]);
+    assert_eq!(again.reply.status, 303, "{}", again.text);
+    let location = again.reply.header("location").unwrap().to_owned();
+    browser.read(&location).has("note refused").has("already ended (cancelled)");
+}
+
+#[test]
+fn a_trigger_without_an_eligible_host_is_refused_with_the_reason() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let stage =
+        Fixture::with(fleet, database, |schedule| schedule.job("elsewhere", NEVER, "true", &["hosts = [\"db-1\"]"]));
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/elsewhere", "trigger", &[]).has("note refused").has("the job requires hosts db-1");
+    browser.act("/jobs/idle", "trigger", &[("host", "web-9")]).has("note refused").has("no host &quot;web-9&quot;");
+    assert!(stage.database.rows("requests").is_empty());
+    let refused = browser.send("/actions/reboot", &[]);
+    assert_eq!(refused.reply.status, 403, "the CSRF token is checked before the action");
+}

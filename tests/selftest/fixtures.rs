@@ -1,0 +1,81 @@
+//! Test fixture for running `cronlatch selftest`.
+
+use std::fs;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+
+use serde_json::Value;
+
+use crate::support::daemon::BINARY;
+use crate::support::scratch::{CleanupSignal, Scratch};
+use crate::support::database::Database;
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+
+/// A database and a temporary directory that holds the configuration and all of the self-test's files.
+pub struct Fixture {
+    pub scratch: Scratch,
+    pub database: Database,
+}
+
+impl Fixture {
+    pub fn new(database: impl FnOnce(&Path) -> Database) -> Self {
+        let scratch = Scratch::new("selftest", CleanupSignal::Kill);
+        let corner = Self { database: database(scratch.path()), scratch };
+        corner.lead_to(corner.database.url());
+        corner
+    }
+
+    /// Writes a configuration with the given database URL.
+    pub fn lead_to(&self, url: &str) {
+        fs::write(self.scratch.path().join("cronlatch.toml"), format!("[database]\nurl = {url:?}\n")).unwrap();
+    }
+
+    pub fn start(&self, arguments: &[&str], env: &[(&str, &str)]) -> Child {
+        let folder = self.scratch.path();
+        let mut command = Command::new(BINARY);
+        command.args(["selftest", "--config", "cronlatch.toml"]).args(arguments);
+        command.env("TMPDIR", folder).envs(env.iter().copied()).current_dir(folder).process_group(0);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    }
+
+    /// Returns the directories and schemas that the self-test has created and not removed.
+    pub fn left(&self) -> Vec<String> {
+        let mut left = self.folders();
+        if self.database.url().starts_with("postgres") {
+            let schemas = self.database.query("SELECT nspname::text FROM pg_namespace").into_iter();
+            left.extend(schemas.filter(|name| name.starts_with("cronlatch_selftest_")));
+        }
+        left
+    }
+
+    /// Returns the number of bytes that jobs have written to the ledger.
+    pub fn written(&self) -> u64 {
+        let ledgers = self.folders().into_iter().map(|folder| self.scratch.path().join(folder).join("ledger"));
+        ledgers.filter_map(|ledger| Some(fs::metadata(ledger).ok()?.len())).sum()
+    }
+
+    /// Waits until jobs write more to the ledger.
+    #[track_caller]
+    pub fn wait_for_work(&self) {
+        let before = self.written();
+        eventually("jobs write to the ledger", WAIT_TIMEOUT, || self.written() > before + 1_000);
+    }
+
+    fn folders(&self) -> Vec<String> {
+        let names = fs::read_dir(self.scratch.path()).unwrap().map(|file| file.unwrap().file_name());
+        let names = names.map(|name| name.into_string().unwrap());
+        names.filter(|name| name.starts_with("cronlatch_selftest_")).collect()
+    }
+}
+
+/// Asserts that a self-test with `--json` found no violations, and returns its report.
+#[track_caller]
+pub fn assert_passed(output: &Output) -> Value {
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|stream| String::from_utf8_lossy(stream).into_owned());
+    assert!(output.status.success(), "{stdout}\n{stderr}");
+    let outcome = serde_json::from_str::<Value>(&stdout).unwrap()[0].take();
+    assert_eq!(outcome["broken"], serde_json::json!([]));
+    assert!(outcome["ran"].as_u64().unwrap() > 10, "{outcome:#}");
+    outcome
+}
