@@ -9,12 +9,12 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use regex::Regex;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::output::CommandOutput;
 use crate::support::cli::run_cli;
 use crate::support::client::Endpoint;
 use crate::support::daemon::{BINARY, in_own_session};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive};
+use crate::support::output::CommandOutput;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// A running demo with its own TMPDIR.
@@ -154,7 +154,8 @@ fn an_unusable_address_or_directory_is_reported_with_the_fix() {
     fs::create_dir(fleet.folder().join("why?")).unwrap();
     for name in ["missing", "why?"] {
         let mut command = Command::new(BINARY);
-        let answer = CommandOutput::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
+        let answer =
+            CommandOutput::from(command.arg("demo").env("TMPDIR", fleet.folder().join(name)).output().unwrap());
         assert!(
             answer.code == 71 && answer.stderr.contains(name) && answer.stderr.contains("set TMPDIR"),
             "{answer:?}"

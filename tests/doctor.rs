@@ -7,13 +7,13 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 
 /// A configuration with one job, and its database.
 struct Fixture {

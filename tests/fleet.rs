@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entries;
 use crate::support::length::is_long;
 use crate::support::schedule::Schedule;
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];

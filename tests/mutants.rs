@@ -13,8 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::database::Database;
+use crate::support::scratch::{CleanupSignal, Scratch};
 
 struct Mutant {
     name: &'static str,

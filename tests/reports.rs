@@ -9,14 +9,14 @@ use chrono::{SubsecRound, TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::output::CommandOutput;
 use crate::support::cli::run_cli;
 use crate::support::daemon::BINARY;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 const SHARED: &str = "lock = \"shared\"";
@@ -78,7 +78,14 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
 /// Extracts the figures on which the database and the logs must agree.
 fn figures(report: &Value) -> Value {
     let triggers = report["held_off_triggers"].as_array().unwrap().iter().map(|blocked| {
-        json!([blocked["run"], blocked["job"], blocked["became"], blocked["reason"], blocked["holder_run"], blocked["holder_host"]])
+        json!([
+            blocked["run"],
+            blocked["job"],
+            blocked["became"],
+            blocked["reason"],
+            blocked["holder_run"],
+            blocked["holder_host"]
+        ])
     });
     let mut triggers: Vec<_> = triggers.collect();
     triggers.sort_by_key(Value::to_string);
@@ -158,8 +165,12 @@ fn assert_journal_agrees(fleet: &Fleet, logs: &[PathBuf], by_logs: &[Value]) {
     let result = CommandOutput::from(result.env("PATH", path).output().unwrap()).objects();
     assert_eq!(result.iter().map(figures).collect::<Vec<_>>(), by_logs.iter().map(figures).collect::<Vec<_>>());
     let journalctl_arguments = fs::read_to_string(bin.join("asked")).unwrap();
-    assert!(journalctl_arguments.contains("-o json") && journalctl_arguments.contains("CRONLATCH_EVENT=lock.contended"), "{journalctl_arguments}");
-    let none = CommandOutput::from(command(&["contention", "--from-journal"]).env("PATH", "/nonexistent").output().unwrap());
+    assert!(
+        journalctl_arguments.contains("-o json") && journalctl_arguments.contains("CRONLATCH_EVENT=lock.contended"),
+        "{journalctl_arguments}"
+    );
+    let none =
+        CommandOutput::from(command(&["contention", "--from-journal"]).env("PATH", "/nonexistent").output().unwrap());
     assert_eq!(none.code, 69, "{none:?}");
     assert!(none.stderr.contains("--from-log"), "{none:?}");
 }
@@ -197,19 +208,24 @@ fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
         fs::write(&path, bytes).unwrap();
         path.to_str().unwrap().to_owned()
     };
-    let of =
-        |paths: &[&str]| CommandOutput::from(command(&["contention", "--json", "--from-log"]).args(paths).output().unwrap());
+    let of = |paths: &[&str]| {
+        CommandOutput::from(command(&["contention", "--json", "--from-log"]).args(paths).output().unwrap())
+    };
     let started = r#"{"timestamp":"2026-12-02T02:15:00Z","event":"run.started","host":"a","job":"j","run":"r","lock":"job:j","token":1}"#;
     let cut = file("cut.log", format!("{started}\nplain text\n\n{{\"event\":\"run.st").as_bytes());
     let result = of(&[&cut]);
     assert_eq!((result.code, &result.objects()[0]["lock"]), (0, &"job:j".into()), "{result:?}");
     assert!(
-        result.stderr.contains("cut.log: skipped 2 of 4 lines that are not valid JSON") && result.stderr.contains("line 2"),
+        result.stderr.contains("cut.log: skipped 2 of 4 lines that are not valid JSON")
+            && result.stderr.contains("line 2"),
         "{result:?}"
     );
     let compressed = file("web.log.2.gz", b"\x1f\x8b\x08\x00");
-    let refused =
-        [of(&[&cut, &compressed]), of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]), of(&["/no/such.log"])];
+    let refused = [
+        of(&[&cut, &compressed]),
+        of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]),
+        of(&["/no/such.log"]),
+    ];
     let remedies = ["zcat", "format = \"json\"", "cannot read /no/such.log"];
     for (refused, remedy) in refused.iter().zip(remedies) {
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
@@ -248,7 +264,10 @@ fn why_explains_the_outcome_of_a_trigger() {
 
     let result = why(&config, "tick", &at(&ran));
     assert_eq!((result.len(), result[0].0.as_str()), (1, "ran"), "{result:?}");
-    assert!(result[0].1.starts_with("Ran on a (the only eligible daemon") && result[0].1.contains(&ran.id), "{result:?}");
+    assert!(
+        result[0].1.starts_with("Ran on a (the only eligible daemon") && result[0].1.contains(&ran.id),
+        "{result:?}"
+    );
     let result = why(&config, "slow", &at(&skipped));
     let holder = skipped.blocked_by.as_deref().unwrap();
     let expected = format!("Skipped: lock job:slow was held by run {holder} of slow on a since ");
@@ -263,7 +282,11 @@ fn why_explains_the_outcome_of_a_trigger() {
     assert!(nearest.iter().all(|near| result[0].1.contains(near)), "{result:?}");
     assert_eq!(why(&config, "nightly", "2099-12-02 02:15")[0].0, "not_due");
     let result = why(&config, "nightly", "2020-12-02 02:15");
-    assert_eq!(result.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(), ["unknown", "no_daemon"], "{result:?}");
+    assert_eq!(
+        result.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>(),
+        ["unknown", "no_daemon"],
+        "{result:?}"
+    );
     assert!(why(&config, "after-tick", "02:15")[0].1.contains("runs only after nightly succeeds"));
 
     for (arguments, message) in
@@ -299,7 +322,8 @@ fn why_lists_the_hosts_that_could_not_reach_the_database() {
     cluster.start_again();
     let recorded = || database.query("SELECT host FROM outages ORDER BY host") == ["a", "b"];
     eventually("both hosts have recorded their outage", WAIT_TIMEOUT, recorded);
-    let is_recorded_as_missed = || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
+    let is_recorded_as_missed =
+        || database.missed_ranges("tick").iter().any(|range| range.from <= at && at <= range.to);
     eventually("the trigger is accounted for", WAIT_TIMEOUT, is_recorded_as_missed);
     let result = why(&fleet.config_path("a"), "tick", &at.to_rfc3339());
     assert_eq!(

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::resource_usage;
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 3] = ["a", "b", "c"];

@@ -42,7 +42,8 @@ pub fn claims() {
     database.query("SELECT pg_stat_statements_reset()::text");
     let claims = || server::statements(&database, "%cronlatch_claim_%");
     let lookups = || server::statements(&database, "%SELECT i.place%");
-    let (mut before, mut claims_per_trigger, mut lookups_per_trigger) = ((claims(), lookups(), runs()), Vec::new(), Vec::new());
+    let (mut before, mut claims_per_trigger, mut lookups_per_trigger) =
+        ((claims(), lookups(), runs()), Vec::new(), Vec::new());
     for _ in 0..SECONDS {
         thread::sleep(Duration::from_secs(1));
         let now = (claims(), lookups(), runs());

@@ -6,9 +6,9 @@ use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
 use crate::compare::{Bound, PAIRS, figure, percentile, report};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 use crate::{IS_SMOKE_TEST, server};
 

@@ -1,7 +1,7 @@
 //! A PostgreSQL server that counts its statements.
 
-use crate::support::postgres::{Cluster, Setup};
 use crate::support::database::Database;
+use crate::support::postgres::{Cluster, Setup};
 
 /// Starts a server sized for many hosts.
 pub fn start() -> Cluster {

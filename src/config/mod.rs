@@ -1,7 +1,7 @@
 //! Loads the TOML configuration into validated [`Settings`] and [`Job`](crate::job::Job)s.
 //!
 //! This is the first step on the path of a trigger: the daemon schedules the jobs that [`load_to_run`] returns. The
-//! configuration consists of the *main file*, which [`locate`] finds, and the *job files* `jobs.d/*.toml` next to it.
+//! configuration consists of the *main file*, which [`locate()`] finds, and the *job files* `jobs.d/*.toml` next to it.
 //! Loading is synchronous and has two stages.
 //!
 //! 1. **Parse.** `document` parses the TOML and keeps the location of every value. `main_file` and `raw_job` then

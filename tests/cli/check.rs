@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::cli::ask;
+use crate::cli::run_cli;
 use crate::support::fleet::Fleet;
 
 #[test]
@@ -11,15 +11,15 @@ fn check_json_gives_the_location_of_each_problem_and_warning() {
     let head = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n[jobs.a]\nschedule = \"@daily\"\n";
     fleet.configure("a", &format!("{head}command = [\"/no/such/program\"]\nuser = \"root\"\n"));
     let config = fleet.config_path("a");
-    let output = ask(&config, &["check"]);
+    let output = run_cli(&config, &["check"]);
     assert_eq!(output.code, 0, "{output:?}");
     assert!(output.stdout.starts_with(&format!("warning: {}:5:1: jobs.a.command", config.display())), "{output:?}");
     assert!(output.stdout.contains(": 1 job, no problems, 1 warning\n"), "{output:?}");
-    let output = ask(&config, &["check", "--json"]);
+    let output = run_cli(&config, &["check", "--json"]);
     assert_eq!((output.code, output.objects().len(), &output.objects()[0]["severity"]), (0, 2, &"warning".into()));
 
     fleet.configure("a", &format!("{head}command = [\"true\"]\noverlap = \"always\"\n"));
-    let output = ask(&config, &["check", "--json"]);
+    let output = run_cli(&config, &["check", "--json"]);
     assert_eq!((output.code, output.stderr.as_str()), (78, "cronlatch: found 1 problem in the configuration\n"));
     let problem = &output.objects()[0];
     let expected = [
@@ -48,7 +48,7 @@ fn check_describes_each_job_between_the_warnings_and_the_summary() {
     let fleet = Fleet::new();
     fleet.configure("a", &format!("{JOBS}[jobs.x]\nshell = \"true\"\n[defaults]\nuser = \"root\"\n"));
     let config = fleet.config_path("a");
-    let output = ask(&config, &["check"]);
+    let output = run_cli(&config, &["check"]);
     let lines: Vec<&str> = output.stdout.lines().collect();
     assert!(
         lines[0].starts_with(&format!("warning: {}:11:7: jobs.x: The job has no `schedule`,", config.display())),
@@ -73,10 +73,10 @@ fn with_problems_check_describes_jobs_only_in_json() {
     let bad = config.with_file_name("jobs.d").join("bad.toml");
     std::fs::create_dir_all(bad.parent().unwrap()).unwrap();
     std::fs::write(&bad, "[jobs.bad]\nschedule = \"@daily\"\nsplay = 3\nshell = \"true\"\n").unwrap();
-    let output = ask(&config, &["check"]);
+    let output = run_cli(&config, &["check"]);
     assert_eq!((output.code, output.stdout.lines().count()), (78, 1), "{output:?}");
 
-    let output = ask(&config, &["check", "--json"]);
+    let output = run_cli(&config, &["check", "--json"]);
     assert_eq!(output.code, 78);
     let objects = output.objects();
     let severities: Vec<&Value> = objects.iter().map(|object| &object["severity"]).collect();
@@ -113,6 +113,6 @@ fn the_outage_tolerance_is_that_of_the_most_sensitive_job() {
         job("unstoppable", "12s", "on_lease_lost = \"continue\""),
     ];
     fleet.configure("a", &format!("[database]\nurl = \"sqlite:///tmp/never-made.db\"\n{}", jobs.concat()));
-    let output = ask(&fleet.config_path("a"), &["check"]);
+    let output = run_cli(&fleet.config_path("a"), &["check"]);
     assert!(output.stdout.ends_with("survive a database outage of up to 17s (limited by tight).\n"), "{output:?}");
 }

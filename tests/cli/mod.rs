@@ -10,12 +10,12 @@ use std::process::Command;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::output::CommandOutput;
-use crate::support::cli::{run_cli, command};
+use crate::support::cli::{command, run_cli};
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::WAIT_TIMEOUT;
 
 const LONG_NAME: &str = "copy-the-warehouse-of-the-north-to-the-archive-of-the-south-every-night";
@@ -60,10 +60,17 @@ fn piped_tables_have_one_line_per_row_and_runs_show_prints_details() {
     let running = database.wait_for_run("slow", "is running", |run| run.state == "running");
     let status = run_cli(&config, &["status"]).stdout;
     let suffix = &running.id[28..];
-    assert!(status.lines().any(|line| line.starts_with("slow ") && line.contains(&format!("  {suffix}  "))), "{status}");
+    assert!(
+        status.lines().any(|line| line.starts_with("slow ") && line.contains(&format!("  {suffix}  "))),
+        "{status}"
+    );
     // A job name selects the active run, not a newer blocked one.
     for word in ["slow", suffix, &running.id[24..], &running.id.to_uppercase()] {
-        assert_eq!(run_cli(&config, &["runs", "show", word, "--json"]).objects()[0]["id"], running.id.as_str(), "{word}");
+        assert_eq!(
+            run_cli(&config, &["runs", "show", word, "--json"]).objects()[0]["id"],
+            running.id.as_str(),
+            "{word}"
+        );
     }
     let ambiguous = run_cli(&config, &["runs", "show", &running.id[..6]]);
     assert!(ambiguous.code == 64 && ambiguous.stderr.contains("matches several runs"), "{ambiguous:?}");

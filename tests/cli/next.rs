@@ -4,22 +4,22 @@ use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::cli::ask;
-use crate::support::output::CommandOutput;
+use crate::cli::run_cli;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 
 const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/never-made.db\"\n";
 
 /// Runs `next` without a configuration file.
 fn next(arguments: &[&str]) -> CommandOutput {
-    ask(Path::new("/no/such/file"), &[&["next"], arguments].concat())
+    run_cli(Path::new("/no/such/file"), &[&["next"], arguments].concat())
 }
 
 /// Runs `next` with a configuration of `HEAD` followed by `jobs`.
 fn next_for(jobs: &str, arguments: &[&str]) -> CommandOutput {
     let fleet = Fleet::new();
     fleet.configure("a", &format!("{HEAD}{jobs}"));
-    ask(&fleet.config_path("a"), &[&["next"], arguments].concat())
+    run_cli(&fleet.config_path("a"), &[&["next"], arguments].concat())
 }
 
 /// Returns the scheduled times in JSON output.
@@ -128,7 +128,10 @@ fn a_splayed_job_shows_its_scheduled_time_and_start_time() {
     let from = ["-n", "2", "--from", "2026-12-02"];
     let output = next_for(jobs, &from).stdout;
     let rows: Vec<&str> = output.lines().collect();
-    assert!(rows[0].starts_with("JOB  AT (UTC)                        STARTS                          DUE"), "{output}");
+    assert!(
+        rows[0].starts_with("JOB  AT (UTC)                        STARTS                          DUE"),
+        "{output}"
+    );
     assert!(rows[1].starts_with("a    Wed 2026-12-02 02:15:00 +00:00  Wed 2026-12-02 02:19:07 +00:00  "), "{output}");
     assert!(rows[2].starts_with("b    Wed 2026-12-02 02:20:00 +00:00  Wed 2026-12-02 02:20:00 +00:00  "), "{output}");
     let objects = next_for(jobs, &[&from[..], &["--json"]].concat()).objects();

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::output::CommandOutput;
 use crate::support::cli::command;
+use crate::support::output::CommandOutput;
 
 /// Installs tzdata that contains only Tokyo, `shift` seconds away from its real offset. The version is written first,
 /// which is the worse order for a daemon that reads the directory in between.

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 
 /// The commit of the current release.
 pub const RELEASE: &str = "238661b";

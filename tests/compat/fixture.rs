@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::build::{Build, RELEASE};
 use super::scenario::{MAIN_HOST, render};
-use crate::support::output::CommandOutput;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;
-use crate::support::database::Database;
+use crate::support::output::CommandOutput;
 
 pub fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(RELEASE)
@@ -56,7 +56,8 @@ impl Restored {
         self.freeze_database_clock(at);
         let mut command = build.command(&self.config, arguments);
         command.env("LD_PRELOAD", libfaketime()).env("FAKETIME", at.replace('T', " ").trim_end_matches('Z'));
-        let answer = CommandOutput::from(command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("TZ", "UTC").output().unwrap());
+        let answer =
+            CommandOutput::from(command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("TZ", "UTC").output().unwrap());
         assert_eq!(answer.code, 0, "cronlatch {arguments}: {answer:?}");
         answer.objects().into()
     }

@@ -12,8 +12,8 @@ use siphasher::sip::SipHasher13;
 use super::build::Build;
 use super::fixture;
 use super::scenario::Scenario;
-use crate::support::fleet::Fleet;
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
 
 #[track_caller]
 fn assert_still_present(listing: &str, current: &BTreeSet<String>) {

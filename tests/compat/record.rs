@@ -13,12 +13,12 @@ use super::fixture::{Restored, copy_directory};
 use super::interface::{commands, events, files_below, migrations, names};
 use super::scenario::{CONFIG, MAIN_HOST, Scenario};
 use super::stored_data::assert_opens_whole;
-use crate::support::output::CommandOutput;
 use crate::support::daemon::Daemon;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]

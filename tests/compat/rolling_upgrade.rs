@@ -8,12 +8,12 @@ use rustix::process::Signal;
 
 use super::build::Build;
 use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, stays};
 
 #[test]

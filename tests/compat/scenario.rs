@@ -15,8 +15,8 @@ use super::build::Build;
 use super::json::shape;
 use crate::support::client::Endpoint;
 use crate::support::daemon::Daemon;
-use crate::support::fleet::Fleet;
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 pub const CONFIG: &str = include_str!("scenario.toml");

@@ -15,8 +15,8 @@ use super::interface::files_below;
 use super::json::differences;
 use super::scenario::{MAIN_HOST, render};
 use crate::support::client::Endpoint;
-use crate::support::fleet::Fleet;
 use crate::support::database::{Database, Run};
+use crate::support::fleet::Fleet;
 
 /// Fields with prose for people, which a later version may reword.
 const PROSE: [&str; 1] = ["sentence"];

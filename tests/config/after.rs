@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use cronlatch::config;
 use cronlatch::job::JobName;
 
-use crate::config::fixtures::{VALID_CONFIG, HEAD, unscheduled_job, folder, load_valid, lines, problems_of, load, names, warnings, write};
+use crate::config::fixtures::{
+    HEAD, VALID_CONFIG, folder, lines, load, load_valid, names, problems_of, unscheduled_job, warnings, write,
+};
 
 /// Builds job tables from `(name, keys)` pairs. A job with one line of keys takes four lines.
 fn jobs(jobs: &[(&str, &str)]) -> String {
@@ -108,7 +110,10 @@ fn a_very_long_cycle_is_reported_in_one_short_line() {
     }
     let messages = problems_of(&text);
     assert_eq!(messages.len(), 1);
-    assert!(messages[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "), "{messages:?}");
+    assert!(
+        messages[0].contains(": These 5000 jobs form a dependency cycle: j4999 after j4998 after "),
+        "{messages:?}"
+    );
     assert!(messages[0].len() < 300, "{messages:?}");
 }
 
@@ -139,7 +144,10 @@ fn jobs_in_invalid_or_unreadable_files_count_as_known() {
 #[test]
 fn upstream_and_downstream_jobs_need_the_same_run_on() {
     let pair = |upstream: &str, own: &str| {
-        problems_of(&format!("{VALID_CONFIG}{}", jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])))
+        problems_of(&format!(
+            "{VALID_CONFIG}{}",
+            jobs(&[("extract", upstream), ("load", &format!("after = \"extract\"\n{own}"))])
+        ))
     };
     const EVERY: &str = "run_on = \"every\"";
     assert_eq!(pair("", ""), [""; 0]);
@@ -172,7 +180,8 @@ fn check_warns_about_a_disabled_upstream_job() {
 
 #[test]
 fn a_default_after_is_validated_for_each_job() {
-    let main = unscheduled_job("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
+    let main =
+        unscheduled_job("schedule = \"@daily\"\n[jobs.b]\nshell = \"true\"\n[defaults]\nafter = [\"a\", \"bb\"]");
     assert_eq!(
         problems_of(&main),
         [

@@ -2,7 +2,7 @@
 
 use cronlatch::job::CatchUp;
 
-use crate::config::fixtures::{unscheduled_job, load_valid, problems_of, secs};
+use crate::config::fixtures::{load_valid, problems_of, secs, unscheduled_job};
 
 #[test]
 fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
@@ -60,7 +60,8 @@ fn invalid_catch_up_keys_are_reported_with_location_and_fix() {
 
 #[test]
 fn catch_up_all_accepts_max_runs_and_spacing() {
-    let catch_up = |keys: &str| load_valid(&unscheduled_job(&format!("schedule = \"@hourly\"\n{keys}"))).jobs[0].catch_up;
+    let catch_up =
+        |keys: &str| load_valid(&unscheduled_job(&format!("schedule = \"@hourly\"\n{keys}"))).jobs[0].catch_up;
     assert_eq!(catch_up(""), CatchUp::Latest);
     assert_eq!(catch_up("catch_up = \"none\""), CatchUp::None);
     assert_eq!(catch_up("catch_up = \"all\""), CatchUp::All { max_runs: 10, spacing: secs(0) });

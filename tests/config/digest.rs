@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cronlatch::job::JobName;
 
-use crate::config::fixtures::{HEAD, unscheduled_job, load_valid, job};
+use crate::config::fixtures::{HEAD, job, load_valid, unscheduled_job};
 
 #[test]
 fn the_digest_depends_on_behaviour_and_not_on_formatting() {

@@ -70,7 +70,10 @@ pub fn warnings(main: &str) -> Vec<String> {
     let folder = folder(&[("cronlatch.toml", main)]);
     let checked = config::check(&folder.path().join("cronlatch.toml"));
     assert_eq!(lines(&folder, &checked), Vec::<String>::new(), "{main}");
-    assert!(load(&folder).warnings.is_empty() && load(&folder).words.is_empty(), "only `check` collects warnings and summaries");
+    assert!(
+        load(&folder).warnings.is_empty() && load(&folder).words.is_empty(),
+        "only `check` collects warnings and summaries"
+    );
     let prefix = format!("{}/", folder.path().display());
     let has_no_user = |warning: &&Problem| {
         warning.key.as_ref().is_some_and(|key| key.ends_with(".user"))

@@ -4,7 +4,6 @@ mod account;
 mod after;
 mod catch_up;
 mod digest;
-mod warnings;
 mod fixtures;
 mod notifications;
 mod outcome;
@@ -14,6 +13,7 @@ mod placement;
 mod process;
 mod sample;
 mod schedule_keys;
+mod warnings;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -25,7 +25,7 @@ use cronlatch::lock::LeaseTiming;
 use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::time::{ClockId, clock_gettime};
 
-use fixtures::{VALID_CONFIG, HEAD, folder, load_valid, job, lines, problems_of, load, names, secs, warnings, write};
+use fixtures::{HEAD, VALID_CONFIG, folder, job, lines, load, load_valid, names, problems_of, secs, warnings, write};
 
 #[test]
 fn invalid_job_keys_are_reported_with_location_and_fix() {
@@ -175,7 +175,8 @@ fn a_blank_expression_is_rejected() {
 
 #[test]
 fn environment_variables_are_validated_without_showing_values() {
-    let messages = problems_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
+    let messages =
+        problems_of(&job(r#"env = { "A=B" = "hunter2", CRONLATCH_JOB = "hunter2", N = 12345, "" = "hunter2" }"#));
     assert_eq!(
         messages,
         [
@@ -335,8 +336,10 @@ fn the_configuration_is_unusable_if_all_jobs_are_in_invalid_files() {
 }
 
 fn group_writable_job_file() -> (tempfile::TempDir, std::path::PathBuf) {
-    let folder =
-        folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
+    let folder = folder(&[
+        ("cronlatch.toml", VALID_CONFIG),
+        ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n"),
+    ]);
     let job_file = folder.path().join("jobs.d/b.toml");
     fs::set_permissions(&job_file, fs::Permissions::from_mode(0o664)).unwrap();
     (folder, job_file)
@@ -364,8 +367,10 @@ fn as_root_files_that_others_can_write_are_refused() {
 #[test]
 #[ignore = "needs root"]
 fn as_root_files_of_another_owner_are_refused() {
-    let folder =
-        folder(&[("cronlatch.toml", VALID_CONFIG), ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n")]);
+    let folder = folder(&[
+        ("cronlatch.toml", VALID_CONFIG),
+        ("jobs.d/b.toml", "[jobs.b]\nschedule = \"@daily\"\nshell = \"true\"\n"),
+    ]);
     let job_file = folder.path().join("jobs.d/b.toml");
     chown(&job_file, Some(65_534), None).unwrap();
     let loaded = load(&folder);

@@ -2,7 +2,7 @@
 
 use cronlatch::job::{Command, JobNotifications};
 
-use crate::config::fixtures::{load_valid, job, problems_of, secs, warnings};
+use crate::config::fixtures::{job, load_valid, problems_of, secs, warnings};
 
 #[track_caller]
 fn notifications(keys: &str) -> Option<JobNotifications> {
@@ -13,7 +13,8 @@ fn notifications(keys: &str) -> Option<JobNotifications> {
 fn notification_commands_take_argv_or_shell_and_defaults_can_be_cleared() {
     assert_eq!(notifications(""), None);
     let parsed =
-        notifications("on_failure = [\"tell\", \"-x\"]\non_recovery = \"tell | cat\"\nfailures_before_notice = 3").unwrap();
+        notifications("on_failure = [\"tell\", \"-x\"]\non_recovery = \"tell | cat\"\nfailures_before_notice = 3")
+            .unwrap();
     assert_eq!(parsed.on_failure, Some(Command::Argv(vec!["tell".to_owned(), "-x".to_owned()])));
     assert_eq!(parsed.on_recovery, Some(Command::Shell("tell | cat".to_owned())));
     assert_eq!((parsed.failures_before_notice, parsed.ping_url), (3, None));
@@ -74,7 +75,10 @@ fn check_warns_about_an_alert_shorter_than_the_trigger_interval() {
     let messages = warnings(&job("0 3 * * 1-5", "26h"));
     let expected = "Triggers can be 3d apart, so this alert fires even if every run succeeds. Make it longer than that \
          interval plus the longest run time.";
-    assert!(messages.len() == 1 && messages[0].contains("alert_if_no_success") && messages[0].ends_with(expected), "{messages:?}");
+    assert!(
+        messages.len() == 1 && messages[0].contains("alert_if_no_success") && messages[0].ends_with(expected),
+        "{messages:?}"
+    );
 }
 
 #[test]
@@ -93,7 +97,8 @@ fn the_daemon_ping_url_is_validated_and_never_shown() {
 #[test]
 fn cluster_names_are_validated() {
     let database = |keys: &str| job("").replacen("[database]\n", &format!("[database]\n{keys}\n"), 1);
-    let cluster = |keys: &str| load_valid(&database(keys)).settings.unwrap().database.cluster.map(|name| name.to_string());
+    let cluster =
+        |keys: &str| load_valid(&database(keys)).settings.unwrap().database.cluster.map(|name| name.to_string());
     assert_eq!(cluster(""), None);
     assert_eq!(cluster("cluster = \"production\"").as_deref(), Some("production"));
     for invalid in ["", "a b", "a|b"] {

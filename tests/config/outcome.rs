@@ -2,7 +2,7 @@
 
 use cronlatch::job::{OnLeaseLost, Retries};
 
-use crate::config::fixtures::{load_valid, job, problems_of, secs, warnings};
+use crate::config::fixtures::{job, load_valid, problems_of, secs, warnings};
 
 #[track_caller]
 fn retries(keys: &str) -> Retries {

@@ -7,7 +7,7 @@ use cronlatch::job::{OutputFile, OutputRetention, OutputTo};
 
 use rustix::fs::{CWD, mkfifoat};
 
-use crate::config::fixtures::{load_valid, job, problems_of, secs, warnings};
+use crate::config::fixtures::{job, load_valid, problems_of, secs, warnings};
 
 #[track_caller]
 fn output(keys: &str) -> OutputTo {

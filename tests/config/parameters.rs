@@ -2,7 +2,7 @@
 
 use cronlatch::job::validate_parameters;
 
-use crate::config::fixtures::{load_valid, job, problems_of};
+use crate::config::fixtures::{job, load_valid, problems_of};
 
 #[test]
 fn jobs_without_parameters_inherit_the_defaults() {

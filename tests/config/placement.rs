@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cronlatch::fleet::{HostName, Label};
 use cronlatch::job::{OnLeaseLost, RunOn};
 
-use crate::config::fixtures::{HEAD, unscheduled_job, load_valid, problems_of};
+use crate::config::fixtures::{HEAD, load_valid, problems_of, unscheduled_job};
 
 #[test]
 fn invalid_placement_keys_are_reported_with_location_and_fix() {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cronlatch::job::{Limits, ProcessSetup, Stdin, Umask};
 
-use crate::config::fixtures::{load_valid, job, problems_of, secs};
+use crate::config::fixtures::{job, load_valid, problems_of, secs};
 
 #[track_caller]
 fn process(keys: &str) -> ProcessSetup {

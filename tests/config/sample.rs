@@ -66,7 +66,8 @@ fn the_sample_lists_exactly_the_known_keys() {
             | Line::Default(key @ "output_keep", inner) => {
                 shown.insert((table, key));
                 let mut inside = config::known_keys().map(|(path, _)| path);
-                let inside = inside.find(|path| path.strip_prefix("jobs.NAME.") == Some(key)).expect("the key is a table");
+                let inside =
+                    inside.find(|path| path.strip_prefix("jobs.NAME.") == Some(key)).expect("the key is a table");
                 let keys = inner.split(['{', ',']).skip(1).filter_map(|part| key_of(part.trim_start()));
                 shown.extend(keys.map(|key| (inside, key)));
             }

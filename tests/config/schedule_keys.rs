@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cronlatch::job::start_delay;
 
-use crate::config::fixtures::{HEAD, unscheduled_job, load_valid, scheduled_times, problems_of, secs};
+use crate::config::fixtures::{HEAD, load_valid, problems_of, scheduled_times, secs, unscheduled_job};
 
 /// Invalid job keys, which start on line 5, and the expected messages.
 const INVALID_KEYS: [(&str, &[&str]); 39] = [
@@ -262,10 +262,15 @@ fn any_trigger_key_of_a_job_replaces_any_trigger_key_in_the_defaults() {
     for defaults in TRIGGER_KEYS {
         for own in TRIGGER_KEYS {
             let keys = format!("{own}\n[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"\n[defaults]\n{defaults}");
-            assert_eq!(load_valid(&unscheduled_job(&keys)).jobs[0].schedule, load_valid(&unscheduled_job(&without_defaults(own))).jobs[0].schedule, "{keys}");
+            assert_eq!(
+                load_valid(&unscheduled_job(&keys)).jobs[0].schedule,
+                load_valid(&unscheduled_job(&without_defaults(own))).jobs[0].schedule,
+                "{keys}"
+            );
         }
         let inherited = format!("[jobs.z]\nschedule = \"@weekly\"\nshell = \"true\"\n[defaults]\n{defaults}");
-        let (inherited, own) = (load_valid(&unscheduled_job(&inherited)), load_valid(&unscheduled_job(&without_defaults(defaults))));
+        let (inherited, own) =
+            (load_valid(&unscheduled_job(&inherited)), load_valid(&unscheduled_job(&without_defaults(defaults))));
         assert_eq!(
             (&inherited.jobs[0].schedule, &inherited.jobs[0].after),
             (&own.jobs[0].schedule, &own.jobs[0].after)
@@ -292,11 +297,7 @@ fn defaults_are_ignored_by_jobs_that_they_do_not_apply_to() {
     let loaded = load_valid(&unscheduled_job(&format!("{jobs}{defaults}")));
     let [a, b, c] = &loaded.jobs[..] else { panic!("three jobs") };
     assert!(a.schedule.is_manual() && c.schedule.is_manual());
-    assert_eq!(
-        (a.start_delay, c.start_delay),
-        (Duration::ZERO, Duration::ZERO),
-        "splay needs scheduled times"
-    );
+    assert_eq!((a.start_delay, c.start_delay), (Duration::ZERO, Duration::ZERO), "splay needs scheduled times");
     assert_eq!(scheduled_times(b, "2027-06-01", 1), ["2027-07-02T00:00:05Z"]);
     assert_eq!(b.start_delay, start_delay(&b.name, secs(600)));
     assert_ne!(b.start_delay, Duration::ZERO);
@@ -313,7 +314,9 @@ fn defaults_are_ignored_by_jobs_that_they_do_not_apply_to() {
 #[test]
 fn an_active_period_includes_its_start_and_all_of_its_end_date() {
     let next = |keys: &str| {
-        let job = &load_valid(&unscheduled_job(&format!("every = \"12h\"\ntimezone = \"Europe/Berlin\"\n{keys}"))).jobs[0].clone();
+        let job = &load_valid(&unscheduled_job(&format!("every = \"12h\"\ntimezone = \"Europe/Berlin\"\n{keys}"))).jobs
+            [0]
+        .clone();
         scheduled_times(job, "2027-06-01", 9)
     };
     assert_eq!(
@@ -349,7 +352,11 @@ fn blackouts_suppress_scheduled_times() {
     );
     assert_eq!(scheduled_times(&load_valid(&table).jobs[0], "2027-06-03", 1), ["2027-06-04T23:00:00Z"]);
     let own = "schedule = \"@daily\"\nblackouts = []\n[defaults]\nblackouts = [{ from = \"2027-06-03\", until = \"2027-06-09\" }]";
-    assert_eq!(scheduled_times(&load_valid(&unscheduled_job(own)).jobs[0], "2027-06-03", 1), ["2027-06-04T00:00:00Z"], "the job's list wins");
+    assert_eq!(
+        scheduled_times(&load_valid(&unscheduled_job(own)).jobs[0], "2027-06-03", 1),
+        ["2027-06-04T00:00:00Z"],
+        "the job's list wins"
+    );
 }
 
 #[test]

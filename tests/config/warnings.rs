@@ -2,7 +2,7 @@
 
 use cronlatch::config;
 
-use crate::config::fixtures::{HEAD, unscheduled_job, folder, warnings};
+use crate::config::fixtures::{HEAD, folder, unscheduled_job, warnings};
 
 #[test]
 fn schedule_warnings_include_location_and_fix() {
@@ -88,7 +88,10 @@ fn expression_warnings_point_at_the_list_item() {
 
 #[test]
 fn hosts_and_labels_that_exclude_this_host_cause_no_warning() {
-    assert_eq!(warnings(&unscheduled_job("schedule = \"@daily\"\nhosts = \"no-such-host\"\nlabels = \"no-such-label\"")), [""; 0]);
+    assert_eq!(
+        warnings(&unscheduled_job("schedule = \"@daily\"\nhosts = \"no-such-host\"\nlabels = \"no-such-label\"")),
+        [""; 0]
+    );
 }
 
 #[test]
@@ -116,7 +119,9 @@ fn check_summarizes_each_job_with_its_location() {
     let summaries: Vec<(&str, &str, usize, &str)> = checked
         .words
         .iter()
-        .map(|summary| (summary.job.as_str(), summary.key.as_str(), summary.position.unwrap().line, summary.words.as_str()))
+        .map(|summary| {
+            (summary.job.as_str(), summary.key.as_str(), summary.position.unwrap().line, summary.words.as_str())
+        })
         .collect();
     assert_eq!(
         summaries,

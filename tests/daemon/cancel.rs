@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::stalled_start::StalledStart;
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, wait_for_beat};
 use crate::daemon::final_output::wait_for_pre_exec_process;
+use crate::daemon::jobs::{first_run_holds, first_run_ignores_term, wait_for_beat};
+use crate::daemon::stalled_start::StalledStart;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Far below the 30 s start timeout, which would end a hanging start even if the cancel had no effect.

@@ -5,9 +5,9 @@ use rustix::process::Signal;
 
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::short;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, parse_timestamp};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HOSTS: [&str; 2] = ["a", "b"];

@@ -9,11 +9,11 @@ use rustix::process::Signal;
 
 use crate::daemon::jobs::wait_for_beat;
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A cgroup marked as delegated, as by systemd's `Delegate=yes`. Removed on drop.

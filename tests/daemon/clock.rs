@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
 use crate::daemon::jobs::short;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entries, Mark};
 use crate::support::machine::{libfaketime, uptime_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
@@ -54,7 +54,9 @@ fn a_job_does_not_start_before_its_scheduled_time_on_the_hosts_clock() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &short(&fleet), &[]);
     launch(&mut fleet, "behind", &schedule, "-0.4s");
     fleet.wait_until_up();
-    eventually("the job has run four times", WAIT_TIMEOUT, || fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4);
+    eventually("the job has run four times", WAIT_TIMEOUT, || {
+        fleet.ledger().read().runs_by_host().values().sum::<usize>() >= 4
+    });
     fleet.drain(WAIT_TIMEOUT);
     assert_none_starts_before(&fleet.ledger().read(), Duration::from_millis(400));
 }

@@ -7,10 +7,10 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::daemon::jobs::short;
 use crate::support::daemon::Daemon;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 
 /// Starts a daemon whose wall clock can be set.
 fn launch(fleet: &mut Fleet, offset_file: &Path) {

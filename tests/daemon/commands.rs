@@ -7,12 +7,12 @@ use cronlatch::store::SCHEMA_VERSION;
 use serde_json::Value;
 
 use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
-use crate::support::output::CommandOutput;
 pub use crate::support::cli::run_cli as cronlatch;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 
 /// Asserts that the command succeeded without warnings, and returns its JSON objects.
 #[track_caller]

@@ -6,11 +6,11 @@ use chrono::{TimeDelta, Utc};
 
 use crate::daemon::jobs::{first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::support::daemon::Daemon;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// How soon a job dies with its daemon, even on a loaded machine. Its lease would expire later than this.
@@ -30,7 +30,8 @@ fn a_killed_daemons_lock_is_taken_over_only_after_its_ttl_on_sqlite() {
 }
 
 fn take_over(mut fleet: Fleet, database: &Database) {
-    let schedule = Schedule::new(&fleet, database).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
+    let schedule =
+        Schedule::new(&fleet, database).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "job");
 
@@ -99,7 +100,9 @@ fn a_lost_run_is_rerun_on_another_host_up_to_max_reruns() {
     assert_eq!(attempts.len(), 2, "max_reruns is 1: {attempts:#?}");
     let logs_limit = |daemon: &Daemon| {
         let logged = daemon.log().events("run.lost").into_iter().find(|event| event["run"] == lost.id.as_str())?;
-        logged["message"].as_str().map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
+        logged["message"]
+            .as_str()
+            .map(|text| text.contains("It will not be rerun, because `max_reruns` (1) was reached"))
     };
     assert!(eventually_some("the loss is logged", WAIT_TIMEOUT, || fleet.daemons().find_map(logs_limit)));
     assert!(attempts.iter().all(|run| run.state == "lost"), "{attempts:#?}");

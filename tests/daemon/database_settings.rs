@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use chrono::Utc;
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
 use crate::support::client::Endpoint;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Waits until the job's lock has been renewed `times` more times.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::daemon::jobs::short;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, Utc};
 
 use crate::daemon::jobs::short;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Fails when the scheduled second is a multiple of three.
@@ -30,15 +30,18 @@ fn a_downstream_job_runs_once_after_each_success_and_never_after_a_failure() {
     );
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
-    let enough =
-        || scheduled_times(&database, "load", "succeeded").len() >= 6 && scheduled_times(&database, "extract", "failed").len() >= 2;
+    let enough = || {
+        scheduled_times(&database, "load", "succeeded").len() >= 6
+            && scheduled_times(&database, "extract", "failed").len() >= 2
+    };
     eventually("there were successes and failures", WAIT_TIMEOUT, enough);
     // A draining daemon claims no new triggers, but still claims downstream runs while its last runs finish.
     fleet.drain(WAIT_TIMEOUT);
     fleet.launch("a");
     fleet.wait_until_up();
-    let all_followed =
-        || scheduled_times(&database, "load", "succeeded").is_superset(&scheduled_times(&database, "extract", "succeeded"));
+    let all_followed = || {
+        scheduled_times(&database, "load", "succeeded").is_superset(&scheduled_times(&database, "extract", "succeeded"))
+    };
     eventually("each success has a downstream run", WAIT_TIMEOUT, all_followed);
     fleet.drain(WAIT_TIMEOUT);
     let failed = scheduled_times(&database, "extract", "failed");
@@ -62,7 +65,9 @@ fn a_job_with_two_upstreams_runs_when_both_succeed_for_the_same_time() {
         .job("two", EVERY_SECOND, &often_fails, &[])
         .bare("both", &short(&fleet), &["after = [\"one\", \"two\"]"]);
     fleet.start(&["a"], |host| schedule.on(host));
-    eventually("both have succeeded often", WAIT_TIMEOUT, || scheduled_times(&database, "both", "succeeded").len() >= 5);
+    eventually("both have succeeded often", WAIT_TIMEOUT, || {
+        scheduled_times(&database, "both", "succeeded").len() >= 5
+    });
     fleet.drain(WAIT_TIMEOUT);
     let one = scheduled_times(&database, "one", "succeeded");
     let two = scheduled_times(&database, "two", "succeeded");

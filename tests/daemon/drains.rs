@@ -5,12 +5,12 @@ use std::process::{Command, Stdio};
 use chrono::{TimeDelta, Utc};
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
-use crate::support::output::CommandOutput;
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn cli(fleet: &Fleet, arguments: &[&str]) -> CommandOutput {

@@ -1,9 +1,9 @@
 //! Triggers are claimed early and start at their scheduled time.
 
 use crate::daemon::jobs::short;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, parse_timestamp};
 
 #[test]
 fn a_trigger_is_claimed_early_but_does_not_start_early_on_postgres() {

@@ -7,10 +7,10 @@ use rustix::process::{Pid, Resource, Signal, geteuid, getrlimit, kill_process};
 
 use crate::daemon::jobs::short;
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::WAIT_TIMEOUT;
 
 /// Builds a command that runs as a non-root user, because root is exempt from the process limit. The user keeps access

@@ -12,12 +12,12 @@ use tokio::runtime::Runtime;
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::short;
 use crate::support::daemon::BINARY;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::pgbouncer::Pgbouncer;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::Proxy;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Leaves the sequence far ahead of the committed tokens, as claims that never commit do.

@@ -8,10 +8,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::daemon::commands::cronlatch;
 use crate::support::daemon::Daemon;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::{children_of, is_alive, parent_of};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 /// Waits for a child of a shim that has not called `exec`: the output writer, or a job that is still being set up.
@@ -69,7 +69,9 @@ impl Fixture {
         stays("the writer is not killed", Duration::from_millis(500), || is_alive(self.writer));
         self.signal_writer(Signal::CONT);
         let written = || fs::read_to_string(self.fleet.folder().join("job.log"));
-        eventually("the output is in the file", WAIT_TIMEOUT, || written().is_ok_and(|written| written == "last words"));
+        eventually("the output is in the file", WAIT_TIMEOUT, || {
+            written().is_ok_and(|written| written == "last words")
+        });
     }
 }
 

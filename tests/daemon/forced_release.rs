@@ -5,12 +5,12 @@ use std::time::Instant;
 use chrono::Utc;
 
 use crate::daemon::commands::cronlatch;
+use crate::daemon::jobs::{first_run_holds, first_run_ignores_term, wait_for_beat};
 use crate::daemon::stalled_start::StalledStart;
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const RELEASE: [&str; 6] = ["locks", "release", "job:job", "--force", "--reason", "the disk hangs"];
@@ -171,5 +171,7 @@ fn a_release_requires_a_held_lock_force_and_a_reason() {
         "{now:?}"
     );
     fleet["a"].wait_for_event("lock.forced", |event| event["reason"].to_string().contains("the disk hangs"));
-    eventually("another run acquires the lock", WAIT_TIMEOUT, || database.runs_of("job").iter().any(|run| run.state == "succeeded"));
+    eventually("another run acquires the lock", WAIT_TIMEOUT, || {
+        database.runs_of("job").iter().any(|run| run.state == "succeeded")
+    });
 }

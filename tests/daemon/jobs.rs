@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// A job for an every-second schedule. Its first run continues until [`let_go`] or SIGTERM, and later runs exit at

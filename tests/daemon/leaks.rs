@@ -7,12 +7,12 @@ use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
 use crate::daemon::jobs::short;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::length::is_long;
 use crate::support::machine::resource_usage;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use chrono::Utc;
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, run_of, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, run_of, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 #[test]

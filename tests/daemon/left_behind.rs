@@ -1,8 +1,8 @@
 //! The `run.left_behind` warning advises raising `linger` only when a longer one would have helped.
 
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::WAIT_TIMEOUT;
 
 /// Runs a job that exits and leaves a process behind, and returns the warning's message.

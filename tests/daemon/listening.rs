@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use crate::daemon::commands::cronlatch;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HEARTBEAT: Duration = Duration::from_secs(30);

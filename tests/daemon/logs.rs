@@ -4,12 +4,12 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use crate::daemon::commands::cronlatch;
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
+use crate::support::output::CommandOutput;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Builds a `logs` command for host `a`, with the script `journalctl` in place of the real program.
@@ -75,7 +75,9 @@ fn a_local_output_file_is_followed_until_the_run_ends() {
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job"]).code, 0);
     let file = fleet.folder().join("job.log");
-    eventually("the job writes output", WAIT_TIMEOUT, || fs::read_to_string(&file).is_ok_and(|text| text.contains("first")));
+    eventually("the job writes output", WAIT_TIMEOUT, || {
+        fs::read_to_string(&file).is_ok_and(|text| text.contains("first"))
+    });
     let so_far = output_of(logs(&fleet, "exit 1", &["job"]));
     assert_eq!((so_far.code, so_far.stdout.as_str()), (0, "first\n"), "{so_far:?}");
     let follower = logs(&fleet, "exit 1", &["job", "-f"]).spawn().unwrap();
@@ -120,7 +122,8 @@ fn a_truncated_file_is_followed_from_its_beginning() {
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job"]).code, 0);
     let (file, shown) = (fleet.folder().join("job.log"), fleet.folder().join("shown"));
-    let has_suffix = |path: &std::path::Path, text: &str| fs::read_to_string(path).is_ok_and(|found| found.ends_with(text));
+    let has_suffix =
+        |path: &std::path::Path, text: &str| fs::read_to_string(path).is_ok_and(|found| found.ends_with(text));
     eventually("the job writes output", WAIT_TIMEOUT, || has_suffix(&file, "long\n"));
     let mut command = logs(&fleet, "exit 1", &["job", "-f"]);
     let mut follower = command.stdout(fs::File::create(&shown).unwrap()).spawn().unwrap();
@@ -154,7 +157,9 @@ fn the_journal_is_followed_from_the_last_cursor() {
     command.current_dir(fleet.folder()).stdout(fs::File::create(&shown).unwrap());
     let mut follower = command.spawn().unwrap();
     let journalctl_args = || fs::read_to_string(fleet.folder().join("asked")).unwrap_or_default();
-    eventually("journalctl is called with the last cursor", WAIT_TIMEOUT, || journalctl_args().contains("--after-cursor=b"));
+    eventually("journalctl is called with the last cursor", WAIT_TIMEOUT, || {
+        journalctl_args().contains("--after-cursor=b")
+    });
     fs::write(fleet.folder().join("end"), "").unwrap();
     assert!(follower.wait().unwrap().success());
     assert_eq!(fs::read_to_string(&shown).unwrap(), "line a\nline b\nline c\n");

@@ -4,11 +4,11 @@ use chrono::{TimeDelta, Timelike, Utc};
 
 use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Enough jobs that each host ranks first for some of them every second.
@@ -53,7 +53,9 @@ fn withhold_claim_response(for_more_than: TimeDelta) -> (Database, Run) {
     let granted = eventually_some("a claim was granted without an answer", 2 * WAIT_TIMEOUT, || {
         proxy.set(Mode::Ok);
         // Stall just before the early claims. Any other queries in between would use up the idle connections.
-        eventually("the end of a second", WAIT_TIMEOUT, || (840_000_000..890_000_000).contains(&Utc::now().nanosecond()));
+        eventually("the end of a second", WAIT_TIMEOUT, || {
+            (840_000_000..890_000_000).contains(&Utc::now().nanosecond())
+        });
         proxy.set(Mode::StallDown);
         let stalled_at = Utc::now();
         eventually("the claims are made", WAIT_TIMEOUT, || Utc::now() > stalled_at + TimeDelta::milliseconds(700));

@@ -7,12 +7,12 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
-use crate::support::output::CommandOutput;
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::database::{Database, Run};
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn manual_runs(database: &Database, job: &str) -> Vec<Run> {
@@ -122,7 +122,9 @@ fn one_of_two_concurrent_triggers_runs_and_the_other_names_the_lock_holder() {
     assert_eq!(codes, [0, 75], "{answers:?}");
     let blocker = blocked.blocked_by.as_deref().unwrap();
     assert!(
-        answers.iter().any(|answer| answer.stderr.contains(&format!("was skipped (lock_held), blocked by run {blocker}"))),
+        answers
+            .iter()
+            .any(|answer| answer.stderr.contains(&format!("was skipped (lock_held), blocked by run {blocker}"))),
         "{answers:?}"
     );
     assert_eq!(manual_runs(&database, "job").len(), 2);
@@ -266,5 +268,7 @@ fn a_queued_manual_trigger_is_not_superseded_by_scheduled_triggers() {
     let late = Utc::now() + TimeDelta::seconds(6);
     eventually("later triggers are due", WAIT_TIMEOUT, || Utc::now() > late);
     finish_first_runs(&fleet);
-    eventually("the manual run succeeds", WAIT_TIMEOUT, || manual_runs(&database, "tick").iter().any(|run| run.state == "succeeded"));
+    eventually("the manual run succeeds", WAIT_TIMEOUT, || {
+        manual_runs(&database, "tick").iter().any(|run| run.state == "succeeded")
+    });
 }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::daemon::accounting::unexpected_runs;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Fails until the file `well` exists.
@@ -216,7 +216,9 @@ fn a_lost_run_is_notified_once_even_if_its_host_reconnects() {
     let held = crate::daemon::jobs::wait_for_beat(&fleet, "job");
     fleet.start(&["b"], |host| others.on(host));
     proxy.set(Mode::Reset);
-    eventually("the lost run is notified", WAIT_TIMEOUT, || notifications(&fleet).iter().any(|notice| notice["id"] == held.run.as_str()));
+    eventually("the lost run is notified", WAIT_TIMEOUT, || {
+        notifications(&fleet).iter().any(|notice| notice["id"] == held.run.as_str())
+    });
     proxy.set(Mode::Ok);
     database.wait_for_run("job", "has the result reported by its host", |run| {
         run.state == "lost" && !(run.row["signal"].is_null() && run.row["exit_code"].is_null())
@@ -290,7 +292,9 @@ fn job_pings_arrive_in_order_despite_a_server_error() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, line, &[&url]);
     fleet.start(&["a"], |host| schedule.on(host));
     let has = |wanted: &str| service.requests().iter().any(|(path, _)| path == wanted);
-    eventually("the success and failure pings have arrived", WAIT_TIMEOUT, || has("/ping/secret") && has("/ping/secret/fail"));
+    eventually("the success and failure pings have arrived", WAIT_TIMEOUT, || {
+        has("/ping/secret") && has("/ping/secret/fail")
+    });
     let requests = service.requests();
     let paths: Vec<&str> = requests.iter().map(|(path, _)| path.as_str()).collect();
     // The first ping got a 500 and is retried. Later pings must not overtake it.

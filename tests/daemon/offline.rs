@@ -11,12 +11,12 @@ use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::short;
 use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::cli::run_cli;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 const OFFLINE: [&str; 2] = ["run_on = \"every\"", "when_unreachable = \"run\""];
@@ -93,7 +93,9 @@ fn offline_runs_happen_once_per_trigger_and_are_recorded_after_the_outage() {
     let next = database.wait_for_run("rotate", "runs normally again", |run| run.scheduled_at > last && run.is_final());
     wait_until_accounted(&database, "rotate", next.scheduled_at);
     let why = || run_cli(&fleet.config_path("a"), &["why", "rotate", &offline[1].scheduled_at]);
-    eventually("`why` reports the outage", WAIT_TIMEOUT, || why().stdout.contains("while the database was unreachable"));
+    eventually("`why` reports the outage", WAIT_TIMEOUT, || {
+        why().stdout.contains("while the database was unreachable")
+    });
     wait_until_recorded(&fleet, &database);
     fleet.drain(WAIT_TIMEOUT);
     assert_recorded(&fleet, &database);

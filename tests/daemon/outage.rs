@@ -6,14 +6,14 @@ use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::lock::LeaseTiming;
 
 use crate::daemon::accounting::wait_until_accounted;
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::{is_alive, uptime, uptime_of};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 const HOSTS: [&str; 2] = ["a", "b"];
@@ -51,7 +51,9 @@ fn a_short_database_restart_stops_no_job() {
     }
     // Later than every deadline set before the outage.
     let old_leases_expired_at = recovered_at + TimeDelta::from_std(schedule.ttl()).unwrap();
-    stays("the jobs keep running after the outage", schedule.ttl(), || Utc::now() > old_leases_expired_at || all_live());
+    stays("the jobs keep running after the outage", schedule.ttl(), || {
+        Utc::now() > old_leases_expired_at || all_live()
+    });
     finish_first_runs(&fleet);
 
     for entry in &running {
@@ -109,7 +111,8 @@ fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
 
     for entry in &running {
         database.wait_for_run(&entry.job, "is lost", |run| run.id == entry.run && run.state == "lost");
-        database.wait_for_run(&entry.job, "runs again", |run| run.scheduled_at > recovered_at && run.state == "succeeded");
+        database
+            .wait_for_run(&entry.job, "runs again", |run| run.scheduled_at > recovered_at && run.state == "succeeded");
     }
     let late = database.wait_for_run("tick", "after the outage", |run| {
         run.scheduled_at > recovered_at + TimeDelta::seconds(6) && run.state == "succeeded"
@@ -117,7 +120,8 @@ fn a_long_outage_kills_jobs_before_their_locks_expire_and_then_runs_resume() {
     let without_run = wait_until_accounted(&database, "tick", late.scheduled_at);
     assert!(!without_run.is_empty(), "triggers of the outage are missed");
     for job in ["one", "two", "tick"] {
-        let late: Vec<_> = database.runs_of(job).into_iter().filter(|run| is_late(run, outage_at, recovered_at)).collect();
+        let late: Vec<_> =
+            database.runs_of(job).into_iter().filter(|run| is_late(run, outage_at, recovered_at)).collect();
         let caught_up = late.iter().filter(|run| run.trigger == "catch_up").count();
         // Each host retries only its newest pending trigger. Older ones were superseded.
         assert!(late.len() <= 2 && caught_up == 0, "a burst of {job}: {late:#?}");
@@ -160,7 +164,8 @@ fn an_outage_just_after_startup_loses_no_trigger() {
     let recovered_at = Utc::now() + TimeDelta::milliseconds(3_500);
     eventually("the outage is over", WAIT_TIMEOUT, || Utc::now() > recovered_at);
     proxy.set(Mode::Ok);
-    let later = database.wait_for_run("tick", "after the outage", |run| run.scheduled_at > recovered_at && run.is_final());
+    let later =
+        database.wait_for_run("tick", "after the outage", |run| run.scheduled_at > recovered_at && run.is_final());
     wait_until_accounted(&database, "tick", later.scheduled_at);
     let late = database.runs_of("tick").into_iter().filter(|run| run.trigger == "catch_up").count();
     assert_eq!(late, 0, "an older trigger must not run after a newer one");

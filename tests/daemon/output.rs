@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use crate::support::daemon::Daemon;
 use crate::support::daemon::{BINARY, in_own_session};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Bytes written by the flooding job: many times the allowed memory growth.
@@ -206,7 +206,8 @@ fn lost_output_is_logged_while_the_job_is_still_running() {
     assert!(!database.runs_of("job").iter().any(is_over), "the error is logged before the run ends");
     fs::write(fleet.folder().join("go"), "").unwrap();
     let ended = database.wait_for_run("job", "ends", is_over);
-    let sum = fleet["a"].wait_for_event("run.output_unwritten", |event| *event != logged && event["run"] == logged["run"]);
+    let sum =
+        fleet["a"].wait_for_event("run.output_unwritten", |event| *event != logged && event["run"] == logged["run"]);
     assert!(sum["reason"].as_str().unwrap().contains("7 bytes of output were lost"), "{sum}");
     assert_eq!((ended.state.as_str(), &ended.row["output_tail"]), ("succeeded", &"a word\n".into()));
 }

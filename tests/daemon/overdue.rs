@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::support::cli::run_cli;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Longer than the alert threshold of these jobs and the interval between overdue checks.
@@ -45,7 +45,9 @@ fn an_overdue_job_is_notified_once(fleet: &mut Fleet, database: &Database) {
     assert_eq!(events(fleet, "job.overdue"), 1);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
-    stays("no notification is repeated", QUIET_PERIOD, || notifications(fleet).len() == 2 && events(fleet, "job.overdue") == 0);
+    stays("no notification is repeated", QUIET_PERIOD, || {
+        notifications(fleet).len() == 2 && events(fleet, "job.overdue") == 0
+    });
 
     fs::write(fleet.folder().join("well"), "").unwrap();
     assert_eq!(run_cli(&config, &["trigger", "backup", "--wait"]).code, 0);

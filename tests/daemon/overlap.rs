@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const SHARED: &str = "lock = \"shared\"";
@@ -31,7 +31,10 @@ fn a_held_lock_skips_the_trigger_and_logs_the_holder() {
     let logged = fleet[host].wait_for_event("lock.contended", |event| event["run"] == skipped.id.as_str());
     assert_eq!(logged["level"], "WARN");
     assert_eq!((&logged["job"], &logged["lock"]), (&"other".into(), &"shared".into()));
-    assert_eq!((&logged["holder_host"], &logged["holder_run"]), (&held.host.as_str().into(), &held.run.as_str().into()));
+    assert_eq!(
+        (&logged["holder_host"], &logged["holder_run"]),
+        (&held.host.as_str().into(), &held.run.as_str().into())
+    );
     let holder = logged["holder"].as_str().unwrap();
     assert!(holder.starts_with(&format!("{}/", held.host)), "{logged}");
     let secret = database.query("SELECT owner FROM distributed_locks WHERE resource = 'shared'").remove(0);
@@ -109,8 +112,8 @@ fn a_waiting_trigger_is_skipped_when_its_wait_times_out() {
         .job("patient", EVERY_SECOND, &short(&fleet), &waits);
     fleet.start(&["a"], |host| schedule.on(host));
     let held = wait_for_beat(&fleet, "holder");
-    let overdue =
-        database.wait_for_run("patient", "times out while waiting", |run| run.reason.as_deref() == Some("wait_timed_out"));
+    let overdue = database
+        .wait_for_run("patient", "times out while waiting", |run| run.reason.as_deref() == Some("wait_timed_out"));
     assert_eq!((overdue.state.as_str(), overdue.blocked_by.as_ref()), ("skipped", Some(&held.run)), "{overdue:#?}");
     fleet["a"].wait_for_event("run.skipped", |event| event["run"] == overdue.id.as_str());
     fleet["a"].signal(Signal::TERM);

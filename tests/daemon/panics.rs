@@ -1,10 +1,10 @@
 //! Panics while the daemon supervises a run, injected with `CRONLATCH_TEST_PANIC=PLACE`.
 
 use crate::daemon::jobs::short;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Starts a daemon that panics at `place`, and waits for the first run that reaches `state`.

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use crate::daemon::jobs::{first_run_ignores_term, wait_for_beat};
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::postgres::{Cluster, Setup};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A veth pair with one end in its own network namespace. Removed on drop.
@@ -69,7 +69,8 @@ fn a_partitioned_host_stops_its_job_before_the_takeover_and_recovers_later() {
     tokio::runtime::Runtime::new().unwrap().block_on(cluster.admit(&format!("{}.0/30", link.net)));
     let database = Database::postgres_in(&cluster);
     let mut fleet = Fleet::new();
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
+    let schedule =
+        Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     let far_schedule = schedule.clone().url(database.url().replace("127.0.0.1", &format!("{}.1", link.net)));
     fleet.configure("far", &far_schedule.on("far"));
     let config = fleet.config_path("far");

@@ -8,9 +8,9 @@ use cronlatch::job::JobName;
 use cronlatch::store::{Location, OpenOptions, PauseRequest, SharedStore, open};
 
 use crate::daemon::jobs::short;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 fn store_of(database: &Database) -> SharedStore {

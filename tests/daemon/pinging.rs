@@ -5,12 +5,12 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
-use crate::daemon::notifications::{Service, HangingService};
+use crate::daemon::notifications::{HangingService, Service};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Longer than the ping interval.

@@ -6,9 +6,9 @@ use chrono::Utc;
 use rustix::process::Signal;
 
 use crate::daemon::jobs::short;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
@@ -25,7 +25,9 @@ fn a_job_runs_only_on_hosts_that_match_its_hosts_and_labels() {
     let hosts = |job: &str| -> BTreeSet<String> {
         database.runs_of(job).into_iter().filter(|run| run.state == "succeeded").filter_map(|run| run.host).collect()
     };
-    eventually("every eligible host has run a trigger", WAIT_TIMEOUT, || hosts("anywhere").len() == 3 && hosts("named").len() == 2);
+    eventually("every eligible host has run a trigger", WAIT_TIMEOUT, || {
+        hosts("anywhere").len() == 3 && hosts("named").len() == 2
+    });
     eventually("the labelled job has run several times", WAIT_TIMEOUT, || {
         database.runs_of("labelled").iter().filter(|run| run.state == "succeeded").count() >= 5
     });

@@ -3,9 +3,9 @@
 use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
 
 use crate::daemon::commands::cronlatch;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::WAIT_TIMEOUT;
 
 const PARAMETERS: &str =

@@ -7,11 +7,11 @@ use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
 use crate::daemon::jobs::wait_for_beat;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::{Entry, Mark};
 use crate::support::machine::parent_of;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// A script whose first run has three children: one in its own session, one double-forked, and one under `nohup`. All
@@ -97,7 +97,9 @@ fn check_stopped_daemon(mut fleet: Fleet, database: &Database) {
     let taken_at = wait_for_successor(database, &held);
     assert!(taken_at >= row.expires_at, "taken at {taken_at}, but it was held until {}", row.expires_at);
     // Three TTLs in all.
-    stays("the lock stays with newer runs", 2 * schedule.ttl(), || database.lock("job:job").unwrap().token > held.token);
+    stays("the lock stays with newer runs", 2 * schedule.ttl(), || {
+        database.lock("job:job").unwrap().token > held.token
+    });
     let before = database.runs_of("job").len();
     fleet[&*held.host].signal(Signal::CONT);
     let mark = fleet[&*held.host].log().mark();

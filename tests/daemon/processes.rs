@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::{first_run_ignores_term, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 #[test]
@@ -91,8 +91,9 @@ fn a_nonzero_exit_code_or_an_external_signal_fails_the_run() {
         let failed = database.wait_for_run(job, "fails", |run| run.has_run());
         assert_eq!((failed.state.as_str(), failed.exit_code, failed.signal), ("failed", code, signal), "{failed:#?}");
         let logged = fleet["a"].wait_for_event("run.failed", |event| event["run"] == failed.id.as_str());
-        let named =
-            ["exit code 3.", "signal 10 (SIGUSR1)."].iter().any(|how| logged["message"].as_str().unwrap().ends_with(how));
+        let named = ["exit code 3.", "signal 10 (SIGUSR1)."]
+            .iter()
+            .any(|how| logged["message"].as_str().unwrap().ends_with(how));
         assert!(named && logged["signal"].as_i64() == signal, "{logged}");
         let table = cronlatch(&fleet.config_path("a"), &["runs", "signal"]).stdout;
         assert!(signal.is_none() || table.contains("signal 10 (SIGUSR1)"), "{table}");

@@ -7,13 +7,13 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{CLAIM_LEAD, EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A configuration with three separate errors.

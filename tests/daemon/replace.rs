@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::is_alive;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 const REPLACE: &str = "overlap = \"replace\"";

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Appends one line of variables per run, and fails until the file `mended` exists.
@@ -109,8 +109,12 @@ fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
     let hold = first_run_holds(&fleet, "holder");
-    let schedule =
-        Schedule::new(&fleet, &database).job("report", NEVER, RECORDS_VARIABLES, &["lock = \"one\"", "overlap = \"wait\""]);
+    let schedule = Schedule::new(&fleet, &database).job(
+        "report",
+        NEVER,
+        RECORDS_VARIABLES,
+        &["lock = \"one\"", "overlap = \"wait\""],
+    );
     let schedule = schedule.job("holder", NEVER, &hold, &["lock = \"one\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn a_run_stopped_by_each_shutdown_is_rerun(mut fleet: Fleet, database: &Database) {

@@ -8,12 +8,12 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Long enough for several triggers.
@@ -64,7 +64,9 @@ fn a_restored_server_runs_nothing_until_repaired_and_no_trigger_twice() {
     // More tokens than the hosts can draw again before their next heartbeats.
     let seen = known + 8;
     let hosts_query = format!("SELECT name FROM hosts WHERE highest_token >= {seen}");
-    eventually("both hosts have seen tokens newer than the backup", WAIT_TIMEOUT, || database.query(&hosts_query).len() == 2);
+    eventually("both hosts have seen tokens newer than the backup", WAIT_TIMEOUT, || {
+        database.query(&hosts_query).len() == 2
+    });
     cluster.stop(Shutdown::Fast);
     let highest_seen = highest_token(&fleet);
     fs::remove_dir_all(&data).unwrap();

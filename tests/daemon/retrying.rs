@@ -5,12 +5,12 @@ use std::fs;
 use rustix::process::Signal;
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::is_alive;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A script that fails until the file `well` exists.

@@ -6,13 +6,13 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
 use crate::support::cli::run_cli;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn with_one_slot(schedule: &Schedule, host: &str) -> String {

@@ -5,12 +5,12 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::daemon::commands::cronlatch;
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, wait_for_beat};
-use crate::support::output::CommandOutput;
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{NEVER, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Prints the state that a process inherits, except for values that differ between runs.

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 
-use crate::daemon::jobs::{first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Long enough for a daemon to finish its initial catch-up scan.
@@ -28,7 +28,8 @@ fn a_full_host_logs_once_and_queues_its_triggers() {
     let full_until = Utc::now();
     finish_first_runs(&fleet);
     database.wait_for_run("long", "ends", |run| run.id == running.run && run.state == "succeeded");
-    database.wait_for_run("short", "gets a run slot", |run| run.claimed_at > Some(full_until) && run.state == "succeeded");
+    database
+        .wait_for_run("short", "gets a run slot", |run| run.claimed_at > Some(full_until) && run.state == "succeeded");
     assert_eq!(fleet["a"].log().events("host.filled").len(), 1, "it is logged once");
 }
 

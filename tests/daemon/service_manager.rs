@@ -10,10 +10,10 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::daemon::jobs::{first_run_holds, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 /// A mock service manager. `launch` sets a watchdog timeout of two seconds.
@@ -94,7 +94,9 @@ fn the_manager_is_notified_of_start_status_reload_and_stop() {
 
     fleet["a"].signal(Signal::STOP);
     let pings = manager.count("WATCHDOG=1");
-    stays("a stopped daemon sends no watchdog pings", Duration::from_secs(2), || manager.count("WATCHDOG=1") <= pings + 1);
+    stays("a stopped daemon sends no watchdog pings", Duration::from_secs(2), || {
+        manager.count("WATCHDOG=1") <= pings + 1
+    });
     fleet["a"].signal(Signal::CONT);
     eventually("watchdog pings resume", WAIT_TIMEOUT, || manager.count("WATCHDOG=1") > pings + 2);
 
@@ -168,9 +170,15 @@ fn an_unreachable_database_blocks_neither_readiness_nor_watchdog_pings() {
     let unreachable_at =
         manager.wait_for(ready, "STATUS=1 job, 0 running on this host, 1 live daemon. The database is unreachable.");
     let pings = manager.count("WATCHDOG=1");
-    eventually("watchdog pings continue while the database hangs", WAIT_TIMEOUT, || manager.count("WATCHDOG=1") > pings + 3);
+    eventually("watchdog pings continue while the database hangs", WAIT_TIMEOUT, || {
+        manager.count("WATCHDOG=1") > pings + 3
+    });
     drop(paused);
     eventually("the database is reachable again", WAIT_TIMEOUT, || {
-        manager.heard().iter().skip(unreachable_at).any(|heard| heard.starts_with("STATUS=") && !heard.contains("unreachable"))
+        manager
+            .heard()
+            .iter()
+            .skip(unreachable_at)
+            .any(|heard| heard.starts_with("STATUS=") && !heard.contains("unreachable"))
     });
 }

@@ -6,9 +6,9 @@ use chrono::TimeDelta;
 use cronlatch::job::{JobName, start_delay};
 
 use crate::daemon::jobs::short;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, parse_timestamp};
 
 #[test]
 fn a_splayed_run_keeps_its_scheduled_time_and_does_not_count_as_late() {

@@ -6,12 +6,12 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::support::output::CommandOutput;
 use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const OTHER_USER: u32 = 54321;

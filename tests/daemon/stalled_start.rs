@@ -6,10 +6,10 @@ use nix::sys::ptrace;
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::machine::children_of;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::WAIT_TIMEOUT;
 
 /// A daemon with a suspended fork server and a claimed run that waits for it.

@@ -7,11 +7,11 @@ use rustix::process::Signal;
 
 use crate::daemon::jobs::{first_run_holds, short, wait_for_beat};
 use crate::support::daemon::Daemon;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::{Database, parse_timestamp};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Long enough for several connection attempts.
@@ -139,7 +139,11 @@ fn sigusr1_logs_the_daemons_state() {
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::USR1);
     let logged = fleet["a"].wait_for_event("daemon.state", |_| true);
-    assert_eq!((&logged["running"], &logged["queued"], &logged["live_hosts"]), (&1.into(), &1.into(), &1.into()), "{logged}");
+    assert_eq!(
+        (&logged["running"], &logged["queued"], &logged["live_hosts"]),
+        (&1.into(), &1.into(), &1.into()),
+        "{logged}"
+    );
     assert_eq!(logged["database"], "reachable");
     assert!(logged["clock_offset_ms"].as_i64().unwrap().abs() < 1_000, "{logged}");
     // The signal has no other effect.

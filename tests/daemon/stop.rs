@@ -6,14 +6,14 @@ use chrono::{DateTime, Timelike, Utc};
 use rustix::process::Signal;
 
 use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::machine::{is_alive, uptime};
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// The documented two seconds plus three for a loaded machine; far below the drain time of these tests.
@@ -54,7 +54,8 @@ fn sigterm_stops_new_runs_then_drains_terminates_and_kills_jobs() {
     let grace = last_beat.saturating_sub(term);
     assert!(grace >= schedule.kill_grace() / 4, "KILL came after {grace:?}");
     let draining_at: DateTime<Utc> = logged["timestamp"].as_str().unwrap().parse().unwrap();
-    let late = entries.marked(Mark::Start).find(|entry| entry.scheduled_at.parse::<DateTime<Utc>>().unwrap() > draining_at);
+    let late =
+        entries.marked(Mark::Start).find(|entry| entry.scheduled_at.parse::<DateTime<Utc>>().unwrap() > draining_at);
     assert!(late.is_none(), "{late:?} started after the SIGTERM of {draining_at}");
     for (entry, signal) in [(&stubborn, Signal::KILL), (&obedient, Signal::TERM)] {
         let run = run_of(&database, entry);
@@ -150,7 +151,8 @@ fn a_second_sigterm_ends_daemon_and_job_in_time_while_the_database_hangs() {
 }
 
 fn stop_with_two_sigterms(mut fleet: Fleet, schedule: Schedule, fault: impl FnOnce()) {
-    let schedule = schedule.drain(2 * WAIT_TIMEOUT).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
+    let schedule =
+        schedule.drain(2 * WAIT_TIMEOUT).job("job", EVERY_SECOND, &first_run_ignores_term(&fleet, "job"), &[]);
     fleet.start(&["a"], |host| schedule.on(host));
     let running = wait_for_beat(&fleet, "job");
     fleet["a"].signal(Signal::TERM);

@@ -11,12 +11,12 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cli::time_zones::install_tzdata;
-use crate::support::output::CommandOutput;
 use crate::support::cli::command;
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::Schedule;
 use crate::support::database::{Database, Run};
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::Schedule;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const TOKYO: &str = "timezone = \"Asia/Tokyo\"";

@@ -9,15 +9,15 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, run_of, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::daemon::service_manager::Manager;
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Mark;
 use crate::support::length::is_long;
 use crate::support::machine::{is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
 /// Starts a daemon from its own copy of the binary.
@@ -109,7 +109,9 @@ fn an_output_file_is_complete_across_an_upgrade() {
     let running = wait_for_beat(&fleet, "job");
     upgrade(&fleet, &a);
     let beats = fleet.ledger().read().of_run(&running.run).count();
-    eventually("the job keeps running", WAIT_TIMEOUT, || fleet.ledger().read().of_run(&running.run).count() > beats + 20);
+    eventually("the job keeps running", WAIT_TIMEOUT, || {
+        fleet.ledger().read().of_run(&running.run).count() > beats + 20
+    });
     finish_first_runs(&fleet);
     database.wait_for_run("job", "ends", |run| run.id == running.run && run.is_final());
     let written = || fs::read_to_string(fleet.folder().join(format!("{}.log", running.run))).unwrap();
@@ -303,7 +305,10 @@ fn a_pending_retry_runs_after_an_upgrade() {
     assert_eq!(second.state, "succeeded");
     let first = database.runs_of("job").into_iter().find(|run| run.attempt == 1).unwrap();
     assert_eq!(first.state, "failed");
-    assert!(second.started_at.unwrap() - first.finished_at.unwrap() > TimeDelta::seconds(4), "the retry delay is preserved");
+    assert!(
+        second.started_at.unwrap() - first.finished_at.unwrap() > TimeDelta::seconds(4),
+        "the retry delay is preserved"
+    );
     assert_eq!(database.runs_of("job").len(), 2);
 }
 

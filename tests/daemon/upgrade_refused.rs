@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 use chrono::Utc;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::daemon::jobs::{first_run_ignores_term, first_run_holds, finish_first_runs, short, wait_for_beat};
+use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, short, wait_for_beat};
 use crate::daemon::upgrade::{launch, upgrade};
 use crate::support::cli::run_cli;
 use crate::support::daemon::Daemon;
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::ledger::Entry;
 use crate::support::machine::{children_of, is_alive, parent_of};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Replaces the daemon's binary with a shell script.

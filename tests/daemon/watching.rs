@@ -8,10 +8,10 @@ use std::thread;
 use crate::daemon::commands::cronlatch;
 use crate::daemon::jobs::short;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// A command on a terminal of its own, made by `script(1)`.

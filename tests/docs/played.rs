@@ -10,10 +10,10 @@ use regex::Regex;
 
 use super::{block, page};
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::write_script;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 
 const TWO_HOSTS: [&str; 2] = ["web-1", "web-2"];
 

@@ -79,6 +79,10 @@ fn any_configuration_file_loads_or_reports_a_problem() {
         assert!(loaded.settings.is_some() || !loaded.problems.is_empty(), "rejected without a reported problem");
         let messages = job_file.problems.iter().chain(&loaded.problems).map(ToString::to_string);
         let descriptions: Vec<_> = loaded.jobs.iter().map(|job| job.schedule.describe()).collect();
-        format!("{} {descriptions:?} {}", messages.collect::<Vec<_>>().join("\n"), loaded.schedule_digest().to_string().len())
+        format!(
+            "{} {descriptions:?} {}",
+            messages.collect::<Vec<_>>().join("\n"),
+            loaded.schedule_digest().to_string().len()
+        )
     });
 }

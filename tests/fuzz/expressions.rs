@@ -66,7 +66,8 @@ fn any_expression_is_rejected_or_can_be_evaluated_and_described() {
         let (expression, zone) = text.split_once('\t').unwrap_or((&text, "UTC"));
         // Suggesting a name for an unknown zone is about 1,000 times slower than a lookup, so do it rarely.
         let with_suggestions = input.len() % 64 == 0;
-        let zone = if with_suggestions { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
+        let zone =
+            if with_suggestions { parse_zone(zone).ok() } else { zone.parse().ok() }.unwrap_or(Tz::Europe__Berlin);
         let schedule =
             match Schedule::parse_with([expression], &ParseOptions { job: Some(&name), ..ParseOptions::in_zone(zone) })
             {

@@ -6,10 +6,10 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
 mod bodies;
+mod config_files;
 mod crontabs;
 mod expressions;
+mod harness;
 mod log_lines;
 mod messages;
 mod mutation;
-mod config_files;
-mod harness;

@@ -91,7 +91,10 @@ fn seeds() -> Vec<Vec<u8>> {
     ];
     let bytes = |message| json!({ "version": WIRE_VERSION, "message": message }).to_string().into_bytes();
     let seeds: Vec<_> = messages.into_iter().map(bytes).collect();
-    assert!(seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1), "each seed decodes for exactly one receiver");
+    assert!(
+        seeds.iter().all(|seed| reencode_message(seed).iter().flatten().count() == 1),
+        "each seed decodes for exactly one receiver"
+    );
     seeds
 }
 

@@ -10,9 +10,9 @@ use crate::http::fixtures::{Fixture, idle};
 use crate::support::cli::run_cli;
 use crate::support::client::{Endpoint, Reply};
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::scratch::{CleanupSignal, Scratch};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const READ: &str = "read-0123456789abcdef";
@@ -171,7 +171,9 @@ fn insecure_or_unusable_http_settings_are_refused_at_startup() {
     };
     let message = refused("check", "listen = \"0.0.0.0:8470\"");
     assert!(
-        message.contains("http.listen") && message.contains("without authentication") && message.contains("token_file ="),
+        message.contains("http.listen")
+            && message.contains("without authentication")
+            && message.contains("token_file ="),
         "{message}"
     );
     assert!(refused("check", "listen = \"8470\"").contains("127.0.0.1:8470"));

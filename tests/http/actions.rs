@@ -4,9 +4,9 @@ use serde_json::json;
 
 use crate::http::browser::Browser;
 use crate::http::fixtures::{Fixture, WRITE, on_both, tokens};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::NEVER;
-use crate::support::database::Database;
 
 on_both!(a_job_is_paused_and_resumed, a_forced_release_requires_and_records_a_reason);
 

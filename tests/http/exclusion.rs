@@ -3,11 +3,11 @@
 use std::process::Command;
 
 use crate::http::fixtures::Fixture;
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::EVERY_SECOND;
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::EVERY_SECOND;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn check_mutual_exclusion(fleet: Fleet, database: Database) {

@@ -6,10 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::{Value, json};
 
 use crate::support::client::{Endpoint, Reply};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::scratch::{CleanupSignal, Scratch};
-use crate::support::database::Database;
 
 /// Returns a schedule with one job that never runs, because a daemon without jobs does not start.
 pub fn idle(fleet: &Fleet, database: &Database) -> Schedule {

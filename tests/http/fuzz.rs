@@ -202,9 +202,9 @@ fn malformed(random: &mut Rng) -> Vec<u8> {
             cut
         }
         18 => huge(random),
-        19..23 => {
-            (0..random.usize(2..8)).flat_map(|_| if random.bool() { valid_request(random) } else { mutated(random) }).collect()
-        }
+        19..23 => (0..random.usize(2..8))
+            .flat_map(|_| if random.bool() { valid_request(random) } else { mutated(random) })
+            .collect(),
         23..27 => wrong_length(random),
         _ => chunked(random),
     }

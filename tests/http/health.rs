@@ -2,9 +2,9 @@
 
 use crate::http::fixtures::{Fixture, idle};
 use crate::support::client::Endpoint;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]

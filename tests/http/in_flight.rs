@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use crate::http::fixtures::{Fixture, on_both};
 use crate::support::client::{Connection, Reply};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const JSON: &[(&str, &str)] = &[("content-type", "application/json")];

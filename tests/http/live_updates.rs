@@ -4,9 +4,9 @@ use rustix::process::Signal;
 
 use crate::http::browser::Browser;
 use crate::http::fixtures::Fixture;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::NEVER;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]

@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use crate::http::fixtures::Fixture;
 use crate::support::client::Endpoint;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
-use crate::support::database::{Database, parse_timestamp};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A `/metrics` response, parsed as strictly as Prometheus does.
@@ -296,7 +296,9 @@ fn local_metrics_are_served_while_the_database_hangs_and_requests_queue() {
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     assert!(scrape.runs("tick", "succeeded") >= 1.0);
     assert!(!scrape.mentions("last_success"));
-    eventually("the database is reported as down", WAIT_TIMEOUT, || Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0);
+    eventually("the database is reported as down", WAIT_TIMEOUT, || {
+        Scrape::of(&stage.door).get("cronlatch_database_up") == 0.0
+    });
     let failures = |scrape: &Scrape| -> f64 {
         let kinds =
             ["unreachable", "timed_out"].map(|kind| format!("cronlatch_database_errors_total{{kind=\"{kind}\"}}"));

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use crate::http::browser::Browser;
 use crate::http::fixtures::{Fixture, tokens};
 use crate::support::client::Endpoint;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Markup that must be escaped, whatever its source.
@@ -171,7 +171,9 @@ fn pages_report_a_database_outage_and_show_cached_data() {
         }
         panic!("{path} took {took:?}");
     };
-    eventually("the page reports the outage", WAIT_TIMEOUT, || read("/").text.contains("The database has been unreachable for"));
+    eventually("the page reports the outage", WAIT_TIMEOUT, || {
+        read("/").text.contains("The database has been unreachable for")
+    });
     read("/").has("This page shows data from").has("data-job=\"idle\"").has("data-host=\"web-1\"");
     read("/jobs/idle").has("The database has been unreachable for").has("<dt>Schedule</dt>");
     read("/runs").has("The database has been unreachable for");
@@ -191,7 +193,9 @@ fn pages_show_the_local_configuration_before_the_database_is_reached() {
     });
     fleet["web-1"].wait_for_event("http.listening", |_| true);
     let mut browser = Browser::new(&Endpoint::Unix(socket));
-    eventually("the page reports the outage", WAIT_TIMEOUT, || browser.read("/").text.contains("only this host's configuration"));
+    eventually("the page reports the outage", WAIT_TIMEOUT, || {
+        browser.read("/").text.contains("only this host's configuration")
+    });
     browser.read("/").has("Waiting for the database").has("data-job=\"idle\"");
 }
 
@@ -211,7 +215,8 @@ fn output_requires_a_token_and_actions_require_a_write_token() {
     assert_eq!(stage.database.rows("pauses").len(), 0);
 
     let (tokens, keys) = tokens();
-    let stage = Fixture::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
+    let stage =
+        Fixture::tcp_with(&keys, |schedule| schedule.job("tells", EVERY_SECOND, &format!("echo {secret}"), &[]));
     let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
     let mut browser = Browser::signed_in(&stage.door, crate::http::fixtures::READ);
     browser.read(&format!("/runs/{}", run.id)).has(secret).lacks("/actions/");

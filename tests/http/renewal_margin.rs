@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use crate::http::fixtures::Fixture;
 use crate::support::client::Endpoint;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::EVERY_SECOND;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const HEARTBEAT: Duration = Duration::from_millis(800);

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::http::browser::Browser;
-use crate::http::fixtures::{READ, Fixture, WRITE, tokens};
+use crate::http::fixtures::{Fixture, READ, WRITE, tokens};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
@@ -23,7 +23,11 @@ fn a_session_lasts_from_sign_in_to_sign_out() {
     assert_eq!((refused.reply.status, browser.cookies().as_str()), (403, ""));
     refused.has("This token is not valid");
     let again = browser.read("/sign-in");
-    assert_eq!((again.reply.status, again.reply.header("location")), (303, Some("/")), "reloading the sign-in page redirects");
+    assert_eq!(
+        (again.reply.status, again.reply.header("location")),
+        (303, Some("/")),
+        "reloading the sign-in page redirects"
+    );
 
     let done = browser.send("/sign-in", &[("token", WRITE), ("name", "anna"), ("back", "/runs?state=failed")]);
     assert_eq!((done.reply.status, done.reply.header("location")), (303, Some("/runs?state=failed")));

@@ -2,9 +2,9 @@
 
 use crate::http::fixtures::Fixture;
 use crate::support::client::{Endpoint, Reply};
+use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::{Database, Run};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// One lock's row in the chart.
@@ -74,7 +74,9 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
 
     let socket = fleet.folder().join("http.sock");
     let report_only = job(long_lease(Schedule::new(&fleet, database)));
-    fleet.start(&["web-1"], |host| format!("{}\n[http]\nlisten = \"unix:{}\"\n", report_only.on(host), socket.display()));
+    fleet.start(&["web-1"], |host| {
+        format!("{}\n[http]\nlisten = \"unix:{}\"\n", report_only.on(host), socket.display())
+    });
     let taken = database.wait_for_run("report", "takes over the lock", |run| !run.row["taken_from"].is_null());
     assert_eq!((taken.host.as_deref(), taken.row["taken_from"].as_i64()), (Some("web-1"), backup.token));
 

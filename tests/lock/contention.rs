@@ -83,7 +83,9 @@ fn an_interrupted_waiter_holds_no_lock(stage: &Fixture) {
             status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigBlk:")?.trim(), 16).ok());
         blocked.is_some_and(|mask| mask & (1 << 14) != 0)
     };
-    eventually("both waiters handle signals", WAIT_TIMEOUT, || blocks_sigterm(second.pid()) && blocks_sigterm(third.pid()));
+    eventually("both waiters handle signals", WAIT_TIMEOUT, || {
+        blocks_sigterm(second.pid()) && blocks_sigterm(third.pid())
+    });
     second.signal(Signal::TERM);
     assert_eq!(second.answer(WAIT_TIMEOUT).code, 143);
     third.signal(Signal::INT);

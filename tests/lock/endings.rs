@@ -51,7 +51,9 @@ fn the_command_ends_before_a_takeover_if_cronlatch_is_suspended(stage: &Fixture)
     stage.database.stop_between_writes(held.pid().as_raw_nonzero().get());
     let stopped = Instant::now();
     stage.assert_taken_after_the_last_beat();
-    stays("cronlatch stays suspended", (3 * stage.schedule.ttl()).saturating_sub(stopped.elapsed()), || held.is_running());
+    stays("cronlatch stays suspended", (3 * stage.schedule.ttl()).saturating_sub(stopped.elapsed()), || {
+        held.is_running()
+    });
     held.signal(Signal::CONT);
     let answer = held.answer(WAIT_TIMEOUT);
     assert_eq!(answer.code, 76, "{answer:?}");
@@ -75,7 +77,8 @@ fn the_command_ends_before_a_takeover_if_shim_and_fork_server_are_killed(stage: 
 }
 
 fn only_child(parent: Pid) -> Pid {
-    let output = std::process::Command::new("pgrep").args(["-P", &parent.as_raw_nonzero().to_string()]).output().unwrap();
+    let output =
+        std::process::Command::new("pgrep").args(["-P", &parent.as_raw_nonzero().to_string()]).output().unwrap();
     Pid::from_raw(String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()).unwrap()
 }
 
@@ -141,8 +144,7 @@ fn a_release_whose_response_times_out_is_not_reported_as_a_lost_lock() {
 fn a_lock_granted_after_an_interrupt_is_released() {
     let stage = Fixture::postgres();
     // The response comes 0.3 s after the advisory lock is released, within the second that cronlatch waits for it.
-    let delay =
-        "WHILE NOT pg_try_advisory_xact_lock(7) LOOP PERFORM pg_sleep(0.01); END LOOP; PERFORM pg_sleep(0.3);";
+    let delay = "WHILE NOT pg_try_advisory_xact_lock(7) LOOP PERFORM pg_sleep(0.01); END LOOP; PERFORM pg_sleep(0.3);";
     delay_hold_writes(&stage, "INSERT", "true", delay);
     assert_eq!(stage.database.query("SELECT pg_try_advisory_lock(7)::text"), ["true"]);
     let held = stage.start(&[], "touch happened");

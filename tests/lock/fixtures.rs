@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some, stays};
 
 /// A shell loop that appends the time to the file `beats` forever.
@@ -91,7 +91,9 @@ impl Fixture {
     /// Waits until the file ends with a complete line, and returns its contents.
     #[track_caller]
     pub fn wait_for(&self, name: &str) -> String {
-        eventually_some(format!("file {name}"), WAIT_TIMEOUT, || Some(self.read(name)).filter(|text| text.ends_with('\n')))
+        eventually_some(format!("file {name}"), WAIT_TIMEOUT, || {
+            Some(self.read(name)).filter(|text| text.ends_with('\n'))
+        })
     }
 
     /// The last timestamp that [`BEATS`] wrote.

@@ -20,8 +20,8 @@ macro_rules! on_both_databases {
 
 mod contention;
 mod endings;
-mod linger;
-mod inheritance;
-mod signals;
 mod fixtures;
+mod inheritance;
+mod linger;
+mod signals;
 mod terminal;

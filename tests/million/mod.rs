@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 
 use crate::support::client::Endpoint;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 use figures::Figures;
 

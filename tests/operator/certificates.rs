@@ -5,13 +5,13 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::operator::ask;
-use crate::support::output::CommandOutput;
+use crate::operator::run_cli;
 use crate::support::cli;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
@@ -117,7 +117,7 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
         let key = format!("[database]\npooler = true\ndirect_url = {:?}\n", url("localhost", Some(direct)));
         fleet
             .configure("b", &schedule.clone().url(url("localhost", Some(&ours))).on("b").replace("[database]\n", &key));
-        let mut migrate = asking::command(&fleet.config_path("b"), &["migrate", "--after-restore", "--dry-run"]);
+        let mut migrate = cli::command(&fleet.config_path("b"), &["migrate", "--after-restore", "--dry-run"]);
         let answer = CommandOutput::from(migrate.env("SSL_CERT_FILE", ours.certificate()).output().unwrap());
         assert_eq!((answer.code, answer.stderr.contains("in `database.direct_url`")), (code, code != 0), "{answer:?}");
     }
@@ -128,10 +128,10 @@ fn verify_full_checks_the_host_name_and_trusts_only_the_configured_ca() {
         ("localhost", None, "set `sslrootcert=FILE` in `database.url` to the CA certificate"),
     ] {
         fleet.configure("b", &schedule.clone().url(url(host, authority)).on("b"));
-        let refused = ask(&fleet.config_path("b"), &["status"]);
+        let refused = run_cli(&fleet.config_path("b"), &["status"]);
         assert_eq!(refused.code, 69, "{refused:?}");
         assert!(refused.stderr.contains(why), "{refused:?}");
-        let doctor = ask(&fleet.config_path("b"), &["doctor"]);
+        let doctor = run_cli(&fleet.config_path("b"), &["doctor"]);
         assert_eq!(doctor.code, 69, "{doctor:?}");
         assert!(!doctor.stdout.contains("Check that the database is running"), "{doctor:?}");
     }

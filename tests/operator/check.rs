@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use crate::operator::{NEVER, ask};
-use crate::support::output::CommandOutput;
+use crate::operator::{NEVER, run_cli};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::{Cluster, Shutdown};
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Asserts the exit code, the first line without its performance data, and a substring of the remaining lines.
@@ -35,8 +35,8 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     );
     fleet.configure("a", &schedule.on("a"));
     let config = fleet.config_path("a");
-    let check = |more: &[&str]| ask(&config, &[&["status", "--check"], more].concat());
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    let check = |more: &[&str]| run_cli(&config, &[&["status", "--check"], more].concat());
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     assert_check(
         &check(&[]),
         2,
@@ -47,13 +47,13 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     fleet.start(&["a", "b"], |host| schedule.on(host));
     fleet.wait_until_up();
     for job in ["good", "backup"] {
-        assert_eq!(ask(&config, &["trigger", job, "--wait"]).code, 0);
+        assert_eq!(run_cli(&config, &["trigger", job, "--wait"]).code, 0);
     }
     assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "");
     let expected = "hosts=2;;1: dead_hosts=0;0 jobs=3 overdue=0;;0 failed=0;0 paused=0 running=0 waiting=0";
     assert_eq!(performance_data(&check(&[])).join(" "), expected);
 
-    assert_eq!(ask(&config, &["trigger", "bad", "--wait"]).code, 1);
+    assert_eq!(run_cli(&config, &["trigger", "bad", "--wait"]).code, 1);
     assert_check(&check(&[]), 1, "WARNING - bad failed", "WARNING: The last run of bad on ");
     assert_check(&check(&["--job", "good"]), 0, "OK - 1 job on 2 hosts", "");
     assert_check(&check(&["--job", "good", "--job", "bad"]), 1, "WARNING - bad failed", "exit code 1");
@@ -64,7 +64,7 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
         "",
     );
     // A paused job's failure is no warning: the operator who paused it already knows.
-    assert_eq!(ask(&config, &["pause", "bad", "--reason", "new disks"]).code, 0);
+    assert_eq!(run_cli(&config, &["pause", "bad", "--reason", "new disks"]).code, 0);
     assert_check(&check(&[]), 0, "OK - 3 jobs on 2 hosts", "paused: bad by ");
 
     fleet["b"].kill9();
@@ -82,19 +82,24 @@ fn check_severity_order(database: &Database, fleet: &mut Fleet) {
     assert!(performance_data(&output).contains(&"overdue=1;;0".to_owned()), "{output:?}");
 
     // Other commands report the overdue job too.
-    let status = ask(&config, &["status"]);
+    let status = run_cli(&config, &["status"]);
     assert!(status.stdout.contains("\nOVERDUE  LAST SUCCESS"), "{status:?}");
-    let objects = ask(&config, &["status", "--json"]).objects();
+    let objects = run_cli(&config, &["status", "--json"]).objects();
     let overdue: Vec<_> = objects.iter().filter(|object| object["kind"] == "overdue").collect();
     assert!(
         overdue.len() == 1 && overdue[0]["job"] == "backup" && overdue[0]["last_success_at"].is_string(),
         "{overdue:?}"
     );
-    let why = ask(&config, &["why", "backup", "2026-01-01T00:00:00Z"]);
+    let why = run_cli(&config, &["why", "backup", "2026-01-01T00:00:00Z"]);
     assert!(why.stdout.contains("(`alert_if_no_success` is 30s)"), "{why:?}");
 
-    assert_eq!(ask(&config, &["hosts", "drain", "a"]).code, 0);
-    assert_check(&check(&["--job", "good"]), 2, "CRITICAL - every host is drained, b is dead", "drained: a drained by ");
+    assert_eq!(run_cli(&config, &["hosts", "drain", "a"]).code, 0);
+    assert_check(
+        &check(&["--job", "good"]),
+        2,
+        "CRITICAL - every host is drained, b is dead",
+        "drained: a drained by ",
+    );
 }
 
 #[test]
@@ -118,10 +123,10 @@ fn an_unreachable_or_hung_database_is_critical_within_ten_seconds() {
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("job", NEVER, "true", &[]);
     fleet.configure("a", &schedule.on("a"));
     let config = fleet.config_path("a");
-    let check = || ask(&config, &["status", "--check"]);
+    let check = || run_cli(&config, &["status", "--check"]);
     let first = check();
     assert_eq!((first.code, first.stdout.contains("run `cronlatch migrate`")), (2, true), "{first:?}");
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     proxy.set(Mode::Stall);
     let began = Instant::now();
     let output = check();
@@ -145,12 +150,12 @@ fn an_unusable_config_is_unknown_and_an_invalid_job_file_is_a_warning() {
     let jobs = config.with_file_name("jobs.d");
     std::fs::create_dir(&jobs).unwrap();
     std::fs::write(jobs.join("odd.toml"), "[jobs.odd]\nschedule = \"odd\"\nshell = \"true\"\n").unwrap();
-    let output = ask(&config, &["status", "--check"]);
+    let output = run_cli(&config, &["status", "--check"]);
     assert_check(&output, 1, "WARNING - configuration has 1 problem", "Run `cronlatch check`");
     fleet.configure("a", "[database]\nurl = \"odd\"\n");
-    let output = ask(&config, &["status", "--check"]);
+    let output = run_cli(&config, &["status", "--check"]);
     assert!(output.code == 3 && output.stdout.starts_with("CRONLATCH UNKNOWN - "), "{output:?}");
-    let output = ask(&fleet.folder().join("nowhere.toml"), &["status", "--check"]);
+    let output = run_cli(&fleet.folder().join("nowhere.toml"), &["status", "--check"]);
     assert!(output.code == 3 && output.stdout.contains("Cannot read the file"), "{output:?}");
 }
 
@@ -163,8 +168,8 @@ fn a_job_removed_while_the_daemon_was_down_causes_no_warning() {
     fleet.start(&["a"], |host| both.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");
-    let check = || ask(&config, &["status", "--check"]);
-    assert_eq!(ask(&config, &["trigger", "old", "--wait"]).code, 1);
+    let check = || run_cli(&config, &["status", "--check"]);
+    assert_eq!(run_cli(&config, &["trigger", "old", "--wait"]).code, 1);
     assert_check(&check(), 1, "WARNING - old failed", "WARNING: The last run of old on ");
     fleet.drain(WAIT_TIMEOUT);
     fleet.start(&["a"], |host| kept.on(host));

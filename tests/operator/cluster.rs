@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use crate::operator::{NEVER, ask, refused};
-use crate::support::output::CommandOutput;
+use crate::operator::{NEVER, refused, run_cli};
 use crate::support::daemon::BINARY;
-use crate::support::fleet::Fleet;
-use crate::support::schedule::Schedule;
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::Schedule;
 use crate::support::wait::WAIT_TIMEOUT;
 
 /// Returns a host's configuration with `database.cluster` set.
@@ -39,7 +39,7 @@ fn check_cluster_mismatch(database: &Database, fleet: &mut Fleet) {
     assert!(lock.code == 78 && lock.stderr.contains("\"production\""), "{lock:?}");
     fleet.launch("staging-1");
     assert_eq!(fleet["staging-1"].wait_exit(WAIT_TIMEOUT).code(), Some(78));
-    let known = ask(&fleet.config_path("prod-1"), &["hosts", "--json"]).objects();
+    let known = run_cli(&fleet.config_path("prod-1"), &["hosts", "--json"]).objects();
     let names: Vec<_> = known.iter().map(|host| host["host"].as_str().unwrap().to_owned()).collect();
     assert_eq!(names, ["prod-1", "prod-2"], "the staging host never registered");
 
@@ -68,7 +68,7 @@ fn doctor_reports_which_cluster_owns_the_database() {
     let config = fleet.config_path("a");
     let check = |text: &str| {
         fleet.configure("a", text);
-        let output = ask(&config, &["doctor", "--json"]);
+        let output = run_cli(&config, &["doctor", "--json"]);
         let found = output.objects().into_iter().find(|check| check["check"] == "cluster");
         let words = |found: &serde_json::Value| {
             let word = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
@@ -77,11 +77,11 @@ fn doctor_reports_which_cluster_owns_the_database() {
         (output.code, found.as_ref().map(words).unwrap_or_default())
     };
     fleet.configure("a", &schedule.on("a"));
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     assert_eq!(check(&schedule.on("a")).1, (String::new(), String::new()), "no cluster name is set");
     let unnamed = check(&text(&schedule, "a", "production")).1;
     assert!(unnamed.0 == "ok" && unnamed.1.contains("no cluster name yet"), "{unnamed:?}");
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     let named = check(&text(&schedule, "a", "production"));
     assert_eq!(named, (0, ("ok".to_owned(), "The database belongs to cluster \"production\".; ".to_owned())));
     let (code, (status, output)) = check(&schedule.on("a"));

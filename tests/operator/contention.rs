@@ -6,12 +6,12 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::operator::ask;
-use crate::support::output::CommandOutput;
+use crate::operator::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
 /// Returns a blocked trigger as `contention` reports it from the database and from one daemon's log.
@@ -20,7 +20,7 @@ fn blocked_trigger_reports(fleet: &Fleet, daemon: &Daemon, run: &str) -> [Option
     let log = fleet.folder().join("a.log");
     fs::write(&log, daemon.log().lines().iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
     let find_in = |arguments: &[&str]| {
-        let reports = ask(&config, arguments).objects();
+        let reports = run_cli(&config, arguments).objects();
         let all = reports.iter().flat_map(|report| report["held_off_triggers"].as_array().unwrap().clone());
         all.into_iter().find(|blocked| blocked["run"] == run)
     };
@@ -31,7 +31,7 @@ fn blocked_trigger_reports(fleet: &Fleet, daemon: &Daemon, run: &str) -> [Option
 fn hold(fleet: &Fleet, database: &Database) -> (Child, Value) {
     fleet.configure("web-1", &Schedule::new(fleet, database).on("web-1"));
     let config = fleet.config_path("web-1");
-    assert_eq!(ask(&config, &["migrate"]).code, 0);
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     let mut holder = Command::new(BINARY);
     holder.env("CRONLATCH_CONFIG", config).args(["lock", "shared", "--", "sleep", "300"]).stdin(Stdio::null());
     let holder = holder.stdout(Stdio::null()).spawn().unwrap();
@@ -59,7 +59,7 @@ fn check_paused_and_cancelled_waits(database: &Database, fleet: &mut Fleet) {
         [("paused", "pause", "missed", "paused"), ("cancelled", "cancel", "cancelled", "cancelled by ")]
     {
         let run = database.wait_for_run(job, "waits", |run| run.state == "waiting");
-        assert_eq!(ask(&config, &[act, job]).code, 0);
+        assert_eq!(run_cli(&config, &[act, job]).code, 0);
         let ended = fleet["a"].wait_for_event(&format!("run.{state}"), |event| event["run"] == run.id.as_str());
         assert!(ended["reason"].as_str().unwrap().starts_with(reason), "{ended}");
         let row = database.runs_of(job).into_iter().find(|row| row.id == run.id).unwrap();
@@ -93,18 +93,18 @@ fn check_blocking_command_is_named(database: &Database, fleet: &mut Fleet) {
     let pid = hold["pid"].to_string();
     let holder_text = format!(": sleep, pid {pid} on web-1");
     let shown = skipped.scheduled_at.format("%Y-%m-%d %H:%M:%SZ").to_string();
-    let why = ask(&config, &["why", "report", &shown]).stdout;
+    let why = run_cli(&config, &["why", "report", &shown]).stdout;
     let named = why.split_once("lock shared was held by ").map(|(_, rest)| rest.split(" since ").next().unwrap());
     assert!(named.is_some_and(|named| named.ends_with(&holder_text)), "{why}");
-    let show = ask(&config, &["runs", "show", &skipped.id]).stdout;
+    let show = run_cli(&config, &["runs", "show", &skipped.id]).stdout;
     assert!(show.lines().any(|line| line.starts_with("blocked by") && line.contains(&holder_text)), "{show}");
-    let text = ask(&config, &["contention", "shared"]).stdout;
+    let text = run_cli(&config, &["contention", "shared"]).stdout;
     assert!(text.contains(": sleep on web-1: ") && text.contains(&format!("by pid {pid}")), "{text}");
     assert!(text.contains(&format!(": sleep on web-1 (pid {pid}) since ")), "{text}");
     let reports = [
-        ask(&config, &["contention", "shared", "--json"]).objects()[0]["held_off_triggers"][0].clone(),
-        ask(&config, &["why", "report", &shown, "--json"]).objects()[0].clone(),
-        ask(&config, &["runs", "show", &skipped.id, "--json"]).objects()[0].clone(),
+        run_cli(&config, &["contention", "shared", "--json"]).objects()[0]["held_off_triggers"][0].clone(),
+        run_cli(&config, &["why", "report", &shown, "--json"]).objects()[0].clone(),
+        run_cli(&config, &["runs", "show", &skipped.id, "--json"]).objects()[0].clone(),
     ];
     for report in reports {
         assert_eq!((&report["holder_command"], &report["holder_host"]), (&"sleep".into(), &"web-1".into()), "{report}");
@@ -140,12 +140,12 @@ fn a_force_released_lock_shows_who_released_it_and_no_owner_or_host() {
     database.wait_for_run("deaf", "is running", |run| run.state == "running");
     let config = fleet.config_path("a");
     database.stop_between_writes(fleet["a"].pid());
-    let forced = ask(&config, &["locks", "release", "shared", "--force", "--reason", "it hangs"]);
+    let forced = run_cli(&config, &["locks", "release", "shared", "--force", "--reason", "it hangs"]);
     assert_eq!(forced.code, 0, "{forced:?}");
-    let lock = ask(&config, &["locks", "shared", "--json"]).objects()[0].clone();
+    let lock = run_cli(&config, &["locks", "shared", "--json"]).objects()[0].clone();
     assert_eq!((&lock["state"], &lock["owner"], &lock["host"]), (&"forced".into(), &Value::Null, &Value::Null));
     assert!(lock["forced_by"].as_str().unwrap().contains('@'), "{lock}");
-    let table = ask(&config, &["locks"]).stdout;
+    let table = run_cli(&config, &["locks"]).stdout;
     assert!(!table.contains("by force") && table.contains("force-released by "), "{table}");
     let mut refused = Command::new(BINARY);
     let refused = refused.env("CRONLATCH_CONFIG", &config).args(["lock", "shared", "--", "true"]).output();

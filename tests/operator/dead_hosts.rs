@@ -2,10 +2,10 @@
 
 use rustix::process::Signal;
 
-use crate::operator::{NEVER, ask};
+use crate::operator::{NEVER, run_cli};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
@@ -16,24 +16,27 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
     fleet["c"].signal(Signal::TERM);
     assert!(fleet["c"].wait_exit(WAIT_TIMEOUT).success());
     let of_kind = |kind: &str| -> Vec<_> {
-        let all = ask(&config, &["status", "--json"]).objects();
+        let all = run_cli(&config, &["status", "--json"]).objects();
         all.into_iter().filter(|o| o["kind"] == kind).map(|o| o["host"].as_str().unwrap().to_owned()).collect()
     };
     let dead_in_doctor = || {
-        let all = ask(&config, &["doctor", "--json"]).objects();
+        let all = run_cli(&config, &["doctor", "--json"]).objects();
         all.into_iter().find(|check| check["check"] == "dead hosts").unwrap()
     };
     assert_eq!((of_kind("dead_host"), dead_in_doctor()["status"].clone()), (vec![], "ok".into()));
     fleet["b"].kill9();
     eventually("b counts as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["b"]);
     assert_eq!(of_kind("host"), ["a"], "dead hosts are not listed as live");
-    let status = ask(&config, &["status"]);
+    let status = run_cli(&config, &["status"]);
     let line = status.stdout.lines().find(|line| line.starts_with("b ")).unwrap_or_else(|| panic!("{status:?}"));
     assert!(status.code == 0 && line.contains("DEAD, ") && line.contains(" ago"), "{line}");
     assert!(!status.stdout.lines().any(|line| line.starts_with("c ")), "{status:?}");
     let finding = dead_in_doctor();
     assert_eq!(finding["status"], "warn");
-    assert!(finding["found"].as_str().unwrap().starts_with("These hosts stopped unexpectedly: b (last seen "), "{finding}");
+    assert!(
+        finding["found"].as_str().unwrap().starts_with("These hosts stopped unexpectedly: b (last seen "),
+        "{finding}"
+    );
 
     fleet.launch("b");
     fleet["b"].wait_for_event("daemon.started", |_| true);
@@ -44,7 +47,7 @@ fn check_dead_host_reports(database: &Database, fleet: &mut Fleet) {
         fleet[host].kill9();
     }
     eventually("all count as dead", WAIT_TIMEOUT, || of_kind("dead_host") == ["a", "b"]);
-    assert!(ask(&config, &["status"]).stdout.starts_with("No daemon is running.\n"));
+    assert!(run_cli(&config, &["status"]).stdout.starts_with("No daemon is running.\n"));
 }
 
 #[test]

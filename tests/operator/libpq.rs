@@ -7,10 +7,10 @@ use std::process::Command;
 
 use self::Outcome::{Encrypted, Plain, Refused};
 use super::certificates::{Authority, serve_with};
-use crate::support::output::CommandOutput;
 use crate::support::cli;
-use crate::support::postgres::{Cluster, Setup, Shutdown};
 use crate::support::database::Database;
+use crate::support::output::CommandOutput;
+use crate::support::postgres::{Cluster, Setup, Shutdown};
 
 const PASSWORD: &str = "hunter2";
 
@@ -195,7 +195,7 @@ impl Bench {
         fs::write(&config, format!("[database]\nurl = {url:?}\n[daemon]\nhost = {name:?}\n")).unwrap();
         fs::set_permissions(&config, fs::Permissions::from_mode(0o600)).unwrap();
 
-        let answer = self.run(asking::command(&config, &["status"]), environment, "");
+        let answer = self.run(cli::command(&config, &["status"]), environment, "");
         let outcome = self.logged(&format!("cronlatch {name}"));
         let is_right = match expected {
             Refused(message) => outcome.is_none() && answer.code != 0 && answer.stderr.contains(message),

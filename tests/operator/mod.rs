@@ -5,11 +5,11 @@ mod check;
 mod cluster;
 mod contention;
 mod dead_hosts;
-mod time_formats;
 mod libpq;
 mod names;
 mod roles;
 mod secrets;
+mod time_formats;
 mod unclaimed;
 
 use std::path::Path;

@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use crate::operator::{NEVER, ask, refused};
+use crate::operator::{NEVER, refused, run_cli};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
@@ -35,19 +35,22 @@ fn unknown_names_are_refused(database: &Database, fleet: &mut Fleet) {
         for command in ["locks", "contention"] {
             for json in [[].as_slice(), &["--json"]] {
                 let stderr = refused(&config, &[&[command, name], json].concat(), 64);
-                assert!(stderr.contains("no lock") && stderr.contains(&format!("did you mean {suggestion:?}?")), "{stderr}");
+                assert!(
+                    stderr.contains("no lock") && stderr.contains(&format!("did you mean {suggestion:?}?")),
+                    "{stderr}"
+                );
             }
         }
     }
     // A known lock that is not held is not an error.
-    assert_eq!(ask(&config, &["locks", "warehouse"]).stdout, "Lock warehouse is not held.\n");
-    assert_eq!(ask(&config, &["locks", "warehouse", "--json"]).stdout, "[]\n");
-    assert!(ask(&config, &["contention", "warehouse"]).stdout.contains("No lock was held"));
+    assert_eq!(run_cli(&config, &["locks", "warehouse"]).stdout, "Lock warehouse is not held.\n");
+    assert_eq!(run_cli(&config, &["locks", "warehouse", "--json"]).stdout, "[]\n");
+    assert!(run_cli(&config, &["contention", "warehouse"]).stdout.contains("No lock was held"));
 
     let log = fleet.folder().join("a.log");
     fs::write(&log, fleet["a"].log().lines().iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
     let from_log = ["--from-log", log.to_str().unwrap()];
-    assert_eq!(ask(&config, &[&["contention", "job:tick"], &from_log[..]].concat()).code, 0);
+    assert_eq!(run_cli(&config, &[&["contention", "job:tick"], &from_log[..]].concat()).code, 0);
     let stderr = refused(&config, &[&["contention", "job:tik"], &from_log[..]].concat(), 64);
     assert!(stderr.contains("no lock \"job:tik\" in the logs; did you mean \"job:tick\"?"), "{stderr}");
 }
@@ -71,11 +74,11 @@ fn an_expired_lock_is_listed_only_when_requested_by_name() {
     fleet.start(&["a"], |host| schedule.on(host));
     database.wait_for_run("holder", "is running", |run| run.state == "running");
     let config = fleet.config_path("a");
-    assert!(ask(&config, &["locks"]).stdout.contains("job:holder"));
+    assert!(run_cli(&config, &["locks"]).stdout.contains("job:holder"));
     fleet["a"].kill9();
-    eventually("the lock has expired", WAIT_TIMEOUT, || ask(&config, &["locks"]).stdout == "No locks are held.\n");
-    assert_eq!(ask(&config, &["locks", "--json"]).stdout, "[]\n");
-    let listing = ask(&config, &["locks", "job:holder"]).stdout;
+    eventually("the lock has expired", WAIT_TIMEOUT, || run_cli(&config, &["locks"]).stdout == "No locks are held.\n");
+    assert_eq!(run_cli(&config, &["locks", "--json"]).stdout, "[]\n");
+    let listing = run_cli(&config, &["locks", "job:holder"]).stdout;
     assert!(listing.contains("expired"), "{listing}");
-    assert_eq!(ask(&config, &["locks", "job:holder", "--json"]).objects()[0]["state"], "expired");
+    assert_eq!(run_cli(&config, &["locks", "job:holder", "--json"]).objects()[0]["state"], "expired");
 }

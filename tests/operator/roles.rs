@@ -5,12 +5,12 @@ use std::process::{Command, Stdio};
 
 use tokio::runtime::Runtime;
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
-use crate::support::fixture::Database;
 use crate::support::wait::WAIT_TIMEOUT;
 
 const ROLES: &str = include_str!("../../config/postgresql-roles.sql");
@@ -60,7 +60,7 @@ impl Fixture {
         let cluster = Cluster::start();
         let database = Database::postgres_in(&cluster);
         fleet.configure("owner", &schedule(fleet, &database).on("owner"));
-        let migrated = ask(&fleet.config_path("owner"), &["migrate"]);
+        let migrated = run_cli(&fleet.config_path("owner"), &["migrate"]);
         assert_eq!(migrated.code, 0, "{migrated:?}");
         let fixture = Self { cluster, database, runtime: Runtime::new().unwrap() };
         let logins =
@@ -89,7 +89,7 @@ fn schedule(fleet: &Fleet, database: &Database) -> Schedule {
         .job("by-hand", NEVER, "echo asked", &["alert_if_no_success = \"300d\""])
 }
 
-fn ask(config: &Path, arguments: &[&str]) -> CommandOutput {
+fn run_cli(config: &Path, arguments: &[&str]) -> CommandOutput {
     let mut command = Command::new(BINARY);
     command.args(arguments).env("CRONLATCH_CONFIG", config).stdin(Stdio::null()).output().unwrap().into()
 }
@@ -105,16 +105,17 @@ fn the_daemon_role_runs_all_commands_and_the_reader_role_only_reads() {
     fixture.database.wait_for_run("long", "starts", |run| run.state == "running");
 
     let (daemon_config, reader_config) = (fleet.config_path("a"), fleet.config_path("anna"));
-    for (config, arguments) in [&daemon_config, &reader_config].into_iter().flat_map(|config| READ_COMMANDS.map(|one| (config, one)))
+    for (config, arguments) in
+        [&daemon_config, &reader_config].into_iter().flat_map(|config| READ_COMMANDS.map(|one| (config, one)))
     {
-        let output = ask(config, arguments);
+        let output = run_cli(config, arguments);
         assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
     }
     for arguments in DAEMON_COMMANDS {
-        let output = ask(&daemon_config, arguments);
+        let output = run_cli(&daemon_config, arguments);
         assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
     }
-    let refused = ask(&reader_config, &["pause", "works"]);
+    let refused = run_cli(&reader_config, &["pause", "works"]);
     assert_eq!(refused.code, 69, "{refused:?}");
     assert!(refused.stderr.contains("refused the request: permission denied for table"), "{refused:?}");
 
@@ -172,7 +173,7 @@ fn a_daemon_without_the_privilege_to_migrate_reports_the_fix() {
     let url = database.url().replacen("postgres@", "web_1@", 1);
     let schedule = schedule(&fleet, &database).url(url);
     fleet.configure("a", &schedule.on("a"));
-    let refused = ask(&fleet.config_path("a"), &["migrate"]);
+    let refused = run_cli(&fleet.config_path("a"), &["migrate"]);
     assert_eq!(refused.code, 69, "{refused:?}");
     assert!(refused.stderr.contains("run `cronlatch migrate` as the role that owns the tables"), "{refused:?}");
     fleet.launch("a");

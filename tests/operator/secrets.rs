@@ -1,11 +1,11 @@
 //! Secrets in the configuration never appear in logs, at any level, or in command output.
 
-use crate::operator::ask;
+use crate::operator::run_cli;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::WAIT_TIMEOUT;
 
 /// Used in the database URL, `env`, `env_file` and `ping_url`, which is as sensitive as a password.
@@ -54,7 +54,7 @@ fn secrets_never_appear_in_logs_or_output_even_during_an_outage() {
     for mode in [Mode::Ok, Mode::Reset] {
         proxy.set(mode);
         for arguments in commands {
-            let answer = ask(&config, arguments);
+            let answer = run_cli(&config, arguments);
             assert!(!format!("{answer:?}").contains(SECRET), "{arguments:?}: {answer:?}");
         }
     }

@@ -3,12 +3,12 @@
 use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
-use crate::operator::{NEVER, ask, refused};
+use crate::operator::{NEVER, refused, run_cli};
 use crate::support::cli::command;
 use crate::support::daemon::Daemon;
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::Schedule;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 fn check_unclaimed_triggers(database: &Database, fleet: &mut Fleet) {
@@ -24,14 +24,14 @@ fn check_unclaimed_triggers(database: &Database, fleet: &mut Fleet) {
     // The stopped daemon still looks alive in the database, but claims nothing.
     database.stop_between_writes(fleet["a"].pid());
     for job in ["report", "brief"] {
-        let triggered = ask(&config, &["trigger", job, "--reason", "it was empty"]);
+        let triggered = run_cli(&config, &["trigger", job, "--reason", "it was empty"]);
         assert!(triggered.code == 0 && triggered.stdout.contains("No host has claimed the run yet"), "{triggered:?}");
     }
-    let status = ask(&config, &["status"]).stdout;
+    let status = run_cli(&config, &["status"]).stdout;
     let line = status.lines().find(|line| line.starts_with("report ")).unwrap_or_else(|| panic!("{status}"));
     assert!(line.contains("requested") && line.contains("it was empty"), "{line}");
     let requests = || -> Vec<_> {
-        let all = ask(&config, &["status", "--json"]).objects();
+        let all = run_cli(&config, &["status", "--json"]).objects();
         all.into_iter().filter(|object| object["kind"] == "request").collect()
     };
     let request = requests().into_iter().find(|request| request["job"] == "report").unwrap();
@@ -39,7 +39,7 @@ fn check_unclaimed_triggers(database: &Database, fleet: &mut Fleet) {
     let id = request["id"].as_str().unwrap();
     assert!(line.contains(&id[id.len() - 8..]), "{line}");
 
-    let cancelled = ask(&config, &["cancel", &id[id.len() - 8..], "--reason", "a mistake"]);
+    let cancelled = run_cli(&config, &["cancel", &id[id.len() - 8..], "--reason", "a mistake"]);
     assert!(cancelled.code == 0 && cancelled.stdout.contains("Cancelled the request for job report"), "{cancelled:?}");
     assert!(requests().iter().all(|request| request["job"] == "brief"));
     let output = refused(&config, &["cancel", "report"], 1);
@@ -87,21 +87,22 @@ fn a_trigger_for_an_ineligible_host_is_refused_immediately() {
     for (job, host, eligible) in [("bound", "web-2", "web-1"), ("labelled", "web-1", "web-2")] {
         let output = refused(&config, &["trigger", job, "--host", host], 64);
         assert!(
-            output.contains(&format!("cannot start job {job}: host {host} is not eligible")) && output.contains(eligible),
+            output.contains(&format!("cannot start job {job}: host {host} is not eligible"))
+                && output.contains(eligible),
             "{output}"
         );
-        assert_eq!(ask(&config, &["trigger", job, "--host", eligible, "--wait"]).code, 0);
+        assert_eq!(run_cli(&config, &["trigger", job, "--host", eligible, "--wait"]).code, 0);
     }
     let output = refused(&config, &["trigger", "bound", "--host", "web1"], 64);
     assert!(output.contains("no host \"web1\"") && output.contains("; did you mean \"web-"), "{output}");
 
     // A host without the job definition cannot check eligibility, so the refusal comes from the daemon.
     fleet.configure("bare", &Schedule::new(&fleet, &database).on("bare"));
-    let output = ask(&fleet.config_path("bare"), &["trigger", "bound", "--host", "web-2"]);
+    let output = run_cli(&fleet.config_path("bare"), &["trigger", "bound", "--host", "web-2"]);
     assert!(output.code == 1 && output.stderr.contains("no_host"), "{output:?}");
 
     fleet["web-2"].kill9();
-    let dead = || ask(&config, &["trigger", "labelled", "--host", "web-2"]).code == 69;
+    let dead = || run_cli(&config, &["trigger", "labelled", "--host", "web-2"]).code == 69;
     eventually("web-2 counts as dead", WAIT_TIMEOUT, dead);
     let output = refused(&config, &["trigger", "labelled", "--host", "web-2"], 69);
     assert!(output.contains("host \"web-2\" is down or unreachable (last seen "), "{output}");
@@ -115,15 +116,15 @@ fn a_trigger_is_refused_if_its_only_eligible_host_is_drained() {
     fleet.start(&["web-1", "web-2"], |host| schedule.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("web-2");
-    assert_eq!(ask(&config, &["hosts", "drain", "web-1", "--reason", "new disks"]).code, 0);
+    assert_eq!(run_cli(&config, &["hosts", "drain", "web-1", "--reason", "new disks"]).code, 0);
     let output = refused(&config, &["trigger", "bound"], 69);
     assert!(
         output.contains("cannot start job bound: every host that could run it is drained")
             && output.contains("web-1 is drained by "),
         "{output}"
     );
-    assert_eq!(ask(&config, &["hosts", "undrain", "web-1"]).code, 0);
-    assert_eq!(ask(&config, &["trigger", "bound", "--wait"]).code, 0);
+    assert_eq!(run_cli(&config, &["hosts", "undrain", "web-1"]).code, 0);
+    assert_eq!(run_cli(&config, &["trigger", "bound", "--wait"]).code, 0);
 }
 
 #[test]
@@ -137,7 +138,7 @@ fn trigger_names_the_fix_while_the_database_is_behind() {
     let config = fleet.config_path("a");
     database.execute("INSERT INTO restores (noticed_at, seen_token) VALUES ('2026-01-01T00:00:00.000Z', 1000)");
 
-    let unclaimed = ask(&config, &["trigger", "report"]);
+    let unclaimed = run_cli(&config, &["trigger", "report"]);
     assert!(unclaimed.code == 0 && unclaimed.stdout.contains(FIX), "{unclaimed:?}");
 
     let waiting = Daemon::from_command("trigger", &command(&config, &["trigger", "report", "--wait"]));

@@ -17,3 +17,9 @@ mod release_238661b {
 
     include!("238661b.rs");
 }
+
+/// The generated code does not check the futures of `async fn`. Programs spawn this one.
+#[expect(dead_code, reason = "compiling it is the check")]
+fn a_running_daemon_is_send(daemon: cronlatch::daemon::Daemon) -> impl Send {
+    daemon.run(tokio::sync::mpsc::channel(1).1, tokio::sync::mpsc::channel(1).1)
+}

@@ -131,7 +131,8 @@ fn a_blackout_that_recurs_too_often_without_a_gap_is_rejected() {
 
 #[test]
 fn an_invalid_blackout_is_rejected() {
-    let validate = |expression, lasts| Blackout::recurring(expression, lasts, &ParseOptions::in_zone(Tz::UTC)).map(drop);
+    let validate =
+        |expression, lasts| Blackout::recurring(expression, lasts, &ParseOptions::in_zone(Tz::UTC)).map(drop);
     assert_eq!(validate("0 22 * * FRI", Duration::ZERO), Err(InvalidBlackout::Lasts));
     assert_eq!(validate("0 22 * * FRI", Duration::from_millis(1_500)), Err(InvalidBlackout::Lasts));
     assert_eq!(validate("0 22 * * FRI", 367 * 24 * HOUR), Err(InvalidBlackout::Lasts));

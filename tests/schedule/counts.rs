@@ -253,7 +253,8 @@ fn check(case: &Case, zone: Tz, after: DateTime<Utc>, length: i64) -> Result<(),
     let Some((schedule, bare)) = case.schedules(zone, after) else { return Ok(()) };
     let through = after + TimeDelta::seconds(length);
     let live = walk(&schedule, after, through);
-    let suppressed: Vec<_> = walk(&bare, after, through).into_iter().filter(|at| live.binary_search(at).is_err()).collect();
+    let suppressed: Vec<_> =
+        walk(&bare, after, through).into_iter().filter(|at| live.binary_search(at).is_err()).collect();
     let expected = TriggerCounts { live: span_of(&live), blacked_out: span_of(&suppressed) };
     prop_assert_eq!(schedule.count_between(after, through), expected, "{:?} in {} after {}", case, zone, after);
     Ok(())

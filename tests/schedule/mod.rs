@@ -1,18 +1,18 @@
 //! Tests schedules against recorded times, independent implementations and general properties.
 
 mod blackouts;
-mod warnings;
 mod clock_changes;
+mod counts;
 mod croner;
-mod grammar;
+mod descriptions;
 mod examples;
+mod grammar;
 mod naive;
 mod oracle;
 mod other_sources;
-mod counts;
 mod properties;
 mod relative_days;
-mod descriptions;
+mod warnings;
 
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;

@@ -121,7 +121,8 @@ fn even_steps_and_steps_that_do_not_wrap_cause_no_warning() {
 fn hashed_steps_warn_with_their_resolved_offset() {
     let job = JobName::new("nightly-backup").expect("a name");
     let options = ParseOptions { job: Some(&job), ..ParseOptions::in_zone(Tz::UTC) };
-    let warnings_for = |expression: &str| warning_texts(&Schedule::parse_with([expression], &options).expect(expression));
+    let warnings_for =
+        |expression: &str| warning_texts(&Schedule::parse_with([expression], &options).expect(expression));
     let uneven = "The minute step `H/7` is uneven: :59 is 4 minutes before the next :03. For a constant interval, use `every \
          = \"7m\"`.";
     assert_eq!(warnings_for("H/7 * * * *"), [uneven]);
@@ -217,7 +218,8 @@ fn times_skipped_by_a_clock_change_warn_with_the_outcome() {
         all.retain(|text| text.contains("dst_gap"));
         all
     };
-    let skip_warning = |times: &str, then: &str| vec![format!("On 2027-03-28, the clocks in Europe/Berlin skip {times}. {then}")];
+    let skip_warning =
+        |times: &str, then: &str| vec![format!("On 2027-03-28, the clocks in Europe/Berlin skip {times}. {then}")];
     let instead = "The job runs at 03:00 instead. Set `dst_gap = \"skip\"` to skip that run.";
     assert_eq!(gap("30 2 * * *", None), skip_warning("02:30", instead));
     assert_eq!(gap("30 2 * * SUN", None), skip_warning("02:30", instead));
@@ -284,7 +286,10 @@ fn clock_changes_that_affect_no_trigger_cause_no_warning() {
         daily().with_active_period(Some(instant("2027-04-01T00:00:00Z")), Some(instant("2027-10-01T00:00:00Z")));
     assert_eq!(warning_texts(&summer), [""; 0]);
     let weekend = Blackout::recurring("0 0 * * SAT", Duration::from_secs(48 * 3_600), &ParseOptions::in_zone(Tz::UTC));
-    assert_eq!(warning_texts(&daily().with_blackouts(vec![weekend.expect("valid")]).expect("workdays are left")), [""; 0]);
+    assert_eq!(
+        warning_texts(&daily().with_blackouts(vec![weekend.expect("valid")]).expect("workdays are left")),
+        [""; 0]
+    );
     let late = daily().warnings(instant("2027-10-31T12:00:00Z"));
     assert!(late.iter().all(|warning| warning.to_string().starts_with("On 2028-")), "{late:?}");
     // The clocks change on 28 March in 2027, but not in 2026.

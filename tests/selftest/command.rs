@@ -5,8 +5,8 @@ use std::fs;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::selftest::fixtures::{Fixture, assert_passed};
-use crate::support::length::is_long;
 use crate::support::database::Database;
+use crate::support::length::is_long;
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Returns the self-test's duration, which is longer with `tests/run --long`.
@@ -79,6 +79,10 @@ fn selftest_reports_an_unreachable_database() {
     corner.lead_to("postgres://nobody@127.0.0.1:1/none");
     let output = corner.start(&[], &[]).wait_with_output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!((output.status.code(), stderr.contains("cannot use the temporary schema")), (Some(69), true), "{stderr}");
+    assert_eq!(
+        (output.status.code(), stderr.contains("cannot use the temporary schema")),
+        (Some(69), true),
+        "{stderr}"
+    );
     assert_eq!(corner.left(), Vec::<String>::new());
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::selftest::fixtures::Fixture;
-use crate::selftest::server::{stop_and_verify, start, wait_until_jobs_stop};
+use crate::selftest::server::{start, stop_and_verify, wait_until_jobs_stop};
 use crate::support::database::Database;
 
 /// A small tmpfs, unmounted on drop.

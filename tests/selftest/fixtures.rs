@@ -8,8 +8,8 @@ use std::process::{Child, Command, Output, Stdio};
 use serde_json::Value;
 
 use crate::support::daemon::BINARY;
-use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::database::Database;
+use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A database and a temporary directory that holds the configuration and all of the self-test's files.

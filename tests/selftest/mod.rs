@@ -1,6 +1,6 @@
 //! `cronlatch selftest`: the guarantees hold under faults, and the command cleans up after itself.
 
 mod command;
-mod fixtures;
 mod disk;
+mod fixtures;
 mod server;

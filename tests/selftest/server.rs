@@ -10,10 +10,10 @@ use tokio::runtime::Runtime;
 use cronlatch::store::Server;
 
 use crate::selftest::fixtures::{Fixture, assert_passed};
+use crate::support::database::Database;
 use crate::support::machine::libfaketime;
 use crate::support::postgres::{Cluster, Setup, Shutdown};
 use crate::support::proxy::Proxy;
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// The server's `max_connections`.

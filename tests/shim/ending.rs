@@ -47,7 +47,8 @@ async fn a_job_without_leftovers_reports_none() {
 async fn a_tree_that_ignores_sigterm_is_dead_when_its_end_is_reported() {
     let stage = Fixture::new();
     let mut child = stage.start(IGNORES_TERM).await;
-    eventually_async("the tree is up", WAIT_TIMEOUT, async || stage.file("up").exists() && stage.population() >= 6).await;
+    eventually_async("the tree is up", WAIT_TIMEOUT, async || stage.file("up").exists() && stage.population() >= 6)
+        .await;
     child.terminate(BootInstant::now() + Duration::from_millis(200));
     let outcome = wait_for_end(&mut child).await;
     assert_eq!(stage.population(), 0);

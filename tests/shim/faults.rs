@@ -22,7 +22,8 @@ const PROCESS_TREE: &str = "trap '' TERM; setsid sleep 600 & (sleep 600 &); touc
 
 async fn start_tree(stage: &Fixture) -> cronlatch::shim::Child {
     let child = stage.start(PROCESS_TREE).await;
-    eventually_async("the tree starts", WAIT_TIMEOUT, async || stage.file("up").exists() && stage.population() >= 3).await;
+    eventually_async("the tree starts", WAIT_TIMEOUT, async || stage.file("up").exists() && stage.population() >= 3)
+        .await;
     child
 }
 
@@ -128,7 +129,8 @@ async fn output_sent_before_the_daemon_dies_reaches_the_file() {
     let path = stage.file("job.log");
     let keep = OutputRetention { size: 1 << 20, files: 1, age: None };
     let program = Program::WriteFiles(path.clone(), keep);
-    let mut child = stage.spawn(&SpawnRequest { program, kill_grace: WAIT_TIMEOUT, ..stage.request("") }).await.unwrap();
+    let mut child =
+        stage.spawn(&SpawnRequest { program, kill_grace: WAIT_TIMEOUT, ..stage.request("") }).await.unwrap();
     let mut input = child.take_input().unwrap();
     send(child.pid(), Signal::STOP);
     input.write_all(b"last words").await.unwrap();

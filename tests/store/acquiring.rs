@@ -169,8 +169,12 @@ async fn the_local_deadline_is_never_later_than_the_lock_expiry(db: &TestDb) {
     for _ in 0..20 {
         let grant = acquire(&store, "report", "a").await;
         let now = db.now().await;
-        let (db_remaining, local_remaining) = ((grant.expires_at - now).to_std().unwrap(), grant.valid_until.remaining());
-        assert!(local_remaining <= db_remaining + MILLISECOND, "{local_remaining:?} locally, {db_remaining:?} in the database");
+        let (db_remaining, local_remaining) =
+            ((grant.expires_at - now).to_std().unwrap(), grant.valid_until.remaining());
+        assert!(
+            local_remaining <= db_remaining + MILLISECOND,
+            "{local_remaining:?} locally, {db_remaining:?} in the database"
+        );
         assert!(local_remaining > TTL / 2, "{local_remaining:?}");
     }
 }

@@ -99,7 +99,8 @@ async fn a_timed_out_renewal_does_not_extend_the_lock(db: &TestDb) {
     assert!(matches!(answer, Err(StoreError::TimedOut { .. })), "{answer:?}");
     drop(store);
     paused.into_iter().for_each(|paused| paused.resume());
-    eventually_async("the suspended sessions have ended", RENEWAL_TIMEOUT, async || sessions(db).await.is_empty()).await;
+    eventually_async("the suspended sessions have ended", RENEWAL_TIMEOUT, async || sessions(db).await.is_empty())
+        .await;
     assert_eq!(lock(&db.store(), "shared").await.holder.expires_at, before);
 }
 
@@ -109,7 +110,10 @@ async fn a_renewal_succeeds_after_a_clock_step(db: &TestDb) {
         db.freeze_clock(noon() + TimeDelta::hours(hours)).await;
         let name = format!("report-{hours}");
         let grant = acquire(&store, &name, "a").await;
-        assert!(is_renewed(&store.renew(&[renewal(&name, "a", grant.token)], RENEWAL_TIMEOUT).await.unwrap()[0]), "{hours}");
+        assert!(
+            is_renewed(&store.renew(&[renewal(&name, "a", grant.token)], RENEWAL_TIMEOUT).await.unwrap()[0]),
+            "{hours}"
+        );
     }
 }
 
@@ -125,7 +129,8 @@ async fn a_free_lock_is_granted_despite_a_wrong_expected_time(db: &TestDb) {
 async fn a_hold_with_a_wrong_expected_time_is_recorded_once(db: &TestDb) {
     let store = db.store();
     let expected_now = Some(Expected::new(db.now().await - TimeDelta::hours(1)));
-    let grant = store.hold(&Acquire { expected_now, ..attempt("shared", "a") }, &command_holder()).await.unwrap().granted();
+    let grant =
+        store.hold(&Acquire { expected_now, ..attempt("shared", "a") }, &command_holder()).await.unwrap().granted();
     assert_eq!(db.count("holds", &format!("token = {}", grant.token)).await, 1);
 }
 

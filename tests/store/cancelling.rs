@@ -87,7 +87,8 @@ async fn repeated_cancellations_create_one_request(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = running(&host, db).await;
     let stores = warm_stores(db, 4).await;
-    let requests = stores.into_iter().map(|store| async move { store.request_cancel(run.run, &cancel()).await.unwrap() });
+    let requests =
+        stores.into_iter().map(|store| async move { store.request_cancel(run.run, &cancel()).await.unwrap() });
     assert_eq!(run_concurrently(requests).await, [CancelOutcome::Asked; 4]);
     let listed = open_cancels(&host).await;
     assert_eq!(listed.len(), 1);

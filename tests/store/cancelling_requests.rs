@@ -3,9 +3,9 @@
 use cronlatch::store::{CancelledStart, Claimed, OpenStart};
 use cronlatch::trigger::{RunId, RunState, Target, TriggerKind};
 
-use super::manual_triggers::{submit_request, claim, open, manual_request};
 use super::database::TestDb;
 use super::fixtures::*;
+use super::manual_triggers::{claim, manual_request, open, submit_request};
 
 on_both_databases!(
     a_request_is_cancelled_once_and_never_claimed,

@@ -312,7 +312,8 @@ async fn a_watermark_in_the_future_is_corrected(db: &TestDb) {
     host.run(&host.claim("backup", minute(1))).await;
     let found = progress(&host).await;
     assert_eq!((found.caught_up_through, found.settled_through, found.with_row), (wrong, wrong, vec![]));
-    let correction = CatchUpPlan { through: minute(2), rows_since: minute(2), ranges: vec![], late: vec![], ..plan(wrong) };
+    let correction =
+        CatchUpPlan { through: minute(2), rows_since: minute(2), ranges: vec![], late: vec![], ..plan(wrong) };
     assert!(host.store.catch_up(&correction).await.unwrap());
     assert_eq!(progress(&host).await.caught_up_through, minute(2));
     assert!(!host.store.catch_up(&correction).await.unwrap());

@@ -294,7 +294,8 @@ async fn an_early_claim_on_a_held_lock_writes_nothing(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let by = Duration::from_millis(100);
     let running = host.run(&Claim { claimant: host.claimant("backup-1"), ..host.claim("other", noon()) }).await;
-    let claim_with_lock = |name: &str, lock: &str| Claim { claimant: host.claimant(lock), ..host.claim(name, noon() + by) };
+    let claim_with_lock =
+        |name: &str, lock: &str| Claim { claimant: host.claimant(lock), ..host.claim(name, noon() + by) };
     // One claim needs the held lock; the other's job is running under a different lock.
     for claim in [claim_with_lock("backup", "backup-1"), claim_with_lock("other", "backup-2")] {
         assert_eq!(host.store.claim(&claim).await.unwrap(), Claimed::TooEarly { by });

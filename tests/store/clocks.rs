@@ -46,7 +46,10 @@ async fn a_lock_is_expired_exactly_at_its_expiry(db: &TestDb) {
     let grant = acquire(&store, "report", "a").await;
     db.freeze_clock(noon() + TTL).await;
     assert!(!is_held(&store, "report").await);
-    assert_eq!(store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.unwrap(), [Renewed::Lost(Loss::Expired)]);
+    assert_eq!(
+        store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.unwrap(),
+        [Renewed::Lost(Loss::Expired)]
+    );
     assert_eq!(store.release(&resource("report"), &owner("a"), None).await.unwrap(), Released::NotFound);
     let taken = acquire(&store, "report", "b").await;
     assert_eq!(taken.taken_from.map(|from| from.token), Some(grant.token));
@@ -80,8 +83,10 @@ async fn a_takeover_tolerates_a_clock_offset_under_a_second(db: &TestDb) {
         let name = format!("report{offset}");
         acquire(&store, &name, "a").await;
         db.let_expire(&name).await;
-        let checked =
-            Acquire { expected_now: Some(Expected::new(noon() + TimeDelta::milliseconds(offset))), ..attempt(&name, "b") };
+        let checked = Acquire {
+            expected_now: Some(Expected::new(noon() + TimeDelta::milliseconds(offset))),
+            ..attempt(&name, "b")
+        };
         assert!(store.acquire(&checked).await.unwrap().granted().taken_from.is_some());
     }
 }

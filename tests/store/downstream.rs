@@ -154,7 +154,9 @@ async fn concurrent_upstream_successes_queue_the_downstream_job_once(db: &TestDb
         let mut finishes = Vec::new();
         for (host, name) in hosts.iter().zip(["extract", "clean"]) {
             let (host, run) = (host.clone(), host.run(&host.claim(name, at)).await);
-            finishes.push(async move { finish_with_retry(&host, &run, &[downstream_job("report", &["extract", "clean"])]).await });
+            finishes.push(async move {
+                finish_with_retry(&host, &run, &[downstream_job("report", &["extract", "clean"])]).await
+            });
         }
         let answers = run_concurrently(finishes).await;
         let followed: Vec<_> = answers.iter().flat_map(|answer| &answer.followed).collect();
@@ -176,8 +178,9 @@ async fn upstream_and_downstream_jobs_in_any_order_never_deadlock(db: &TestDb) {
         let mut finishes = Vec::new();
         for (number, (host, name)) in hosts.iter().zip(&upstreams).enumerate() {
             let run = host.run(&host.claim(name, now - round * SECOND)).await;
-            let mut downstream: Vec<_> =
-                (0..8).map(|follower_number| downstream_job(&format!("follower-{follower_number}"), &upstreams)).collect();
+            let mut downstream: Vec<_> = (0..8)
+                .map(|follower_number| downstream_job(&format!("follower-{follower_number}"), &upstreams))
+                .collect();
             downstream.rotate_left(number);
             let host = host.clone();
             finishes.push(async move { finish_with_retry(&host, &run, &downstream).await });
@@ -262,7 +265,10 @@ async fn a_paused_downstream_job_is_missed(db: &TestDb) {
     host.store.resume(&job("load")).await.unwrap();
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
     assert_eq!(
-        succeed(&host, &host.claim("extract", noon() - SECOND), &[downstream_job("load", &["extract"])]).await.followed.len(),
+        succeed(&host, &host.claim("extract", noon() - SECOND), &[downstream_job("load", &["extract"])])
+            .await
+            .followed
+            .len(),
         1
     );
 }

@@ -3,9 +3,9 @@
 use cronlatch::store::{Claimed, DrainRequest, Drained, HostDrain, ManualRequest, PendingRequests, Recorded, Taken};
 use cronlatch::trigger::RunState;
 
-use super::manual_triggers::manual_request;
 use super::database::TestDb;
 use super::fixtures::*;
+use super::manual_triggers::manual_request;
 
 on_both_databases!(
     a_drained_host_cannot_claim_or_take_runs_but_others_can,
@@ -85,7 +85,10 @@ async fn an_ended_drain_is_reported_for_its_interval(db: &TestDb) {
     assert_eq!(at(noon() - MILLISECOND).await, 0);
     assert_eq!((at(noon()).await, at(noon() + TTL - MILLISECOND).await), (1, 1));
     assert_eq!(at(noon() + TTL).await, 0);
-    assert_eq!(one.store.drain(&drain_request(&one, None)).await.unwrap(), Drained { from: noon() + TTL, before: false });
+    assert_eq!(
+        one.store.drain(&drain_request(&one, None)).await.unwrap(),
+        Drained { from: noon() + TTL, before: false }
+    );
 }
 
 async fn a_drain_waits_for_the_hosts_in_flight_claims(db: &TestDb) {
@@ -113,9 +116,13 @@ async fn a_drain_waits_for_the_hosts_in_flight_claims(db: &TestDb) {
 async fn a_repeated_claim_is_granted_after_its_host_was_drained(db: &TestDb) {
     let (one, _) = two_hosts(db).await;
     let claim = one.claim("backup", noon());
-    let Claimed::Granted(grant) = one.store.claim(&claim).await.unwrap() else { panic!("the first claim was not granted") };
+    let Claimed::Granted(grant) = one.store.claim(&claim).await.unwrap() else {
+        panic!("the first claim was not granted")
+    };
     one.store.drain(&drain_request(&one, None)).await.unwrap();
-    let Claimed::Granted(again) = one.store.claim(&claim).await.unwrap() else { panic!("the repeated claim was not granted") };
+    let Claimed::Granted(again) = one.store.claim(&claim).await.unwrap() else {
+        panic!("the repeated claim was not granted")
+    };
     assert_eq!(again.token, grant.token);
 }
 

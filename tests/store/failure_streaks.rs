@@ -84,7 +84,9 @@ async fn outcomes_are_ordered_by_finish_time_not_scheduled_time(db: &TestDb) {
     use RunState::{Failed, Lost, Succeeded};
     let host = host(db).await;
     // The run of minute 1 is marked lost after the run of minute 2 has finished.
-    for (at, state, finished) in [(0, Succeeded, 10), (2, Failed, 12), (1, Lost, 13), (3, Failed, 14), (4, Succeeded, 15)] {
+    for (at, state, finished) in
+        [(0, Succeeded, 10), (2, Failed, 12), (1, Lost, 13), (3, Failed, 14), (4, Succeeded, 15)]
+    {
         ended_later(&host, at, state, finished).await;
     }
     assert_eq!(streak(&host, 2).await, (1, Some(minute(10))));

@@ -141,7 +141,8 @@ async fn a_loss_found_by_recovery_is_kept_and_distinct_from_a_reported_loss(db: 
     db.let_expire("job:backup").await;
     host.store.recover(None).await.unwrap();
     let found = row(&host.store, run.run).await;
-    let own = RunResult { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..run_result(RunState::Lost) };
+    let own =
+        RunResult { signal: Some(15), reason: Some("lease_not_renewed".to_owned()), ..run_result(RunState::Lost) };
     for _ in 0..2 {
         let answer = host.store.finish(&run, &own, &[]).await.unwrap();
         assert_eq!(answer.recorded, Recorded::AfterLoss);

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::replacing::{state_with_reason, replacing, state_of, stop, wait_to_replace};
+use super::replacing::{replacing, state_of, state_with_reason, stop, wait_to_replace};
 
 on_both_databases!(
     a_forced_release_keeps_the_expiry_and_refuses_every_owner,
@@ -80,7 +80,8 @@ async fn a_forced_release_keeps_the_expiry_and_refuses_every_owner(db: &TestDb) 
     let held = lock(&host.store, "report").await;
     assert_eq!((held.holder.owner.forced_by(), held.holder.expires_at), (Some("anna@laptop"), grant.expires_at));
     assert!(held.holder.token > grant.token && held.released_at.is_none());
-    let renewed = host.store.renew(&[renewal("report", "a", grant.token), renewal("report", "a", None)], RENEWAL_TIMEOUT).await;
+    let renewed =
+        host.store.renew(&[renewal("report", "a", grant.token), renewal("report", "a", None)], RENEWAL_TIMEOUT).await;
     for renewed in renewed.unwrap() {
         let Renewed::Lost(Loss::TakenOver(by)) = renewed else { panic!("{renewed:?}") };
         assert_eq!(by.forced_by(), Some("anna@laptop"));
@@ -293,7 +294,8 @@ async fn a_forced_release_wins_against_a_concurrent_renewal(db: &TestDb) {
     for _ in 0..20 {
         let run = running(&holder, db).await;
         let (batch, release_request) = ([renewal_of(&run)], force("job:backup"));
-        let (renewed, forced) = tokio::join!(holder.store.renew(&batch, RENEWAL_TIMEOUT), other.store.force_release(&release_request));
+        let (renewed, forced) =
+            tokio::join!(holder.store.renew(&batch, RENEWAL_TIMEOUT), other.store.force_release(&release_request));
         let Forced::Forced(evicted) = forced.unwrap() else { panic!("the lock should have been held") };
         let row = lock(&holder.store, "job:backup").await;
         assert!(row.holder.owner.forced_by().is_some(), "{row:?}");
@@ -317,7 +319,8 @@ async fn a_concurrent_finish_and_forced_release_leave_the_lock_free(db: &TestDb)
     for _ in 0..20 {
         let run = running(&holder, db).await;
         let (end, release_request) = (success(), force("job:backup"));
-        let (ended, forced) = tokio::join!(holder.store.finish(&run, &end, &[]), other.store.force_release(&release_request));
+        let (ended, forced) =
+            tokio::join!(holder.store.finish(&run, &end, &[]), other.store.force_release(&release_request));
         match (ended.unwrap().lock, forced.unwrap()) {
             (LockAtEnd::Released, Forced::Free) | (LockAtEnd::Forced(_), Forced::Forced(_)) => {}
             both => panic!("{both:?}"),

@@ -95,7 +95,11 @@ async fn a_repeated_release_succeeds_even_after_another_owner_acquires(db: &Test
     let store = db.store();
     let grant = hold(&store, "a").await;
     assert_eq!(let_go(&store, "a", grant.token).await, Released::Released);
-    assert_eq!(let_go(&store, "a", grant.token).await, Released::Released, "a release can be repeated after a lost response");
+    assert_eq!(
+        let_go(&store, "a", grant.token).await,
+        Released::Released,
+        "a release can be repeated after a lost response"
+    );
     hold(&store, "b").await;
     assert_eq!(let_go(&store, "a", grant.token).await, Released::Released);
     assert!(is_held(&store, "shared").await, "the next holder keeps its lock");

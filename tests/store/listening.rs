@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use cronlatch::store::{Cancel, DrainRequest, Listener, Location, Notified, SharedStore, Taken};
 
-use super::manual_triggers::manual_request;
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
 use super::forced_release::force;
+use super::manual_triggers::manual_request;
 
 on_postgres!(
     a_listener_is_notified_of_requests_and_departing_hosts,
@@ -100,7 +100,11 @@ async fn a_listener_ignores_another_cluster_in_the_same_database(db: &TestDb) {
     other.store.migrate().await.unwrap();
     other.store.leave(other.instance).await.unwrap();
     db.store().notify_of_waiting().await.unwrap();
-    assert_eq!(next_notification(&mut listener, "waiting runs").await, Notified::RunsWait, "the other cluster's notification must not arrive");
+    assert_eq!(
+        next_notification(&mut listener, "waiting runs").await,
+        Notified::RunsWait,
+        "the other cluster's notification must not arrive"
+    );
 }
 
 async fn calls_that_may_leave_a_run_waiting_wake_the_local_process(db: &TestDb) {

@@ -109,7 +109,8 @@ impl Model {
 
     async fn renew(&mut self, store: &SharedStore, caller: Caller) {
         let expires_at = self.now + TTL_SECONDS;
-        let answer = store.renew(&[renewal(caller.resource, caller.owner, caller.token)], RENEWAL_TIMEOUT).await.unwrap();
+        let answer =
+            store.renew(&[renewal(caller.resource, caller.owner, caller.token)], RENEWAL_TIMEOUT).await.unwrap();
         if let Some(held) = self.held_by(caller) {
             assert!(matches!(answer[0], Renewed::Renewed { .. }), "{answer:?}");
             held.expires_at = expires_at;

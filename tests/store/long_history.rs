@@ -86,7 +86,10 @@ async fn slow_queries(db: &TestDb, host: &Host, held: &Resource) -> Vec<String> 
     let timings = [
         ("listing waiting runs", shortest(async || drop(host.store.waiting(&host.name).await.unwrap())).await),
         ("recovery", shortest(async || drop(host.store.recover(None).await.unwrap())).await),
-        ("polling for requests", shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await),
+        (
+            "polling for requests",
+            shortest(async || drop(host.store.asked_for(host.instance, false).await.unwrap())).await,
+        ),
         ("counting active runs", shortest(async || drop(host.store.under_way().await.unwrap())).await),
         ("listing locks", shortest(async || drop(host.store.locks().await.unwrap())).await),
         ("reading a lock", shortest(async || drop(host.store.lock(held).await.unwrap())).await),

@@ -109,5 +109,8 @@ async fn due_requests_are_listed_before_future_ones(db: &TestDb) {
     db.freeze_clock(noon() + SECOND).await;
     let due = ManualRequest { request: Uuid::now_v7(), ..request() };
     host.store.request_start(&due).await.unwrap();
-    assert_eq!(open_starts(&host).await.iter().map(|start| start.request).collect::<Vec<_>>(), [due.request, later.request]);
+    assert_eq!(
+        open_starts(&host).await.iter().map(|start| start.request).collect::<Vec<_>>(),
+        [due.request, later.request]
+    );
 }

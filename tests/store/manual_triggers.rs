@@ -113,7 +113,10 @@ async fn concurrent_claims_of_one_request_have_one_winner(db: &TestDb) {
 async fn simultaneous_requests_are_separate_triggers(db: &TestDb) {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, "web-1");
-    let (one, other) = (submit_request(&host, &manual_request("backup")).await, submit_request(&host, &manual_request("backup")).await);
+    let (one, other) = (
+        submit_request(&host, &manual_request("backup")).await,
+        submit_request(&host, &manual_request("backup")).await,
+    );
     assert_eq!(one.at, other.at);
     host.run(&claim(&host, &one)).await;
     let held = host.store.claim(&claim(&host, &other)).await.unwrap();
@@ -256,7 +259,11 @@ async fn a_job_that_no_known_daemon_has_is_listed_as_former(db: &TestDb) {
     after.beat().await;
     after.register("backup", "one").await;
     assert_eq!(former().await, [job("report")]);
-    assert_eq!(before.store.job_names().await.unwrap(), [job("backup"), job("report")], "pausing all jobs still includes a former job");
+    assert_eq!(
+        before.store.job_names().await.unwrap(),
+        [job("backup"), job("report")],
+        "pausing all jobs still includes a former job"
+    );
     // The job is restored to the configuration.
     after.store.register(after.instance, &both, Duration::ZERO).await.unwrap();
     assert_eq!(former().await, []);
@@ -266,7 +273,10 @@ async fn paused_jobs_are_listed_while_they_are_paused(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     for name in ["b", "a", "c"] {
-        host.store.register(Host::new(db, "web-2").instance, &[job_registration(name, "one")], Duration::ZERO).await.unwrap();
+        host.store
+            .register(Host::new(db, "web-2").instance, &[job_registration(name, "one")], Duration::ZERO)
+            .await
+            .unwrap();
     }
     assert_eq!(host.store.job_names().await.unwrap(), [job("a"), job("b"), job("c")]);
     let until = |at: DateTime<Utc>| cronlatch::store::PauseRequest { until: Some(at), reason: None, ..pause_request() };

@@ -70,7 +70,14 @@ async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
     assert!(is_leased(&host).await);
     let of_host = NotificationLease { target: Target::of_host(&host.name), ..notification_lease() };
     assert!(acquire_lease(&host, &of_host, NotifiedState::default()).await);
-    assert!(acquire_lease(&host, &NotificationLease { job: job("restore"), ..notification_lease() }, NotifiedState::default()).await);
+    assert!(
+        acquire_lease(
+            &host,
+            &NotificationLease { job: job("restore"), ..notification_lease() },
+            NotifiedState::default()
+        )
+        .await
+    );
     assert!(host.store.stop_telling(&first, None).await.unwrap());
     assert!(!is_leased(&host).await);
     assert!(acquire_lease(&host, &notification_lease(), NotifiedState::default()).await);
@@ -78,10 +85,9 @@ async fn each_job_and_target_has_one_notification_lease(db: &TestDb) {
 
 async fn only_one_concurrent_host_gets_the_notification_lease(db: &TestDb) {
     let host = host(db).await;
-    let contenders = warm_stores(db, 4)
-        .await
-        .into_iter()
-        .map(|store| async move { store.start_telling(&notification_lease(), NotifiedState::default(), TTL).await.unwrap() });
+    let contenders = warm_stores(db, 4).await.into_iter().map(|store| async move {
+        store.start_telling(&notification_lease(), NotifiedState::default(), TTL).await.unwrap()
+    });
     assert_eq!(run_concurrently(contenders).await.into_iter().filter(|granted| *granted).count(), 1);
     drop(host);
 }

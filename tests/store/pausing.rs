@@ -73,7 +73,8 @@ async fn a_paused_job_is_not_claimed_until_it_is_resumed(db: &TestDb) {
 
 async fn a_pause_records_the_user_and_the_reason(db: &TestDb) {
     let host = registered(db).await;
-    let request = PauseRequest { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
+    let request =
+        PauseRequest { by: "anna".to_owned(), reason: Some("it's \"moving\"".to_owned()), ..until(noon() + TTL) };
     pause(&host, &request).await;
     let recorded = db.sql("SELECT paused_by, paused_reason FROM jobs WHERE paused").await;
     assert_eq!(recorded, ["anna|it's \"moving\""]);

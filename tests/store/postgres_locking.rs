@@ -181,7 +181,8 @@ async fn hosts_that_do_everything_at_once_never_deadlock(db: &TestDb) {
         for round in 0..40 {
             let name = names[(number + round) % names.len()];
             let seconds = i64::try_from((round * 7 + number) % 5).unwrap();
-            let error = run_mixed_operations(&host, name, round + number, began - TimeDelta::seconds(seconds)).await.err();
+            let error =
+                run_mixed_operations(&host, name, round + number, began - TimeDelta::seconds(seconds)).await.err();
             assert!(matches!(error, None | Some(StoreError::Busy { .. })), "{error:?}");
         }
     });

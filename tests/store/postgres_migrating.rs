@@ -91,7 +91,11 @@ async fn hosts_can_claim_while_the_history_is_indexed(db: &TestDb) {
     assert!(took < BOUND, "it took {took:?}");
     let claimed = other.history(&everything()).await.unwrap()[0].run;
     let id_end = RunIdSuffix::new(&claimed.short());
-    assert_eq!(other.history(&RunFilter { id_end, ..everything() }).await.unwrap().len(), 1, "the run is found without the index");
+    assert_eq!(
+        other.history(&RunFilter { id_end, ..everything() }).await.unwrap().len(),
+        1,
+        "the run is found without the index"
+    );
     assert!(!other.index_history().await.unwrap(), "only one host builds the indexes");
     dump.end().await;
     assert!(indexing.join_next().await.unwrap().unwrap());

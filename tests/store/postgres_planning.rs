@@ -237,7 +237,11 @@ async fn a_progress_query_does_not_scan_the_history(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let names: Vec<_> = (0..100).map(|n| format!("job-{n}")).collect();
     host.store
-        .register(host.instance, &names.iter().map(|name| job_registration(name, "d")).collect::<Vec<_>>(), Duration::ZERO)
+        .register(
+            host.instance,
+            &names.iter().map(|name| job_registration(name, "d")).collect::<Vec<_>>(),
+            Duration::ZERO,
+        )
         .await
         .unwrap();
     let query = |name: &String| ProgressQuery { job: job(name), target: Target::fleet() };

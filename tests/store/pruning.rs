@@ -178,7 +178,10 @@ async fn requests_are_closed_when_their_run_ends_and_pruned_with_the_history(db:
         host.store.request_cancel(run.run, &cancel()).await.unwrap();
         runs.push(run);
     }
-    host.store.finish(&runs[0], &RunResult { finished_at: day(0), ..run_result(RunState::Cancelled) }, &[]).await.unwrap();
+    host.store
+        .finish(&runs[0], &RunResult { finished_at: day(0), ..run_result(RunState::Cancelled) }, &[])
+        .await
+        .unwrap();
     db.sql(format!("UPDATE runs SET state = 'lost', finished_at = created_at WHERE id = '{}'", runs[2].run)).await;
     db.freeze_clock(day(1)).await;
     host.store.prune(&keep(3)).await.unwrap();

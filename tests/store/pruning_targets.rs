@@ -26,7 +26,8 @@ async fn watermarks_of_long_absent_hosts_are_pruned(db: &TestDb) {
     db.freeze_clock(day(0)).await;
     for host in [&stays, &goes, &crashes] {
         host.beat().await;
-        let jobs = [per_host_job(host, "rotate"), per_host_job(host, "taken out"), job_registration("backup", "digest")];
+        let jobs =
+            [per_host_job(host, "rotate"), per_host_job(host, "taken out"), job_registration("backup", "digest")];
         host.store.register(host.instance, &jobs, Duration::ZERO).await.unwrap();
     }
     // The hosts stay up for a long time without a reload, and then two of them disappear.

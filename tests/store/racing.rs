@@ -80,7 +80,9 @@ async fn race(db: &TestDb, racers: usize, rounds: usize, initial_state: InitialS
         let winner = PublicOwner::of(&format!("racer-{}", winners[0]));
         for answer in answers {
             match answer {
-                Acquired::Granted(grant) => assert_eq!(grant.taken_from.is_some(), matches!(initial_state, InitialState::Expired)),
+                Acquired::Granted(grant) => {
+                    assert_eq!(grant.taken_from.is_some(), matches!(initial_state, InitialState::Expired))
+                }
                 Acquired::Held(holder) => assert_eq!(holder.owner, winner),
                 other @ Acquired::ClockStepped { .. } => panic!("{other:?}"),
             }
@@ -116,7 +118,10 @@ async fn concurrent_hosts_cause_no_database_errors(db: &TestDb) {
                 let run = host.run(&claim).await;
                 let shared = host.store.acquire(&attempt("shared", &format!("owner-{number}"))).await.unwrap();
                 assert!(host.store.start(&run, due).await.unwrap());
-                host.store.renew(&[renewal("shared", &format!("owner-{number}"), None)], RENEWAL_TIMEOUT).await.unwrap();
+                host.store
+                    .renew(&[renewal("shared", &format!("owner-{number}"), None)], RENEWAL_TIMEOUT)
+                    .await
+                    .unwrap();
                 assert_eq!(host.store.finish(&run, &success(), &[]).await.unwrap().recorded, Recorded::Yes);
                 if shared.is_granted() {
                     host.store.release(&resource("shared"), &owner(&format!("owner-{number}")), None).await.unwrap();

@@ -196,7 +196,8 @@ async fn concurrent_recovery_marks_each_run_once(db: &TestDb) {
     let past = text(now - SECOND);
     db.sql(format!("UPDATE distributed_locks SET expires_at = '{past}'; UPDATE runs SET wait_until = '{past}' WHERE state = 'waiting'"))
         .await;
-    let recovered = run_concurrently(stores.into_iter().map(|store| async move { store.recover(None).await.unwrap() })).await;
+    let recovered =
+        run_concurrently(stores.into_iter().map(|store| async move { store.recover(None).await.unwrap() })).await;
     let lost: Vec<_> = recovered.iter().flat_map(|recovered| &recovered.lost).collect();
     assert_eq!(lost.len(), 20);
     assert_eq!(lost.iter().map(|lost| lost.run).collect::<BTreeSet<_>>(), dead);

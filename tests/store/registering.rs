@@ -153,8 +153,10 @@ async fn hosts_that_disagree_on_targets_can_register_concurrently(db: &TestDb) {
         for round in 0..10 {
             let is_per_host = (number + round) % 2 == 0;
             let target = if is_per_host { Target::from_column(host.name.as_str()) } else { Target::fleet() };
-            let seen =
-                (0..50).map(|job| JobRegistration { target: target.clone(), ..job_registration(&format!("job-{job}"), "digest") });
+            let seen = (0..50).map(|job| JobRegistration {
+                target: target.clone(),
+                ..job_registration(&format!("job-{job}"), "digest")
+            });
             let mut jobs: Vec<_> = seen.collect();
             jobs.rotate_left(number * 6);
             register(&host, &jobs).await;
@@ -216,7 +218,8 @@ async fn changing_a_jobs_target_resets_the_watermark(db: &TestDb) {
 
 async fn a_removed_job_gets_a_new_watermark_when_it_returns(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let both = [job_registration("backup", "one"), JobRegistration { job: job("rotate"), ..per_host_job(&host, "one") }];
+    let both =
+        [job_registration("backup", "one"), JobRegistration { job: job("rotate"), ..per_host_job(&host, "one") }];
     db.freeze_clock(noon()).await;
     host.beat().await;
     register(&host, &both).await;
@@ -361,7 +364,10 @@ async fn an_edit_time_in_the_future_is_ignored(db: &TestDb) {
 
 async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb) {
     let host = Host::new(db, "web-1");
-    let with_schedule = |digest: &str| JobRegistration { schedule: Some(format!("ticks {digest}")), ..job_registration("backup", digest) };
+    let with_schedule = |digest: &str| JobRegistration {
+        schedule: Some(format!("ticks {digest}")),
+        ..job_registration("backup", digest)
+    };
     let former = async || {
         let progress = progress_of(&host, Target::fleet()).await.unwrap();
         (progress.caught_up_through, progress.former)
@@ -370,9 +376,11 @@ async fn the_former_schedule_is_reported_for_triggers_before_an_edit(db: &TestDb
     db.freeze_clock(noon()).await;
     register(&host, &[with_schedule("one")]).await;
     assert_eq!(former().await, (noon(), None));
-    for (minute, digest, before) in
-        [(1, "two", former_schedule("one", None)), (2, "two", former_schedule("one", None)), (3, "three", former_schedule("two", Some(noon() + TTL)))]
-    {
+    for (minute, digest, before) in [
+        (1, "two", former_schedule("one", None)),
+        (2, "two", former_schedule("one", None)),
+        (3, "three", former_schedule("two", Some(noon() + TTL))),
+    ] {
         db.freeze_clock(noon() + minute * TTL).await;
         register(&host, &[with_schedule(digest)]).await;
         assert_eq!(former().await, (noon(), before), "{digest}");

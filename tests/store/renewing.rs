@@ -112,7 +112,10 @@ async fn renewing_a_deleted_lock_reports_it_gone(db: &TestDb) {
     let grant = acquire(&store, "report", "a").await;
     db.sql("DELETE FROM distributed_locks").await;
     for token in [None, Some(grant.token)] {
-        assert_eq!(store.renew(&[renewal("report", "a", token)], RENEWAL_TIMEOUT).await.unwrap(), [Renewed::Lost(Loss::Gone)]);
+        assert_eq!(
+            store.renew(&[renewal("report", "a", token)], RENEWAL_TIMEOUT).await.unwrap(),
+            [Renewed::Lost(Loss::Gone)]
+        );
     }
     assert_eq!(db.count("distributed_locks", "true").await, 0);
 }
@@ -122,7 +125,10 @@ async fn renewing_a_released_lock_reports_it_gone(db: &TestDb) {
     let grant = acquire(&store, "report", "a").await;
     store.release(&resource("report"), &owner("a"), None).await.unwrap();
     for token in [None, Some(grant.token)] {
-        assert_eq!(store.renew(&[renewal("report", "a", token)], RENEWAL_TIMEOUT).await.unwrap(), [Renewed::Lost(Loss::Gone)]);
+        assert_eq!(
+            store.renew(&[renewal("report", "a", token)], RENEWAL_TIMEOUT).await.unwrap(),
+            [Renewed::Lost(Loss::Gone)]
+        );
     }
     assert!(!is_held(&store, "report").await);
 }

@@ -74,7 +74,10 @@ async fn the_active_run_is_asked_to_stop_and_the_trigger_waits_for_its_lock(db: 
     assert_eq!((waiting.state, waiting.reason.as_deref()), (RunState::Waiting, Some("replacing")));
     assert_eq!((waiting.host, waiting.token, waiting.blocked_by), (None, None, Some(first.run)));
     let cancels = open_cancels(&one).await;
-    assert_eq!((cancels.len(), cancels[0].run, &cancels[0].asked), (1, first.run, &CancelCause::Replaced { by: second.run }));
+    assert_eq!(
+        (cancels.len(), cancels[0].run, &cancels[0].asked),
+        (1, first.run, &CancelCause::Replaced { by: second.run })
+    );
     assert_eq!(open_cancels(&other).await, []);
     assert!(is_held(&one.store, "job:backup").await, "the lock is held until the run has stopped");
 }
@@ -275,7 +278,11 @@ async fn a_repeated_claim_returns_the_same_outcome(db: &TestDb) {
     let first = blocked_outcome(&host, &older).await;
     assert_eq!(blocked_outcome(&host, &older).await, first);
     wait_to_replace(&host, now).await;
-    assert_eq!(blocked_outcome(&host, &older).await, BlockedOutcome::Skipped(SkipReason::Superseded), "the run has since been superseded");
+    assert_eq!(
+        blocked_outcome(&host, &older).await,
+        BlockedOutcome::Skipped(SkipReason::Superseded),
+        "the run has since been superseded"
+    );
 }
 
 async fn of_ten_concurrent_triggers_the_newest_waits(db: &TestDb) {

@@ -137,7 +137,8 @@ async fn the_attempts_of_a_trigger_are_listed_in_order(db: &TestDb) {
     host.store.retry(&first, &failure(), next.run, PAUSE).await.unwrap();
     host.store.finish(&next, &success(), &[]).await.unwrap();
     let reported: Vec<_> = attempts(&host, "backup").await;
-    let reported: Vec<_> = reported.iter().map(|attempt| (attempt.row.attempt, attempt.row.state, attempt.instance)).collect();
+    let reported: Vec<_> =
+        reported.iter().map(|attempt| (attempt.row.attempt, attempt.row.state, attempt.instance)).collect();
     let instance = Some(host.instance);
     assert_eq!(reported, [(1, RunState::Failed, instance), (2, RunState::Succeeded, instance)]);
     assert_eq!(attempts(&host, "other").await, []);

@@ -11,9 +11,9 @@ use cronlatch::store::{
 };
 use cronlatch::trigger::{MissedReason, RangeKind, RunState, Target};
 
-use super::manual_triggers::{submit_request, open, manual_request};
 use super::database::TestDb;
 use super::fixtures::*;
+use super::manual_triggers::{manual_request, open, submit_request};
 
 on_both_databases!(
     the_counter_reports_the_last_token_and_the_highest_seen_by_daemons,
@@ -66,8 +66,12 @@ async fn the_counter_reports_the_last_token_and_the_highest_seen_by_daemons(db: 
     let reported = FencingToken::new(key.token.get() + 7);
     let other = Host::new(db, "web-2");
     other.store.beat(&HostHeartbeat { highest_token: reported, ..beat(&other) }).await.unwrap();
-    let after_heartbeat = host.store.beat(&HostHeartbeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
-    assert_eq!((after_heartbeat.last, after_heartbeat.told, after_heartbeat.behind(key.token)), (key.token, Some(reported), Some(reported)));
+    let after_heartbeat =
+        host.store.beat(&HostHeartbeat { highest_token: key.token, ..beat(&host) }).await.unwrap().counter;
+    assert_eq!(
+        (after_heartbeat.last, after_heartbeat.told, after_heartbeat.behind(key.token)),
+        (key.token, Some(reported), Some(reported))
+    );
 }
 
 async fn tokens_resume_far_above_the_highest_seen(db: &TestDb) {
@@ -192,7 +196,11 @@ async fn an_exact_hold_overrides_earlier_holds(db: &TestDb) {
     host.store.restore(&Restore { hold: TTL * 1_000, hold_is_exact: false, ..restore() }).await.unwrap();
     assert!(!host.store.acquire(&attempt("tool", "anna")).await.unwrap().is_granted());
     host.store.restore(&Restore { hold: TTL, hold_is_exact: false, ..restore() }).await.unwrap();
-    assert_eq!(host.store.counter().await.unwrap().held_until, Some(noon() + TTL * 1_000), "only an exact hold shortens an earlier one");
+    assert_eq!(
+        host.store.counter().await.unwrap().held_until,
+        Some(noon() + TTL * 1_000),
+        "only an exact hold shortens an earlier one"
+    );
     repair(&host).await;
     assert_eq!(host.store.counter().await.unwrap().held_until, None);
     acquire(&host.store, "tool", "anna").await;

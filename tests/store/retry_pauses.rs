@@ -62,7 +62,10 @@ async fn a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay(db: &T
         let next = next_attempt(&first);
         host.store.retry(&first, &failure(), next.run, 40 * SECOND).await.unwrap();
         if name == "ended" {
-            assert_eq!(host.store.finish(&next, &run_result(RunState::Lost), &[]).await.unwrap().recorded, Recorded::Yes);
+            assert_eq!(
+                host.store.finish(&next, &run_result(RunState::Lost), &[]).await.unwrap().recorded,
+                Recorded::Yes
+            );
         } else {
             db.let_expire("job:crashed").await;
             assert_eq!(host.store.recover(None).await.unwrap().lost.len(), 1);

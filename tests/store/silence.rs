@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::catching_up::minute;
 use super::database::{TestDb, text};
 use super::fixtures::*;
-use super::notification_leases::{record_notification, notification_lease};
+use super::notification_leases::{notification_lease, record_notification};
 
 on_both_databases!(
     a_job_that_never_ran_is_silent_since_it_was_first_seen,

@@ -112,7 +112,10 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
             assert!(refused.is_err(), "{table}.{column} takes {value:?}");
         }
         for number in ["1935403200", "1935403200.5"] {
-            assert!(db.try_sql(format!("UPDATE {table} SET {column} = {number}")).await.is_err(), "{qualified_column} {number}");
+            assert!(
+                db.try_sql(format!("UPDATE {table} SET {column} = {number}")).await.is_err(),
+                "{qualified_column} {number}"
+            );
         }
         db.sql(format!("UPDATE {table} SET {column} = '2031-05-01T12:00:00.000Z'")).await;
     }
@@ -131,7 +134,8 @@ async fn calls_wait_for_a_file_that_another_process_locks_briefly(db: &TestDb) {
         three.store.renew(&[renewal("report", "a", None)], RENEWAL_TIMEOUT).await.map(|answers| answers.len() == 1)
     });
     let began = Instant::now();
-    eventually_async("the calls have waited", WAIT_TIMEOUT, async || began.elapsed() > Duration::from_millis(300)).await;
+    eventually_async("the calls have waited", WAIT_TIMEOUT, async || began.elapsed() > Duration::from_millis(300))
+        .await;
     assert!(calls.try_join_next().is_none(), "no write completes while the file is locked");
     other.release();
     for answer in calls.join_all().await {

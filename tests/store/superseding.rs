@@ -7,7 +7,7 @@ use cronlatch::trigger::{RunId, RunState, TriggerKind};
 
 use super::database::TestDb;
 use super::fixtures::*;
-use super::replacing::{state_with_reason, manual, replacing, state_of, stop, wait_to_replace};
+use super::replacing::{manual, replacing, state_of, state_with_reason, stop, wait_to_replace};
 
 on_both_databases!(
     late_downstream_and_manual_runs_are_not_superseded,

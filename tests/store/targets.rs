@@ -26,7 +26,11 @@ async fn registered_for_itself(db: &TestDb, number: u32) -> Host {
     db.freeze_clock(noon()).await;
     let host = Host::new(db, web(number).as_str());
     host.store
-        .register(host.instance, &[JobRegistration { target: web(number), ..job_registration("backup", "digest") }], Duration::ZERO)
+        .register(
+            host.instance,
+            &[JobRegistration { target: web(number), ..job_registration("backup", "digest") }],
+            Duration::ZERO,
+        )
         .await
         .unwrap();
     host

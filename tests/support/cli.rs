@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::output::CommandOutput;
 use super::daemon::BINARY;
+use super::output::CommandOutput;
 
 /// Builds a command with `--config` and an empty standard input.
 pub fn command(config: &Path, arguments: &[&str]) -> Command {

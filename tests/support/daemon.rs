@@ -116,7 +116,8 @@ impl Daemon {
     #[track_caller]
     pub fn wait_exit(&mut self, timeout: Duration) -> ExitStatus {
         let what = WaitContext { what: "the exit".to_owned(), host: &self.host, log: &self.log };
-        let status = eventually_some(what, timeout, || self.child.try_wait().expect("the process is a child of the test"));
+        let status =
+            eventually_some(what, timeout, || self.child.try_wait().expect("the process is a child of the test"));
         let what = self.wait_context("end-of-file (a process that the daemon started holds its output)".to_owned());
         eventually(what, WAIT_TIMEOUT, || self.log.is_closed());
         status

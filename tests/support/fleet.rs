@@ -48,7 +48,8 @@ impl Fleet {
     /// Writes a host's configuration, for its next start or reload.
     pub fn configure(&self, host: &str, config: &str) {
         let path = self.config_path(host);
-        fs::create_dir_all(path.parent().expect("the file has a parent directory")).expect("the test directory is writable");
+        fs::create_dir_all(path.parent().expect("the file has a parent directory"))
+            .expect("the test directory is writable");
         // Rename into place, so that a reload never reads a partial file.
         let written = path.with_extension("new");
         fs::write(&written, config).expect("the test directory is writable");

@@ -20,18 +20,18 @@
 //! to make progress, because the proxy and the log readers have their own threads.
 #![allow(dead_code, reason = "the benchmarks include this module and use only part of it")]
 
-pub mod output;
 pub mod cli;
 pub mod client;
 pub mod daemon;
+pub mod database;
 pub mod fleet;
 pub mod ledger;
 pub mod length;
 pub mod machine;
+pub mod output;
 pub mod pgbouncer;
 pub mod postgres;
 pub mod proxy;
 pub mod schedule;
 pub mod scratch;
-pub mod database;
 pub mod wait;

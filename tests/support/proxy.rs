@@ -33,8 +33,7 @@ impl Proxy {
         let (stop, stopped) = oneshot::channel::<()>();
         let served = proxy.clone();
         let thread = thread::spawn(move || {
-            let runtime =
-                tokio::runtime::Builder::new_current_thread().enable_all().build().expect("build a runtime");
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("build a runtime");
             runtime.block_on(async {
                 let listener = TcpListener::from_std(listener).expect("register the listener with the runtime");
                 tokio::select! {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
-use super::fleet::Fleet;
 use super::database::Database;
+use super::fleet::Fleet;
 
 /// Fires at every full second.
 pub const EVERY_SECOND: &str = "* * * * * *";

@@ -33,7 +33,8 @@ fn logged_events_are_found_by_name_and_fields() {
 
 #[test]
 fn a_daemon_receives_signals_and_reports_its_exit_status() {
-    let mut daemon = fake_daemon(r#"trap 'exit 5' HUP; echo '{"event":"daemon.started"}'; while :; do sleep 0.01; done"#);
+    let mut daemon =
+        fake_daemon(r#"trap 'exit 5' HUP; echo '{"event":"daemon.started"}'; while :; do sleep 0.01; done"#);
     daemon.wait_for_event("daemon.started", |_| true);
     daemon.signal(Signal::HUP);
     assert_eq!(daemon.wait_exit(WAIT_TIMEOUT).code(), Some(5));

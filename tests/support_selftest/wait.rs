@@ -27,7 +27,8 @@ fn stays_panics_when_the_condition_becomes_false() {
         polls += 1;
         polls < 2
     };
-    let watched = catch_unwind(std::panic::AssertUnwindSafe(|| stays("fewer than two polls", Duration::from_secs(9), poll)));
+    let watched =
+        catch_unwind(std::panic::AssertUnwindSafe(|| stays("fewer than two polls", Duration::from_secs(9), poll)));
     assert!(watched.is_err());
 }
 

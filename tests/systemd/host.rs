@@ -10,8 +10,8 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::BINARY;
+use crate::support::output::CommandOutput;
 use crate::support::scratch::{CleanupSignal, Scratch};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 

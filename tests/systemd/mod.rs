@@ -66,7 +66,11 @@ fn the_service_starts_reloads_and_waits_for_jobs_when_stopping() {
     host.drop_in(UNIT, "TimeoutStopSec=1s");
     host.must("systemctl stop cronlatch");
     let slow_filter = format!("CRONLATCH_RUN={}", field(slow, "CRONLATCH_RUN"));
-    assert_eq!(host.journal(&[&slow_filter, "CRONLATCH_EVENT=run.succeeded"]).len(), 1, "the job was allowed to finish");
+    assert_eq!(
+        host.journal(&[&slow_filter, "CRONLATCH_EVENT=run.succeeded"]).len(),
+        1,
+        "the job was allowed to finish"
+    );
     assert_eq!(host.journal(&["CRONLATCH_EVENT=daemon.stopped"]).len(), 1);
     assert_eq!((host.property(UNIT, "Result"), host.property(UNIT, "NRestarts")), ("success".into(), "0".into()));
 }
@@ -111,7 +115,8 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
         host.must("systemctl start cronlatch");
     }
     let first = database.wait_for_run("backup", "runs", |run| run.state == "running");
-    let (holder, other) = if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
+    let (holder, other) =
+        if first.host.as_deref() == Some("a") { (&hosts[0], &hosts[1]) } else { (&hosts[1], &hosts[0]) };
     let contention_filter = ["CRONLATCH_JOB=report", "CRONLATCH_EVENT=lock.contended"];
     let blocked = eventually_some("a report run is blocked", WAIT_TIMEOUT, || {
         hosts.iter().flat_map(|host| host.journal(&contention_filter)).next()
@@ -172,7 +177,9 @@ fn a_frozen_or_restarted_journal_blocks_no_job_and_loses_no_event() {
         before = ends();
     }
     host.must(&format!("kill -KILL {journald}"));
-    eventually("the journal is back", WAIT_TIMEOUT, || host.property("systemd-journald.service", "MainPID") != journald);
+    eventually("the journal is back", WAIT_TIMEOUT, || {
+        host.property("systemd-journald.service", "MainPID") != journald
+    });
     let runs = |event: &str| host.journal(&[&format!("CRONLATCH_EVENT={event}")]).len();
     let succeeded = runs("run.succeeded");
     eventually("events arrive again", WAIT_TIMEOUT, || runs("run.succeeded") > succeeded);

@@ -8,10 +8,10 @@ use std::process::Command;
 
 use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 
 /// Each job runs `./worker`, which records TERM in a file named after the job. `./hidden-sh` is a shell whose file
 /// cannot be read, which makes its process non-dumpable.

@@ -6,9 +6,9 @@ use rustix::process::Signal;
 
 use crate::support::cli::run_cli;
 use crate::support::daemon::{BINARY, Daemon};
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
-use crate::support::database::Database;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A daemon whose job has exited with code 0 and left a process that runs until the file `go` exists.

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use nix::unistd::{Uid, User};
 
+use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::machine::{copy_program, write_script};
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::database::Database;
 
 const MAILS: usize = 10;
 

@@ -4,11 +4,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use crate::support::output::CommandOutput;
 use crate::support::daemon::{BINARY, Daemon};
-use crate::support::fleet::Fleet;
-use crate::support::schedule::{NEVER, Schedule};
 use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// Configures the job `job` without the `directory` that other tests set in `[defaults]`.

@@ -2,8 +2,8 @@
 
 use stateright::{Model, Property};
 
+use crate::database::{Answer, Attempt, Database, Ownership, Row, Statement, TRIGGERS};
 use crate::host::{Host, Process, Request};
-use crate::database::{Answer, Attempt, Ownership, Row, Statement, TRIGGERS, Database};
 use crate::{Mutant, Protocol};
 
 const HOSTS: usize = 3;
@@ -265,7 +265,9 @@ impl Model for Protocol {
             Property::always("tokens rise in the order of starts", |_, state: &State| {
                 state.has_clock_stepped || !state.has_token_decreased
             }),
-            Property::always("who has lost its lock stops at the next answer", |_, state: &State| !state.ran_after_lock_lost),
+            Property::always("who has lost its lock stops at the next answer", |_, state: &State| {
+                !state.ran_after_lock_lost
+            }),
             Property::sometimes("a lost run is run again", |_, state: &State| state.executed.contains(&[1, 1])),
             Property::sometimes("all triggers are done", |_, state: &State| state.tables.rows == [Row::Done; TRIGGERS]),
         ]

@@ -13,9 +13,9 @@
 //!
 //! The model does not cover how processes are killed in time, or a database that loses commits.
 
+mod database;
 mod history;
 mod host;
-mod database;
 
 use stateright::{Checker, HasDiscoveries, Model};
 

@@ -37,7 +37,8 @@ impl TestDb {
             Self::Sqlite(_) => ("text", false),
         };
         let applied = &RELEASED[..version];
-        let migrations: Vec<_> = applied.iter().map(|migration| if is_postgres { migration.postgres } else { migration.sqlite }).collect();
+        let migrations: Vec<_> =
+            applied.iter().map(|migration| if is_postgres { migration.postgres } else { migration.sqlite }).collect();
         old.sql(format!(
             "CREATE TABLE cronlatch_schema (id integer PRIMARY KEY, version bigint NOT NULL, min_reader bigint NOT NULL, \
              cluster text, migrated_at {timestamp_type} NOT NULL); \

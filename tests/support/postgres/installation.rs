@@ -40,7 +40,8 @@ impl Installation {
         let output =
             output.unwrap_or_else(|e| panic!("can't run {}/postgres ({e}): see tests/run, or {BIN}", bin.display()));
         let output = String::from_utf8_lossy(&output.stdout).into_owned();
-        let version = output.split_whitespace().nth(2).unwrap_or_else(|| panic!("cannot parse the version in {output:?}"));
+        let version =
+            output.split_whitespace().nth(2).unwrap_or_else(|| panic!("cannot parse the version in {output:?}"));
         let user = rustix::process::geteuid().is_root().then(User::find);
         Self { bin, version: version.to_owned(), user }
     }
