@@ -2,7 +2,8 @@
 //!
 //! Work comes from three sources: `dispatcher` takes scheduled triggers, `manual` takes `cronlatch trigger` requests,
 //! and `waiting` takes runs that are queued in the database. They share the later stages: `admission` (a run slot),
-//! `claim` (the retry loop) and `executor` (supervision until the run ends).
+//! `claim` (the retry loop) and `executor` (supervision until the run ends). `standby` keeps the hosts of a large fleet
+//! from all claiming the same late triggers.
 
 mod admission;
 mod blocked;
