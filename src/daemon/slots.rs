@@ -79,7 +79,7 @@ impl RunSlots {
 
     /// Logs the end of a saturated period, if it has ended. Called at each host heartbeat.
     pub(crate) fn log_if_freed(&self) {
-        let has_free_slot = self.semaphore.available_permits() > 0;
+        let has_free_slot = !self.is_full();
         let is_over = |saturation: &mut Saturation| BootInstant::now().since(saturation.last) >= FREE_FOR;
         let ended = self.saturation.lock().take_if(|saturation| has_free_slot && is_over(saturation));
         if let Some(Saturation { since, last }) = ended {
@@ -90,6 +90,10 @@ impl RunSlots {
     /// Returns the number of slots in use, including those of claims in progress.
     pub(crate) fn in_use(&self) -> usize {
         (self.max.max(1) as usize).saturating_sub(self.semaphore.available_permits())
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.semaphore.available_permits() == 0
     }
 
     pub(crate) fn queued_triggers(&self) -> usize {

@@ -78,7 +78,7 @@ impl Admission {
             slot = &mut slot => return slot.map(Admitted::WithSlot),
             () = sleep(due.time_until_due(self.ctx.clock.now())) => {}
         }
-        if self.health.is_reachable() && self.is_held(&due.job.resource_on(&self.ctx.host.name)).await {
+        if self.is_lock_held(due).await {
             return Some(Admitted::LockHeld);
         }
         // A replacing trigger must also stop a run of its job that starts here during the wait.
@@ -106,8 +106,16 @@ impl Admission {
         }
     }
 
+    /// Whether the trigger would be admitted now although the host is full.
+    pub(super) async fn skips_slot_queue(&self, due: &DueTrigger) -> bool {
+        self.slots.is_full() && self.is_lock_held(due).await
+    }
+
     /// If the query fails, all callers that share it get `false`.
-    async fn is_held(&self, resource: &Resource) -> bool {
+    async fn is_lock_held(&self, due: &DueTrigger) -> bool {
+        if !self.health.is_reachable() {
+            return false;
+        }
         let called_at = BootInstant::now();
         let mut snapshot = self.held_locks.lock().await;
         if snapshot.as_ref().is_none_or(|(read_at, _)| called_at.since(*read_at) > SNAPSHOT_LIFETIME) {
@@ -115,6 +123,6 @@ impl Admission {
             let held = rows.into_iter().filter(|row| row.is_live()).map(|row| row.holder.resource);
             *snapshot = Some((BootInstant::now(), held.collect()));
         }
-        snapshot.as_ref().is_some_and(|(_, held)| held.contains(resource))
+        snapshot.as_ref().is_some_and(|(_, held)| held.contains(&due.job.resource_on(&self.ctx.host.name)))
     }
 }

@@ -54,7 +54,7 @@ pub(super) enum ClaimOutcome {
     Answered(Claimed),
     /// The trigger is not due for this long, according to the database or after a reload that added splay.
     TooEarly(Duration),
-    /// The claim was not granted and is not retried. Catch-up decides what becomes of the trigger.
+    /// The claim was not granted and is not retried. Catch-up handles a scheduled trigger; a manual one stays open.
     LeftToCatchUp,
     /// An upgrade began before the claim was granted. The trigger is dispatched again afterwards.
     Deferred,
@@ -247,7 +247,7 @@ impl Claimer {
             Claimed::Settled => log_unclaimed(due, "catch-up has already handled the trigger"),
             // There may be no other host to take the trigger.
             Claimed::TooLate | Claimed::Drained | Claimed::Restored => self.ctx.wakeups.catch_up.request(&due.job.name),
-            // The caller waits and claims again.
+            // `send_until_answered` reports this as an outcome of its own.
             Claimed::TooEarly { .. } => {}
         }
         None

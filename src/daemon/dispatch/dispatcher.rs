@@ -115,7 +115,7 @@ impl Dispatcher {
         let mut pending = self.claimer.begin_scheduled(&due);
         let mut standby_permit = None;
         if let Some(group) = standby {
-            let permit = group.wait(&self.claimer, &due);
+            let permit = group.wait(&self.claimer, &self.admission, &due);
             standby_permit = self.defer_on_upgrade(std::slice::from_ref(&due), permit).await.flatten();
             if standby_permit.is_none() {
                 return;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
+use super::admission::Admission;
 use super::claim::Claimer;
 use crate::clock::BootInstant;
 use crate::daemon::scheduler::DueTrigger;
@@ -21,7 +22,7 @@ pub(super) const MAX_STANDBY_CLAIMS: usize = 4;
 /// How long one lookup of the unclaimed triggers is reused.
 const LOOKUP_LIFETIME: Duration = Duration::from_millis(250);
 
-/// Held until the claim is answered. It is empty during an outage.
+/// Held until the claim is answered. It is empty if the limit does not apply.
 pub(super) struct StandbyPermit(#[expect(dead_code, reason = "a guard")] Option<OwnedSemaphorePermit>);
 
 /// Triggers that were dispatched together, and share their lookups.
@@ -37,9 +38,16 @@ impl StandbyGroup {
 
     /// Waits until the trigger may be claimed. Returns `None` if another host has claimed it, its `start_deadline` has
     /// passed or the daemon stops. Cancel safe.
-    pub(super) async fn wait(&self, claimer: &Claimer, due: &DueTrigger) -> Option<StandbyPermit> {
+    pub(super) async fn wait(
+        &self,
+        claimer: &Claimer,
+        admission: &Admission,
+        due: &DueTrigger,
+    ) -> Option<StandbyPermit> {
         let permit = async {
-            let permit = self.permits.clone().acquire_owned().await.ok();
+            // On a full host the permits are held by triggers that wait for slots, and this one needs none.
+            let needs_permit = !admission.skips_slot_queue(due).await;
+            let permit = if needs_permit { self.permits.clone().acquire_owned().await.ok() } else { None };
             self.is_unclaimed(claimer, due).await.then_some(StandbyPermit(permit))
         };
         tokio::select! {

@@ -61,3 +61,18 @@ async fn an_upgrade_defers_the_waiting_triggers_and_a_shutdown_drops_them() {
     assert_eq!(fixture.finish().await.len(), 4);
     assert!(ms_of(fixture.ctx.clock.now()) <= 3_000);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_full_standby_claims_a_trigger_whose_lock_is_held_without_waiting_for_the_others() {
+    let fixture = standby(1).await;
+    fixture.script().claim_latency = Duration::ZERO;
+    let peers: Vec<_> = fixture.membership.live().iter().map(|peer| peer.instance).collect();
+    let is_standby = |job: &Job| rank(&fixture.ctx.host.trigger(job, at_ms(1_000)), fixture.ctx.instance, &peers) >= 2;
+    let jobs = fixture.jobs.current();
+    // The last jobs have no earlier trigger.
+    let job = jobs.jobs().filter(|job| is_standby(job)).last().unwrap();
+    fixture.script().held_lock = Some(job.resource.clone());
+    fixture.dispatch(job.name.as_str(), 1_000);
+    fixture.until(2_100).await;
+    assert!(fixture.script().claims.iter().any(|(_, claim)| claim.trigger.job == job.name));
+}
