@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn wraps_between_words_and_splits_overlong_words() {
-        let line = (Some("  held off"), format!("{} three {}", "one two".repeat(5), "x".repeat(40)));
+        let line = (Some("  outcomes"), format!("{} three {}", "one two".repeat(5), "x".repeat(40)));
         assert_eq!(wrap_line(&line, None).lines().count(), 1);
         let wrapped = wrap_line(&line, Some(40));
         assert!(wrapped.lines().all(|line| line.chars().count() <= 40), "{wrapped}");
