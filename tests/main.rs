@@ -15,6 +15,7 @@ mod doctor;
 mod fleet;
 mod http;
 mod import;
+mod inputs;
 mod layers;
 mod lock;
 mod million;

@@ -19,7 +19,7 @@ use super::raw_job::JobTable;
 use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
 use super::validation::{Inherited, validate_job};
-use super::warnings::{JobChecker, check_secret_files};
+use super::warnings::{EnvFileChecker, JobChecker, check_secret_files};
 use crate::job::Job;
 
 /// Loads the main file and the job files next to it, collecting all problems.
@@ -68,6 +68,9 @@ struct Loader {
     /// Each summary with the index of its file in `files`.
     summaries: Vec<(usize, ScheduleSummary)>,
     checker: JobChecker,
+    env_files: EnvFileChecker,
+    /// `[daemon] watch`.
+    watch: bool,
     accounts: Accounts,
 }
 
@@ -110,6 +113,7 @@ impl Loader {
         if self.purpose == Purpose::Check {
             self.problems.extend(check_secret_files(&main));
         }
+        self.watch = main.watch;
         let dir = path.with_file_name(JOBS_DIR);
         let (job_files, problems) = list_job_files(&dir, self.is_root);
         self.problems.extend(problems);
@@ -189,6 +193,9 @@ impl Loader {
                 let file = self.files.len() - 1;
                 if self.purpose == Purpose::Check {
                     self.warnings.extend(self.checker.check(&validated, job, &keys, &mut self.accounts, self.now));
+                    let (errors, warnings) = self.env_files.check(&keys);
+                    self.problems.extend(errors);
+                    self.warnings.extend(warnings);
                     self.summaries.push((file, ScheduleSummary::new(&validated, &job.location, &keys.schedule)));
                 }
                 self.jobs.push((file, Arc::new(validated), digest));
@@ -211,7 +218,7 @@ impl Loader {
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {
-        let Self { files, syntax_problems, problems, jobs, warnings, summaries, .. } = self;
+        let Self { files, syntax_problems, problems, jobs, warnings, summaries, watch, .. } = self;
         let main_parsed = files.first().is_some_and(LoadedFile::parsed_cleanly);
         let indexes: HashMap<&Path, usize> =
             files.iter().enumerate().map(|(index, file)| (file.path.as_path(), index)).collect();
@@ -228,7 +235,7 @@ impl Loader {
         let rejected = rejected_files(&files, &problems);
         let jobs = jobs.into_iter().filter(|(file, ..)| !rejected[*file]).map(|(_, job, digest)| (job, digest));
         let summaries = summaries.into_iter().filter(|(file, _)| !rejected[*file]).map(|(_, summary)| summary);
-        Loaded::new(settings.filter(|_| main_parsed), jobs.collect(), problems, warnings, summaries.collect())
+        Loaded::new(settings.filter(|_| main_parsed), jobs.collect(), problems, warnings, summaries.collect(), watch)
     }
 }
 

@@ -26,6 +26,9 @@ pub struct Loaded {
     pub words: Vec<ScheduleSummary>,
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
+    /// `[daemon] watch`. It is not in [`Settings`], because a new public field would break programs that construct one.
+    #[allow(dead_code, reason = "not used yet")]
+    pub(crate) watch: bool,
 }
 
 impl Loaded {
@@ -35,10 +38,11 @@ impl Loaded {
         problems: Vec<Problem>,
         warnings: Vec<Problem>,
         words: Vec<ScheduleSummary>,
+        watch: bool,
     ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
         let (jobs, digests) = jobs.into_iter().unzip();
-        Self { settings, jobs, problems, warnings, words, digests }
+        Self { settings, jobs, problems, warnings, words, digests, watch }
     }
 
     /// Returns whether a daemon can start: the main file is valid and there is at least one job.

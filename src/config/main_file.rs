@@ -42,12 +42,15 @@ pub struct MainFile {
     /// This field and `token_file` keep their locations so that `check` can report problems with the files.
     pub password_file: Field<PathBuf>,
     pub token_file: Field<PathBuf>,
+    pub watch: bool,
 }
 
 impl MainFile {
     pub fn read(top: &mut Section<'_>) -> Self {
         let (database, password_file) = top.section("database", &DATABASE, read_database).unzip();
-        let (daemon, zone) = top.section("daemon", &DAEMON, read_daemon).unzip();
+        let read = |section: &mut Section<'_>| (read_daemon(section), section.field("watch", Value::boolean));
+        let (daemon, watch) = top.section("daemon", &DAEMON, read).unzip();
+        let (daemon, zone) = daemon.unzip();
         let (lock, lock_keys) = top.section("lock", &LOCK, read_lock).unzip();
         let history = top.section("history", &HISTORY, read_history);
         let log = top.section("log", &LOG, read_log);
@@ -61,7 +64,8 @@ impl MainFile {
         let timing = defaults.timing.with_defaults(&lock_keys);
         let inherited = Inherited { timing, defaults, zone: zone.unwrap_or_default(), cache: ScheduleCache::default() };
         let password_file = password_file.unwrap_or_default();
-        Self { settings: settings.flatten(), inherited, password_file, token_file: token_file.unwrap_or_default() }
+        let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
+        Self { settings: settings.flatten(), inherited, password_file, token_file, watch }
     }
 }
 

@@ -21,7 +21,17 @@ pub static DATABASE: Keys = Keys {
 
 pub static DAEMON: Keys = Keys {
     context: "in [daemon]",
-    known: &["host", "labels", "timezone", "max_running_jobs", "drain", "state_dir", "ping_url", "ping_interval"],
+    known: &[
+        "host",
+        "labels",
+        "timezone",
+        "max_running_jobs",
+        "drain",
+        "state_dir",
+        "ping_url",
+        "ping_interval",
+        "watch",
+    ],
 };
 
 pub static LOCK: Keys = Keys { context: "in [lock]", known: &["ttl", "heartbeat", "kill_grace"] };
@@ -44,7 +54,7 @@ pub static JOB: Keys = Keys {
         "lock", "ttl", "heartbeat", "kill_grace", "linger",
         "overlap", "wait_for", "timeout",
         "retries", "retry_delay", "retry_max_delay", "success_codes", "on_lease_lost",
-        "user", "group", "env", "env_file", "parameters", "directory", "umask", "stdin", "nice", "limits",
+        "user", "group", "env", "env_file", "pass_env", "parameters", "directory", "umask", "stdin", "nice", "limits",
         "output", "output_keep",
         "on_failure", "on_recovery", "failures_before_notice", "alert_if_no_success", "ping_url",
         "run_on", "when_unreachable", "hosts", "labels",

@@ -1,11 +1,13 @@
 //! Finds configuration that is valid but probably a mistake. Only [`check`](super::check) runs this.
 
+mod env_file;
 mod job;
 mod output;
 mod paths;
 mod schedule;
 
 use chrono::{DateTime, Utc};
+pub use env_file::EnvFileChecker;
 pub use paths::check_secret_files;
 
 use super::accounts::Accounts;

@@ -1,0 +1,1 @@
+//! Environment files and passed variables.
