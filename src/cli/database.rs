@@ -10,7 +10,7 @@ use super::failure::invalid_config;
 use super::process::current_thread_runtime;
 use super::{Failure, internal_error};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
-use crate::store::{self, Holder, Location, OpenOptions, SharedStore, StoreError};
+use crate::store::{self, Holder, Location, OpenOptions, PostgresOptions, SharedStore, StoreError};
 
 /// The timeout of one database call.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -97,7 +97,7 @@ pub(super) fn open_store(
     if let (Location::Sqlite { path }, false) = (&options.location, options.create) {
         require_exists(path)?;
     }
-    Ok(store::open(&options)?)
+    Ok(store::open_with(&options, &postgres_options(settings))?)
 }
 
 /// Returns the settings even if some jobs are invalid, so that the database can still be inspected.
@@ -153,6 +153,11 @@ pub(super) fn open_options(
         cluster: database.cluster.clone(),
         application: format!("cronlatch {}", settings.daemon.host),
     })
+}
+
+pub(super) fn postgres_options(settings: &Settings) -> PostgresOptions {
+    let DatabaseUrl::Postgres(url) = &settings.database.url else { return PostgresOptions::default() };
+    PostgresOptions { password_file: settings.database.password_file.clone(), schema: url.schema().cloned() }
 }
 
 /// Returns the database time at which `holder` was read.

@@ -126,7 +126,7 @@ impl InvalidTokenFile {
 impl HttpTokens {
     /// Reads and validates a token file.
     pub fn read(path: &Path) -> Result<Self, InvalidTokenFile> {
-        Self::parse(&read_secret(path)?)
+        Self::parse(read_secret(path)?.as_str())
     }
 
     fn parse(text: &str) -> Result<Self, InvalidTokenFile> {

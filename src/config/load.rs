@@ -14,6 +14,7 @@ use super::document::{JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErr
 use super::loaded::Loaded;
 use super::locate::{JOBS_DIR, list_job_files};
 use super::main_file::MainFile;
+use super::overrides::main_file_is_optional;
 use super::problem::{Problem, Scope};
 use super::raw_job::JobTable;
 use super::schedule_keys::ScheduleSummary;
@@ -112,6 +113,9 @@ impl Loader {
         };
         if self.purpose == Purpose::Check {
             self.problems.extend(check_secret_files(&main));
+            let (errors, warnings) = main.database.check();
+            self.problems.extend(errors);
+            self.warnings.extend(warnings);
         }
         self.watch = main.watch;
         let dir = path.with_file_name(JOBS_DIR);
@@ -126,7 +130,9 @@ impl Loader {
         if self.purpose == Purpose::Check {
             self.warnings.extend(self.index.warnings());
         }
-        self.require_a_job(path, &dir);
+        if self.purpose != Purpose::Read || !main_file_is_optional(path) {
+            self.require_a_job(path, &dir);
+        }
         self.finish(main.settings)
     }
 
@@ -147,7 +153,11 @@ impl Loader {
         keys: &'static Keys,
         read: impl FnOnce(&mut Self, &mut Section<'_>, Option<TableEntry<'_>>) -> T,
     ) -> Option<T> {
-        let (source, problems) = Source::read(path, scope.clone(), self.is_root);
+        let (source, problems) = if main_file_is_optional(path) {
+            (Some(Source::from_text(path, scope.clone(), String::new())), Vec::new())
+        } else {
+            Source::read(path, scope.clone(), self.is_root)
+        };
         self.problems.extend(problems);
         self.files.push(LoadedFile { path: path.to_owned(), scope, syntax_errors: None });
         Some(self.read_source(&source?, keys, read))

@@ -6,27 +6,20 @@ use std::time::Duration;
 use chrono_tz::Tz;
 use rustix::system::uname;
 
-use super::database_url::redact;
+use super::database_keys::{self, DatabaseKeys};
 use super::document::{DAEMON, DATABASE, Field, HISTORY, HTTP, InvalidValue, JOB, LOCK, LOG, Section, Value};
 use super::duration::{DAY, MINUTE};
+use super::http;
 use super::job_keys::notifications::read_ping_url;
 use super::job_keys::timing::RawTiming;
-use super::problem::Problem;
+use super::overrides::{self, HOST_VARIABLE};
 use super::raw_job::RawJob;
 use super::schedule_keys::{ScheduleCache, read_zone};
-use super::settings::{
-    DaemonSettings, DatabaseSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Migrate, Settings,
-};
+use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
 use super::validation::Inherited;
-use super::{DatabaseUrl, http};
-use crate::fleet::{ClusterName, HostName, Label};
+use crate::fleet::{HostName, Label};
 use crate::lock::LeaseTiming;
 
-/// Claims, heartbeats and other queries each need a connection that the others cannot starve.
-const MIN_CONNECTIONS: u32 = 3;
-/// The fourth connection listens for operator requests.
-const DEFAULT_CONNECTIONS: u32 = 4;
-const MAX_CONNECTIONS: u32 = 1000;
 const DEFAULT_MAX_RUNNING_JOBS: u32 = 64;
 const DEFAULT_DRAIN: Duration = Duration::from_secs(30);
 /// More frequent health pings would only add load.
@@ -39,15 +32,15 @@ pub struct MainFile {
     /// `None` if any of the settings is invalid.
     pub settings: Option<Settings>,
     pub inherited: Inherited,
-    /// This field and `token_file` keep their locations so that `check` can report problems with the files.
-    pub password_file: Field<PathBuf>,
+    /// This field and `token_file` keep their locations so that `check` can report problems with them.
+    pub database: DatabaseKeys,
     pub token_file: Field<PathBuf>,
     pub watch: bool,
 }
 
 impl MainFile {
     pub fn read(top: &mut Section<'_>) -> Self {
-        let (database, password_file) = top.section("database", &DATABASE, read_database).unzip();
+        let (database, database_keys) = top.section("database", &DATABASE, database_keys::read).unzip();
         let read = |section: &mut Section<'_>| (read_daemon(section), section.field("watch", Value::boolean));
         let (daemon, watch) = top.section("daemon", &DAEMON, read).unzip();
         let (daemon, zone) = daemon.unzip();
@@ -63,69 +56,17 @@ impl MainFile {
         let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
         let timing = defaults.timing.with_defaults(&lock_keys);
         let inherited = Inherited { timing, defaults, zone: zone.unwrap_or_default(), cache: ScheduleCache::default() };
-        let password_file = password_file.unwrap_or_default();
+        let database = database_keys.unwrap_or_default();
         let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
-        Self { settings: settings.flatten(), inherited, password_file, token_file, watch }
+        Self { settings: settings.flatten(), inherited, database, token_file, watch }
     }
-}
-
-fn read_database(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Field<PathBuf>) {
-    let url = section.field("url", read_url);
-    let password_file = section.field("password_file", Value::absolute_path);
-    let pooler = section.field("pooler", Value::boolean);
-    let direct_url = section.field("direct_url", read_direct_url);
-    let migrate =
-        section.field("migrate", |value| value.keyword(&[("auto", Migrate::Auto), ("manual", Migrate::Manual)]));
-    let max_connections = section.field("max_connections", |value| value.integer(MIN_CONNECTIONS..=MAX_CONNECTIONS));
-    let cluster = section.field("cluster", |value| value.checked(ClusterName::new));
-    if url.is_absent() {
-        let remedy =
-            "Set `url = \"postgres://USER@HOST/DATABASE\"` in [database]. All hosts must use the same database.";
-        section.push(section.location().missing_key("url", remedy));
-    }
-    if matches!(url.value(), Some(DatabaseUrl::Sqlite(_))) {
-        let locations = [
-            password_file.located().map(|key| &key.location),
-            pooler.located().filter(|key| key.value).map(|key| &key.location),
-            direct_url.located().map(|key| &key.location),
-        ];
-        for location in locations.into_iter().flatten() {
-            section.push(location.problem("This key has no effect with SQLite.", "Remove it.").cross_key());
-        }
-    }
-    let settings = url.value().map(|url| DatabaseSettings {
-        url,
-        password_file: password_file.value(),
-        pooler: pooler.value_or(false),
-        direct_url: direct_url.value(),
-        migrate: migrate.value_or(Migrate::Auto),
-        max_connections: max_connections.value_or(DEFAULT_CONNECTIONS),
-        cluster: cluster.value(),
-    });
-    (settings, password_file)
-}
-
-fn read_url(value: &Value<'_>) -> Result<DatabaseUrl, InvalidValue> {
-    // Do this before the type check: a value of any type, such as a list, can contain a password.
-    let value = value.secret();
-    let url = value.string()?;
-    DatabaseUrl::parse(&url).map_err(|error| {
-        let shown = format!("{:?}", redact(&url));
-        Problem { value: Some(shown), ..value.location.problem(error.to_string(), error.remedy()) }.into()
-    })
-}
-
-fn read_direct_url(value: &Value<'_>) -> Result<DatabaseUrl, InvalidValue> {
-    let url = read_url(value)?;
-    if url.sqlite_path().is_some() {
-        let remedy = "Use a PostgreSQL URL that bypasses the connection pooler.";
-        return Err(value.secret().reject("This key does not accept a SQLite URL.", remedy));
-    }
-    Ok(url)
 }
 
 fn read_daemon(section: &mut Section<'_>) -> (Option<DaemonSettings>, Field<Tz>) {
-    let host = section.field("host", |value| value.checked(HostName::new));
+    let host = overrides::read(section, HOST_VARIABLE, |text, location| {
+        HostName::new(text).map_err(|error| location.problem(error.to_string(), "Use a different value.").into())
+    });
+    let host = host.unwrap_or_else(|| section.field("host", |value| value.checked(HostName::new)));
     let labels = section.field("labels", |value| value.list_of(|label| label.checked(Label::new)));
     let zone = section.field("timezone", read_zone);
     let max_running_jobs = section.field("max_running_jobs", |value| value.integer(1..=100_000));

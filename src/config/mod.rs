@@ -26,20 +26,24 @@
 mod accounts;
 mod compat;
 mod cross_job;
+mod database_keys;
 mod database_url;
 mod digest;
 mod document;
 mod duration;
 mod http;
 mod job_keys;
+pub(crate) mod libpq;
 mod load;
 mod loaded;
 mod locate;
 mod main_file;
+mod overrides;
 mod password_file;
 mod problem;
 mod raw_job;
 mod schedule_keys;
+mod schema_name;
 mod settings;
 mod size;
 mod validation;
@@ -53,9 +57,11 @@ pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
 pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
+pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE};
 pub use password_file::{InvalidPasswordFile, read_password};
 pub use problem::{Position, Problem, Scope};
 pub use schedule_keys::ScheduleSummary;
+pub(crate) use schema_name::SchemaName;
 pub use settings::{
     DaemonSettings, DatabaseSettings, Drain, HistorySettings, HttpSettings, Listen, LogFormat, LogLevel, LogSettings,
     Migrate, Settings,

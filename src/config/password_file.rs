@@ -1,9 +1,10 @@
 //! Reads files that contain secrets, after checking their type and permissions.
 
-use std::fs::File;
-use std::io::{self, Read};
-use std::os::unix::fs::PermissionsExt;
+use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+use crate::text::{self, Text};
 
 /// The reason a password file cannot be used. Messages never quote its contents.
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +30,10 @@ impl InvalidPasswordFile {
             Self::Unreadable(error) if error.kind() == io::ErrorKind::NotFound => {
                 "Create it with the password on the first line.".to_owned()
             }
+            Self::Unreadable(error) if error.kind() == io::ErrorKind::InvalidData => "Save it as UTF-8.".to_owned(),
+            Self::Unreadable(error) if error.kind() == io::ErrorKind::FileTooLarge => {
+                "Check that the path names the right file.".to_owned()
+            }
             Self::Unreadable(_) => "Make it readable by the user that runs cronlatch.".to_owned(),
             Self::Irregular => "Specify a file that has the password on its first line.".to_owned(),
             Self::Open(_) => format!("Run `chmod 640 {}`.", path.display()),
@@ -37,28 +42,28 @@ impl InvalidPasswordFile {
     }
 }
 
-const MAX_BYTES: u64 = 64 * 1024;
+const MAX_BYTES: u64 = 1024 * 1024;
 
 /// Returns the first line of a password file.
 pub fn read_password(path: &Path) -> Result<String, InvalidPasswordFile> {
-    match read_secret(path)?.lines().next() {
+    let text = read_secret(path)?;
+    match text.as_str().lines().next() {
+        Some(password) if !text.is_valid(0..password.len()) => {
+            Err(io::Error::new(io::ErrorKind::InvalidData, "the password is not valid UTF-8").into())
+        }
         Some(password) if !password.is_empty() => Ok(password.to_owned()),
         _ => Err(InvalidPasswordFile::Empty),
     }
 }
 
-pub fn read_secret(path: &Path) -> Result<String, InvalidPasswordFile> {
+pub(super) fn read_secret(path: &Path) -> Result<Text, InvalidPasswordFile> {
     const OTHERS: u32 = 0o006;
-    // Check the type first, because opening a named pipe blocks until it has a writer.
-    if !std::fs::metadata(path)?.is_file() {
-        return Err(InvalidPasswordFile::Irregular);
+    let (file, metadata) = text::open_regular(path).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidInput => InvalidPasswordFile::Irregular,
+        _ => error.into(),
+    })?;
+    if metadata.mode() & OTHERS != 0 {
+        return Err(InvalidPasswordFile::Open(metadata.mode()));
     }
-    let file = File::open(path)?;
-    let mode = file.metadata()?.permissions().mode();
-    if mode & OTHERS != 0 {
-        return Err(InvalidPasswordFile::Open(mode));
-    }
-    let mut text = String::new();
-    file.take(MAX_BYTES).read_to_string(&mut text)?;
-    Ok(text)
+    Ok(Text::read(file, MAX_BYTES)?)
 }

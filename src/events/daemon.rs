@@ -230,6 +230,11 @@ pub fn database_not_reached(error: &str) {
         Cause: {}", with_period(error));
 }
 
+/// The server rejected the role or the password. Repeats are summarized.
+pub(crate) fn database_authentication_failed(reason: String) {
+    log_or_count(Failure::Authentication { reason });
+}
+
 /// A periodic reminder that the database is still unreachable.
 pub fn database_missed(error: &str, outage: Duration, was_reached: bool) {
     let since =

@@ -20,6 +20,8 @@ pub(super) enum Failure {
     Notice { job: String, reason: String },
     /// `fork_server.died`
     ForkServer { reason: String },
+    /// `database.authentication_failed`
+    Authentication { reason: String },
 }
 
 /// The repeats of each failure since it was last logged.
@@ -108,6 +110,11 @@ fn emit(summary: &Summary) {
             event!(error, "notice.failed", {
                 job, reason, count, within_ms,
             }, "Notification for job {job} failed{repeats}: {}", with_period(reason));
+        }
+        Failure::Authentication { reason } => {
+            event!(error, "database.authentication_failed", {
+                reason, count, within_ms,
+            }, "The database rejected a new connection{repeats}. Retrying. Cause: {}", with_period(reason));
         }
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {

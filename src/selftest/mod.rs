@@ -151,6 +151,8 @@ impl<'a> TestCluster<'a> {
         let ledger = Ledger::new(&plan.folder)?;
         let jobs = test_jobs(&ledger);
         let host_suffix = format!("-{}", std::process::id());
+        // This also finds the primary, to which the proxies forward.
+        let clock_offset = sandbox.now().await? - Utc::now();
         let mut hosts = Vec::new();
         for letter in ('a'..='z').take(plan.hosts) {
             let (proxy, port) = match sandbox.server() {
@@ -167,7 +169,6 @@ impl<'a> TestCluster<'a> {
             let config = host_config(plan, &jobs, &name, &sandbox.url(port));
             hosts.push(TestHost::new(&plan.folder, &name, &config, proxy)?);
         }
-        let clock_offset = sandbox.now().await? - Utc::now();
         let mut cluster = Self { sandbox, store, ledger, jobs, hosts, host_suffix, clock_offset };
         cluster.start_all()?;
         Ok(cluster)

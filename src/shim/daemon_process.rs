@@ -10,6 +10,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use rustix::process::{Pid, Signal, kill_process, pidfd_send_signal};
 
 use super::{Executable, tree};
+use crate::config::{HOST_VARIABLE, URL_VARIABLE};
 
 /// A daemon that runs as a child of this process, and is killed on drop.
 ///
@@ -49,6 +50,8 @@ impl DaemonProcess {
         command.arg0("cronlatch").args(arguments).arg("--config").arg(config);
         command.env("STATE_DIRECTORY", state).env("CRONLATCH_LOG_FORMAT", "json").process_group(0);
         command.env_remove("NOTIFY_SOCKET").env_remove("WATCHDOG_USEC");
+        // These would override the configuration file and connect a test daemon to the real cluster.
+        command.env_remove(URL_VARIABLE).env_remove(HOST_VARIABLE);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
         Ok(Self { child: command.spawn()? })
     }

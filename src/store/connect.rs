@@ -2,6 +2,7 @@
 
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, PgConnection, SqliteConnection};
+use tokio::time::{Instant, timeout_at};
 
 use super::postgres::Endpoint;
 use super::sqlite::access;
@@ -14,22 +15,38 @@ pub(super) trait Connection: sqlx::Connection + Sized {
     /// Where and how to connect.
     type Target;
 
-    fn open(target: &Self::Target) -> impl Future<Output = Result<Self, sqlx::Error>> + Send;
+    /// Returns a connection and the index of the server that it leads to.
+    fn open(
+        target: &Self::Target,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<(Self, usize), sqlx::Error>> + Send;
+
+    /// Returns the index of the server that the newest connection leads to.
+    fn current_server(target: &Self::Target) -> usize;
 }
 
 impl Connection for PgConnection {
     type Target = Endpoint;
 
-    async fn open(target: &Endpoint) -> Result<Self, sqlx::Error> {
-        target.connect().await
+    async fn open(target: &Endpoint, deadline: Instant) -> Result<(Self, usize), sqlx::Error> {
+        target.connect(deadline).await
+    }
+
+    fn current_server(target: &Endpoint) -> usize {
+        target.current_server().0
     }
 }
 
 impl Connection for SqliteConnection {
     type Target = SqliteConnectOptions;
 
-    async fn open(target: &SqliteConnectOptions) -> Result<Self, sqlx::Error> {
-        target.connect().await.map_err(|error| {
+    fn current_server(_: &SqliteConnectOptions) -> usize {
+        0
+    }
+
+    async fn open(target: &SqliteConnectOptions, deadline: Instant) -> Result<(Self, usize), sqlx::Error> {
+        let connected = timeout_at(deadline, target.connect()).await.map_err(|_| sqlx::Error::PoolTimedOut)?;
+        connected.map(|connection| (connection, 0)).map_err(|error| {
             let code = error.as_database_error().and_then(|error| error.code()?.parse::<i32>().ok());
             let cannot_open = code.is_some_and(|code| code & 0xff == SQLITE_CANTOPEN);
             cannot_open.then(|| access::diagnose(target.get_filename())).flatten().map_or(error, sqlx::Error::Io)

@@ -114,7 +114,7 @@ pub enum SchemaError {
 }
 
 /// Formats a driver error for users, without the line number in PostgreSQL's source that sqlx appends.
-fn driver_message(error: &sqlx::Error) -> String {
+pub(super) fn driver_message(error: &sqlx::Error) -> String {
     match error {
         // untranslatable_character
         sqlx::Error::Database(database) if database.code().as_deref() == Some("22P05") => {

@@ -89,6 +89,7 @@ pub use locks::{
 pub use manual::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedBy, Starts};
 pub use notices::{Notices, NotificationLease, NotifiedState, OutcomeSubject, TriggerOutcome};
 pub use open::{Location, OpenOptions, open, open_pair};
+pub(crate) use open::{PostgresOptions, open_pair_with, open_with};
 pub(crate) use receipts::{Audit, Receipt};
 pub use reports::{
     Attempt, HeldBy, HoldRow, LastSuccess, LockUse, Outage, PauseDetails, RangeAt, Reports, StoredJobState,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::postgres::PostgresStore;
 use super::sqlite::SqliteStore;
 use super::{SharedStore, StoreError};
+use crate::config::SchemaName;
 use crate::fleet::ClusterName;
 
 /// The location of the database.
@@ -62,14 +63,27 @@ pub struct OpenOptions {
     pub application: String,
 }
 
+/// Further settings for PostgreSQL. New fields in [`OpenOptions`] would break programs that construct it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PostgresOptions {
+    /// The file that the location's password was read from. It is read again for each connection.
+    pub(crate) password_file: Option<PathBuf>,
+    /// The schema that holds the tables. Behind a pooler, this requires a direct URL.
+    pub(crate) schema: Option<SchemaName>,
+}
+
 /// Creates a store. It connects on first use, so that a process can start while the database is unreachable.
 ///
 /// # Errors
 /// Returns [`StoreError::Unusable`] if the location can never work, such as an invalid URL or a file on a network file
 /// system.
 pub fn open(options: &OpenOptions) -> Result<SharedStore, StoreError> {
+    open_with(options, &PostgresOptions::default())
+}
+
+pub(crate) fn open_with(options: &OpenOptions, postgres: &PostgresOptions) -> Result<SharedStore, StoreError> {
     Ok(match &options.location {
-        Location::Postgres { .. } => Arc::new(PostgresStore::new(options)?),
+        Location::Postgres { .. } => Arc::new(PostgresStore::new(options, postgres)?),
         Location::Sqlite { path } => Arc::new(SqliteStore::new(path, options)?),
     })
 }
@@ -77,10 +91,18 @@ pub fn open(options: &OpenOptions) -> Result<SharedStore, StoreError> {
 /// Creates two stores for `first.location` with separate connections, so that load on the second cannot starve the
 /// first. On SQLite their writes share one first-come, first-served queue. Fails like [`open`].
 pub fn open_pair(first: &OpenOptions, second: &OpenOptions) -> Result<(SharedStore, SharedStore), StoreError> {
+    open_pair_with(first, second, &PostgresOptions::default())
+}
+
+pub(crate) fn open_pair_with(
+    first: &OpenOptions,
+    second: &OpenOptions,
+    postgres: &PostgresOptions,
+) -> Result<(SharedStore, SharedStore), StoreError> {
     Ok(match &first.location {
         Location::Postgres { .. } => {
             let second = OpenOptions { location: first.location.clone(), ..second.clone() };
-            (Arc::new(PostgresStore::new(first)?), Arc::new(PostgresStore::new(&second)?))
+            (Arc::new(PostgresStore::new(first, postgres)?), Arc::new(PostgresStore::new(&second, postgres)?))
         }
         Location::Sqlite { path } => {
             let store = SqliteStore::new(path, first)?;

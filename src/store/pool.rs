@@ -28,10 +28,17 @@ const PING_AFTER: Duration = Duration::from_millis(1_500);
 /// A pool that opens connections on demand.
 pub(super) struct Connections<C: Connection> {
     options: C::Target,
-    /// Idle connections and when they were last used, most recent last.
-    idle: Mutex<Vec<(C, Instant)>>,
+    /// Most recently used last.
+    idle: Mutex<Vec<Idle<C>>>,
     permits: Semaphore,
     timeout: Duration,
+}
+
+struct Idle<C> {
+    connection: C,
+    /// The index of its server.
+    server: usize,
+    since: Instant,
 }
 
 impl<C: Connection> fmt::Debug for Connections<C> {
@@ -47,6 +54,7 @@ impl<C: Connection> fmt::Debug for Connections<C> {
 pub(super) struct Call<'a, C: Connection> {
     pool: &'a Connections<C>,
     connection: Option<C>,
+    server: usize,
     operation: &'static str,
     deadline: Instant,
     timeout: Duration,
@@ -85,34 +93,35 @@ impl<C: Connection> Connections<C> {
             .await
             .map_err(|_| count_failure(StoreError::Busy { operation, source: pool_timeout() }))?
             .expect("the semaphore is never closed");
-        let connection = match self
+        let (connection, server) = match self
             .reuse(deadline)
             .await
             .map_err(|_| count_failure(StoreError::TimedOut { operation, after: timeout }))?
         {
             Some(connection) => connection,
-            None => timeout_at(deadline, C::open(&self.options))
-                .await
-                .map_err(|_| count_failure(StoreError::NotSent { operation, source: pool_timeout() }))?
-                .map_err(|source| count_failure(not_sent(operation, source)))?,
+            None => {
+                C::open(&self.options, deadline).await.map_err(|source| count_failure(not_sent(operation, source)))?
+            }
         };
-        Ok(Call { pool: self, connection: Some(connection), operation, deadline, timeout, _permit: permit })
+        Ok(Call { pool: self, connection: Some(connection), server, operation, deadline, timeout, _permit: permit })
     }
 
     /// Takes the most recently used connection if it is still open. If not, the older ones are discarded with it.
-    async fn reuse(&self, deadline: Instant) -> Result<Option<C>, Elapsed> {
+    async fn reuse(&self, deadline: Instant) -> Result<Option<(C, usize)>, Elapsed> {
+        // After a failover, a connection to the old primary may still work, but must not be used beside the new ones.
+        let current = C::current_server(&self.options);
         let newest = {
             let mut idle = self.idle.lock();
-            idle.retain(|(_, since)| since.elapsed() < MAX_IDLE);
+            idle.retain(|idle| idle.server == current && idle.since.elapsed() < MAX_IDLE);
             idle.pop()
         };
-        let Some((mut connection, since)) = newest else { return Ok(None) };
+        let Some(Idle { mut connection, server, since }) = newest else { return Ok(None) };
         if C::Database::NAME != Postgres::NAME || since.elapsed() < PING_AFTER {
-            return Ok(Some(connection));
+            return Ok(Some((connection, server)));
         }
         let pinged = timeout_at(deadline, connection.ping()).await;
         if matches!(pinged, Ok(Ok(()))) {
-            return Ok(Some(connection));
+            return Ok(Some((connection, server)));
         }
         self.idle.lock().clear();
         pinged.map(|_| None)
@@ -146,7 +155,7 @@ impl<C: Connection> Call<'_, C> {
     /// Ends the call and returns the connection to the pool.
     pub(super) fn done(mut self) {
         if let Some(connection) = self.connection.take() {
-            self.pool.idle.lock().push((connection, Instant::now()));
+            self.pool.idle.lock().push(Idle { connection, server: self.server, since: Instant::now() });
         }
     }
 

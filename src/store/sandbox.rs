@@ -10,6 +10,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection};
 
 use super::postgres::Endpoint;
 use super::{Location, StoreError};
+use crate::config::libpq::{Address, redact};
 
 const OPERATION: &str = "use the temporary schema";
 
@@ -68,9 +69,9 @@ impl Sandbox {
                         return Err(StoreError::Unusable(message.to_owned()));
                     }
                 };
-                let endpoint = Endpoint::new(setting, url, password.as_deref())?;
-                let options = endpoint.options().clone().application_name("cronlatch selftest");
-                Backend::Postgres(url.clone(), password.clone(), Box::new(endpoint.with_options(options)))
+                let endpoint = Endpoint::new(setting, url, password.as_deref(), None)?;
+                let endpoint = endpoint.with_options(|options| options.application_name("cronlatch selftest"));
+                Backend::Postgres(url.clone(), password.clone(), Box::new(endpoint))
             }
         };
         Ok(Self { name: name.to_owned(), backend })
@@ -80,8 +81,7 @@ impl Sandbox {
     pub fn describe(&self) -> String {
         match &self.backend {
             Backend::Postgres(.., endpoint) => {
-                let options = endpoint.options();
-                let database = options.get_database().unwrap_or(options.get_username());
+                let database = endpoint.options().get_database().unwrap_or_default();
                 format!("schema {} of database {database}", self.name)
             }
             Backend::Sqlite(path) => path.display().to_string(),
@@ -131,29 +131,25 @@ impl Sandbox {
         match &self.backend {
             Backend::Sqlite(path) => format!("sqlite://{}", path.display()),
             Backend::Postgres(url, ..) => {
-                let separator = if url.contains('?') { '&' } else { '?' };
+                // A password may contain a question mark.
+                let separator = if redact(url).contains('?') { '&' } else { '?' };
                 let url = format!("{url}{separator}options[search_path]={}", self.name);
-                proxy_port.map_or(url.clone(), |port| format!("{url}&host=127.0.0.1&port={port}"))
+                proxy_port.map_or(url.clone(), |port| format!("{url}&host=127.0.0.1&hostaddr=127.0.0.1&port={port}"))
             }
         }
     }
 
-    /// Returns the address to which a proxy should forward. Returns `None` for SQLite, and if clients verify the host
+    /// Returns the address to which a proxy should forward: of several servers, the one that was last reached. Returns `None` for SQLite, and if clients verify the host
     /// name in the server's certificate, which rules out a proxy.
     pub fn server(&self) -> Option<Server> {
         let Backend::Postgres(.., endpoint) = &self.backend else { return None };
         if endpoint.verifies_host_name() {
             return None;
         }
-        let options = endpoint.options();
-        let port = options.get_port();
-        let socket = options.get_socket().cloned().or_else(|| {
-            let host = options.get_host();
-            host.starts_with('/').then(|| PathBuf::from(host))
-        });
-        Some(match socket {
-            Some(directory) => Server::Unix(directory.join(format!(".s.PGSQL.{port}"))),
-            None => Server::Tcp(options.get_host().to_owned(), port),
+        let (_, server) = endpoint.current_server();
+        Some(match server.address() {
+            Address::Socket(directory) => Server::Unix(server.socket_path(&directory).into()),
+            Address::Tcp(host) => Server::Tcp(host, server.port),
         })
     }
 
@@ -205,7 +201,7 @@ impl Sandbox {
 }
 
 async fn connect(endpoint: &Endpoint) -> Result<PgConnection, StoreError> {
-    with_timeout(CONNECT_TIMEOUT, endpoint.connect()).await
+    Ok(endpoint.connect(tokio::time::Instant::now() + CONNECT_TIMEOUT).await.map_err(store_error)?.0)
 }
 
 async fn close(connection: PgConnection) -> Result<(), StoreError> {

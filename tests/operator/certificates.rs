@@ -75,8 +75,11 @@ pub(super) fn serve_with(cluster: &Cluster, database: &Database, stem: &Path) {
         database.query(&format!("ALTER SYSTEM SET {setting} = '{}'", own.display()));
     }
     database.query("ALTER SYSTEM SET ssl = on");
+    let loaded_at = || database.query("SELECT pg_conf_load_time()::text");
+    let before = loaded_at();
     database.query("SELECT pg_reload_conf()::text");
-    eventually("the server has its certificate", WAIT_TIMEOUT, || database.query("SHOW ssl") == ["on"]);
+    // The postmaster loads the certificate before it accepts another connection.
+    eventually("the server has reloaded", WAIT_TIMEOUT, || loaded_at() != before);
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub static JOB_FILE: Keys = Keys { context: "at the top level of a file in jobs.
 
 pub static DATABASE: Keys = Keys {
     context: "in [database]",
-    known: &["url", "password_file", "pooler", "direct_url", "migrate", "max_connections", "cluster"],
+    known: &["url", "schema", "password_file", "pooler", "direct_url", "migrate", "max_connections", "cluster"],
 };
 
 pub static DAEMON: Keys = Keys {

@@ -18,7 +18,7 @@ const CREDENTIALS: &str = "/run/credentials";
 
 /// Returns errors, not warnings, for a password or token file that cannot be used.
 pub fn check_secret_files(main: &MainFile) -> Vec<Problem> {
-    let password = checkable(&main.password_file).and_then(|file| {
+    let password = checkable(&main.database.password_file).and_then(|file| {
         let error = read_password(&file.value).err()?;
         Some(file.location.problem(error.to_string(), error.remedy(&file.value)))
     });

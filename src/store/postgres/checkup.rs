@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-const PRIVILEGES: [(&str, &str); 24] = [
+pub(super) const PRIVILEGES: [(&str, &str); 24] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),

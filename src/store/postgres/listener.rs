@@ -11,11 +11,13 @@ use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgListener, PgPoolOptions, PgRow};
 use sqlx::{Executor, PgPool, Postgres, Row};
 use tokio::time::timeout;
 use uuid::Uuid;
 
+use super::endpoint::Session;
 use super::{Endpoint, PostgresStore, Statement, sql};
 use crate::fleet::InstanceId;
 use crate::store::pool::{Call, classify};
@@ -29,13 +31,20 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 struct PostgresListener {
-    listener: PgListener,
-    /// Owns the listener's connection.
-    pool: PgPool,
+    session: ListenSession,
+    endpoint: Endpoint,
+    /// The index of the server that the session is on.
+    server: usize,
     /// Notifications for other schemas are ignored.
     schema: String,
     /// The timeout of a poll.
     timeout: Duration,
+}
+
+struct ListenSession {
+    listener: PgListener,
+    /// The driver's listener requires a pool, so it gets a dedicated one.
+    pool: PgPool,
 }
 
 impl fmt::Debug for PostgresListener {
@@ -48,7 +57,7 @@ impl fmt::Debug for PostgresListener {
 impl Drop for PostgresListener {
     /// Closes the pool, so that the returned connection is closed instead of staying idle forever.
     fn drop(&mut self) {
-        drop(self.pool.close());
+        drop(self.session.pool.close());
     }
 }
 
@@ -61,11 +70,8 @@ impl PostgresStore {
         let within = self.work.timeout();
         let timed_out = |_| StoreError::TimedOut { operation: OPERATION, after: within };
         let connected = timeout(within, connect(self.work.options(), within)).await.map_err(timed_out)?;
-        let Some((listener, schema, pool)) = connected.map_err(|error| classify(OPERATION, error))? else {
-            return Ok(None);
-        };
-        *self.listener_pool.lock() = Some(pool.clone());
-        let mut listener = PostgresListener { listener, pool, schema, timeout: within };
+        let Some(mut listener) = connected.map_err(|error| classify(OPERATION, error))? else { return Ok(None) };
+        *self.listener_pool.lock() = Some(listener.session.pool.clone());
         self.probe(&mut listener).await?;
         Ok(Some(Box::new(listener)))
     }
@@ -117,28 +123,36 @@ impl PostgresStore {
 
 /// Opens a connection and runs `LISTEN`. Returns `None` if the session is older than the connection, which indicates a
 /// pooler: its other clients would receive unexpected notifications and treat their connections as broken.
-async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<(PgListener, String, PgPool)>, sqlx::Error> {
+async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<PostgresListener>, sqlx::Error> {
     let started = Instant::now();
-    let (mut listener, pool) = endpoint.establish(|options| open_listener(options, within)).await?;
-    listener.eager_reconnect(false);
-    let session = listener.fetch_one(sqlx::raw_sql(sql::LISTENER_SESSION)).await?;
-    let age = Duration::from_micros(u64::try_from(session.try_get::<i64, _>("age_us")?).unwrap_or_default());
+    let (mut session, server) = endpoint.establish::<ListenSession>((started + within).into()).await?;
+    let row = session.fetch_row(sql::LISTENER_SESSION).await?;
+    let age = Duration::from_micros(u64::try_from(row.try_get::<i64, _>("age_us")?).unwrap_or_default());
     if age > started.elapsed() {
         return Ok(None);
     }
-    listener.listen(sql::CHANNEL).await?;
-    Ok(Some((listener, session.try_get("schema")?, pool)))
+    session.listener.listen(sql::CHANNEL).await?;
+    let schema = row.try_get("schema")?;
+    Ok(Some(PostgresListener { session, endpoint: endpoint.clone(), server, schema, timeout: within }))
 }
 
-async fn open_listener(options: PgConnectOptions, within: Duration) -> Result<(PgListener, PgPool), sqlx::Error> {
-    let name = format!("{} listening", options.get_application_name().unwrap_or("cronlatch"));
-    // The driver's listener requires a pool, so it gets a dedicated one.
-    let pool = PgPoolOptions::new().max_connections(1).idle_timeout(None).max_lifetime(None).acquire_timeout(within);
-    let pool = pool.connect_lazy_with(options.application_name(&name));
-    let listener = PgListener::connect_with(&pool).await?;
-    // The options are valid for one connection, so the pool must not reconnect. No socket can exist below this path.
-    pool.set_connect_options(PgConnectOptions::new_without_pgpass().socket("/dev/null"));
-    Ok((listener, pool))
+impl Session for ListenSession {
+    fn start(options: PgConnectOptions) -> BoxFuture<'static, Result<Self, sqlx::Error>> {
+        Box::pin(async move {
+            let name = format!("{} listening", options.get_application_name().unwrap_or("cronlatch"));
+            let pool = PgPoolOptions::new().max_connections(1).idle_timeout(None).max_lifetime(None);
+            let pool = pool.connect_lazy_with(options.application_name(&name));
+            let mut listener = PgListener::connect_with(&pool).await?;
+            listener.eager_reconnect(false);
+            // The pool must not reconnect with these options. No socket can exist below this path.
+            pool.set_connect_options(PgConnectOptions::new_without_pgpass().socket("/dev/null"));
+            Ok(Self { listener, pool })
+        })
+    }
+
+    fn fetch_row(&mut self, sql: &'static str) -> BoxFuture<'_, Result<PgRow, sqlx::Error>> {
+        self.listener.fetch_one(sqlx::raw_sql(sql))
+    }
 }
 
 fn payload_of(kind: Notified) -> &'static str {
@@ -151,7 +165,7 @@ fn payload_of(kind: Notified) -> &'static str {
 impl PostgresListener {
     /// Receives the next notification and returns its payload, or `None` if it is for another schema.
     async fn next(&mut self) -> Result<Option<String>, StoreError> {
-        let next = self.listener.try_recv().await.map_err(|error| classify(OPERATION, error))?;
+        let next = self.session.listener.try_recv().await.map_err(|error| classify(OPERATION, error))?;
         let closed = || classify(OPERATION, io::Error::from(io::ErrorKind::UnexpectedEof).into());
         let next = next.ok_or_else(closed)?;
         let payload = next.payload().split_once(' ').filter(|(_, schema)| *schema == self.schema);
@@ -186,8 +200,11 @@ impl Listener for PostgresListener {
     }
 
     async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
+        if self.server != self.endpoint.current_server().0 {
+            return Err(classify(OPERATION, io::Error::other("another server has become the primary").into()));
+        }
         let query = sqlx::query::<Postgres>(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
-        let rows = timeout(self.timeout, query.fetch_all(&mut self.listener)).await;
+        let rows = timeout(self.timeout, query.fetch_all(&mut self.session.listener)).await;
         let rows = rows.map_err(|_| StoreError::TimedOut { operation: OPERATION, after: self.timeout })?;
         rows::pending_requests(&rows.map_err(|error| classify(OPERATION, error))?)
     }

@@ -28,21 +28,21 @@ mod restores;
 mod runs;
 mod schema;
 mod sql;
-mod tls;
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
 use sqlx::postgres::{PgArguments, PgConnection, PgRow};
 use sqlx::query::Query;
-use sqlx::{Executor, PgPool, Postgres};
+use sqlx::{AssertSqlSafe, Executor, PgPool, Postgres};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
 
 pub(super) use self::endpoint::Endpoint;
 use super::pool::{Call, Connections};
-use super::{Location, OpenOptions, StoreError, rows};
+use super::{Location, OpenOptions, PostgresOptions, StoreError, rows};
 use crate::clock::{BootInstant, Expected};
+use crate::config::SchemaName;
 use crate::fleet::ClusterName;
 
 type Statement<'q> = Query<'q, Postgres, PgArguments>;
@@ -78,6 +78,8 @@ pub(super) struct PostgresStore {
     /// Bypasses the pooler if `database.direct_url` is set.
     direct: Connections<PgConnection>,
     pooler: bool,
+    /// The schema that holds the tables, if it is not left to the role's `search_path`.
+    schema: Option<SchemaName>,
     listens: bool,
     /// The pool of the `LISTEN` connection, if any. Closing it waits for that connection to end.
     listener_pool: Mutex<Option<PgPool>>,
@@ -88,25 +90,29 @@ pub(super) struct PostgresStore {
 }
 
 impl PostgresStore {
-    pub(super) fn new(options: &OpenOptions) -> Result<Self, StoreError> {
+    pub(super) fn new(options: &OpenOptions, postgres: &PostgresOptions) -> Result<Self, StoreError> {
         let Location::Postgres { url, password, pooler, direct_url } = &options.location else {
             return Err(StoreError::Unusable("the database location is not a PostgreSQL URL".to_owned()));
         };
         let connect = |setting: &'static str, url: &str, pooler: bool| -> Result<Endpoint, StoreError> {
-            let endpoint = Endpoint::new(setting, url, password.as_deref())?;
-            let connect = endpoint.options().clone().application_name(&options.application);
+            let endpoint = Endpoint::new(setting, url, password.as_deref(), postgres.password_file.clone())?;
+            let endpoint = endpoint.with_options(|session| session.application_name(&options.application));
             if pooler {
                 // Poolers refuse startup parameters that they don't know.
-                return Ok(endpoint.with_options(connect.statement_cache_capacity(0).extra_float_digits(None)));
+                return Ok(
+                    endpoint.with_options(|session| session.statement_cache_capacity(0).extra_float_digits(None))
+                );
             }
             // These queries finish faster than JIT compilation or parallel workers can start, but the planner
             // overestimates their cost when the history is large.
-            Ok(endpoint.with_options(connect.options([
+            let settings = [
                 ("default_transaction_isolation", "read committed"),
                 ("lock_timeout", sql::LOCK_TIMEOUT),
                 ("jit", "off"),
                 ("max_parallel_workers_per_gather", "0"),
-            ])))
+            ];
+            let search_path = postgres.schema.iter().map(|schema| ("search_path", schema));
+            Ok(endpoint.with_options(|session| session.options(settings).options(search_path)))
         };
         let endpoint = connect("database.url", url, *pooler)?;
         let listens = options.listens && !pooler && options.max_connections >= MIN_CONNECTIONS_TO_LISTEN;
@@ -122,6 +128,7 @@ impl PostgresStore {
             claims: claims::ClaimQueue::default(),
             direct: Connections::new(direct, 1, schema::MIGRATION_TIMEOUT),
             pooler: *pooler,
+            schema: postgres.schema.clone(),
             listens,
             listener_pool: Mutex::default(),
             stirred: Notify::new(),
@@ -216,7 +223,8 @@ impl PostgresStore {
         if !self.pooler {
             return call.run(|connection| query.fetch_all(connection)).await;
         }
-        call.run(|connection| connection.execute(sql::BEGIN)).await?;
+        let begin = AssertSqlSafe(sql::begin(self.schema.as_ref()));
+        call.run(|connection| connection.execute(begin)).await?;
         let rows = call.run(|connection| query.fetch_all(connection)).await?;
         call.run(|connection| connection.execute(sql::COMMIT)).await?;
         Ok(rows)

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use sqlx::Executor;
+use sqlx::{AssertSqlSafe, Executor};
 use tokio::time::Instant;
 
+use super::checkup::PRIVILEGES;
 use super::sql::HistoryIndex;
 use super::{PostgresStore, sql};
 use crate::store::rows::{self, column};
@@ -23,7 +24,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 const NAMING: &str = "set the cluster name (run `cronlatch migrate` as the role that owns the tables)";
 const MIGRATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables)";
 
-const INSUFFICIENT_PRIVILEGE: &str = "42501";
+const CREATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables; for a new \
+                        `database.schema`, first run `CREATE SCHEMA NAME AUTHORIZATION ROLE` as an administrator)";
+const COLLIDING: &str = "create the tables, because another application uses the same names (set \
+                         `schema = \"cronlatch\"` in [database] on all hosts, or use a separate database)";
 
 /// The operation name for a migration that never obtained its table locks.
 const TABLES_IN_USE: &str = "migrate the schema while another session, such as a dump or a long transaction, is using \
@@ -55,8 +59,9 @@ impl Schema for PostgresStore {
                 Err(StoreError::Busy { source, .. }) => {
                     return Err(StoreError::Busy { operation: TABLES_IN_USE, source });
                 }
-                Err(StoreError::Refused { source, .. }) if lacks_privilege(&source) => {
-                    return Err(StoreError::Refused { operation: MIGRATING, source });
+                Err(StoreError::Refused { operation, source }) => {
+                    let operation = self.explain_refusal(&source).unwrap_or(operation);
+                    return Err(StoreError::Refused { operation, source });
                 }
                 outcome => return outcome,
             }
@@ -117,7 +122,8 @@ impl PostgresStore {
         }
         let within = deadline.saturating_duration_since(Instant::now());
         let mut call = self.direct.call_within("migrate the schema", within).await?;
-        call.run(|connection| connection.execute(sqlx::raw_sql(sql::SCHEMA_TABLE))).await?;
+        let create = sql::create_version_table(self.schema.as_ref(), &PRIVILEGES.map(|(table, _)| table));
+        call.run(|connection| connection.execute(AssertSqlSafe(create))).await?;
         call.run(|connection| connection.execute(sql::BEGIN_MIGRATION)).await?;
         let row = call.run(|connection| connection.fetch_one(sql::SCHEMA_LOCK)).await?;
         call.extend(MIGRATION_WORK_TIMEOUT);
@@ -143,6 +149,17 @@ impl PostgresStore {
         Ok(Migrated { from: found, to })
     }
 
+    /// Returns an operation name that includes the fix for a refused migration.
+    fn explain_refusal(&self, error: &sqlx::Error) -> Option<&'static str> {
+        match &*error.as_database_error()?.code()? {
+            // insufficient_privilege; invalid_schema_name, which results from a missing USAGE privilege
+            "42501" | "3F000" => Some(if self.schema.is_some() { CREATING } else { MIGRATING }),
+            // duplicate_table, duplicate_object
+            "42P07" | "42710" => Some(COLLIDING),
+            _ => None,
+        }
+    }
+
     /// Returns each history index and whether it is valid, or `None` if it does not exist.
     async fn history_indexes(&self) -> Result<Vec<(&'static HistoryIndex, Option<bool>)>, StoreError> {
         let names: Vec<_> = sql::HISTORY_INDEXES.iter().map(|index| index.name).collect();
@@ -164,8 +181,4 @@ impl PostgresStore {
         let found = rows.first().map(rows::schema_row).transpose()?;
         Ok(found.filter(|row| row.version > 0))
     }
-}
-
-fn lacks_privilege(error: &sqlx::Error) -> bool {
-    error.as_database_error().is_some_and(|error| error.code().as_deref() == Some(INSUFFICIENT_PRIVILEGE))
 }

@@ -18,7 +18,7 @@ use tokio::sync::{Notify, mpsc};
 
 use self::http_server::HttpTask;
 use self::reload::{LoadedJobs, Reloader};
-use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options};
+use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::{block_on_workers, own_executable};
 use crate::cli::{Failure, internal_error, print_notice};
 use crate::config::{self, DatabaseUrl, Loaded, Settings};
@@ -145,14 +145,15 @@ fn open_stores(settings: &Settings, job_set: &JobSet) -> Result<(SharedStore, Op
     let heartbeat_timeout = job_timeouts.fold(settings.lock.call_timeout(), Duration::min);
     let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout, IfMissing::Create)?;
     let options = OpenOptions { listens: true, ..options };
-    let Some(http) = &settings.http else { return Ok((store::open(&options)?, None)) };
+    let postgres = postgres_options(settings);
+    let Some(http) = &settings.http else { return Ok((store::open_with(&options, &postgres)?, None)) };
     let http_options = OpenOptions {
         max_connections: http.max_connections,
         listens: false,
         heartbeat_timeout: CALL_TIMEOUT,
         ..options.clone()
     };
-    let (store, http_store) = store::open_pair(&options, &http_options)?;
+    let (store, http_store) = store::open_pair_with(&options, &http_options, &postgres)?;
     Ok((store, Some(http_store)))
 }
 

@@ -20,5 +20,9 @@ UNION ALL
 SELECT 'EXECUTE on ' || proname FROM pg_proc
 WHERE proname LIKE 'cronlatch\\_%' AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')";
 
+/// What `target_session_attrs` asks about.
+pub const SESSION_ATTRIBUTES: &str =
+    "SELECT pg_is_in_recovery() AS is_standby, current_setting('transaction_read_only') = 'on' AS is_read_only";
+
 /// Sent with the simple query protocol, which may be the only one that a pooler supports.
 pub const SESSION: &str = "SELECT pg_backend_pid() AS session";

@@ -96,13 +96,20 @@ pub(super) use runs::*;
 pub(super) use schema::*;
 pub(super) use timeline::*;
 
+use crate::config::SchemaName;
+
 /// The default `lock_timeout`. It outlasts a migration's attempt to lock the tables (2 s), but ends a wait before the
 /// host gives up on the call. The stored functions set 500 ms, which applies only once they have their table locks.
 pub(super) const LOCK_TIMEOUT: &str = "3s";
 
 /// Begins a transaction, which a pooler keeps on one session. The server ends it if this host stops responding. The
 /// lock timeout equals [`LOCK_TIMEOUT`].
-pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; \
-                                SET LOCAL idle_in_transaction_session_timeout = '5s'; SET LOCAL lock_timeout = '3s'";
+pub(super) fn begin(schema: Option<&SchemaName>) -> String {
+    let search_path = schema.map(|schema| format!("; SET LOCAL search_path = {schema}")).unwrap_or_default();
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = '5s'; \
+         SET LOCAL lock_timeout = '3s'{search_path}"
+    )
+}
 
 pub(super) const COMMIT: &str = "COMMIT";

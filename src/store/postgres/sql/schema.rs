@@ -1,11 +1,32 @@
 //! Statements that read and update the schema version.
 
-/// Creates the schema version table and row if they are missing. Two hosts doing so at once would conflict in the
-/// catalog's unique index despite `IF NOT EXISTS`, hence the transaction-scoped advisory lock.
-pub const SCHEMA_TABLE: &str = "
+use crate::config::SchemaName;
+
+/// Creates `schema`, the version table and its row if they are missing. Two hosts doing so at once would conflict in
+/// the catalog's unique index despite `IF NOT EXISTS`, hence the transaction-scoped advisory lock.
+///
+/// It fails first if a name in `tables` is taken, so that nothing is left behind in an application's schema. `CREATE
+/// SCHEMA IF NOT EXISTS` is avoided because it needs a privilege even if the schema exists.
+pub fn create_version_table(schema: Option<&SchemaName>, tables: &[&str]) -> String {
+    let create = |schema| format!("IF to_regnamespace('{schema}') IS NULL THEN CREATE SCHEMA {schema}; END IF;");
+    let (create_schema, tables) = (schema.map(create).unwrap_or_default(), tables.join(","));
+    format!(
+        "
 BEGIN;
 SET LOCAL lock_timeout = '2s';
 SELECT pg_advisory_xact_lock(1668246382, 0);
+DO $$
+DECLARE
+    taken text;
+BEGIN
+    {create_schema}
+    SELECT string_agg(relname, ', ' ORDER BY relname) INTO taken FROM pg_class
+    WHERE relnamespace = to_regnamespace(quote_ident(current_schema())) AND relname = ANY ('{{{tables}}}')
+    HAVING NOT bool_or(relname = 'cronlatch_schema');
+    IF taken IS NOT NULL THEN
+        RAISE duplicate_table USING MESSAGE = format('schema %I already contains: %s', current_schema(), taken);
+    END IF;
+END $$;
 CREATE TABLE IF NOT EXISTS cronlatch_schema (
     id         integer PRIMARY KEY CHECK (id = 1),
     version    bigint NOT NULL,
@@ -14,7 +35,9 @@ CREATE TABLE IF NOT EXISTS cronlatch_schema (
     migrated_at timestamptz NOT NULL
 );
 INSERT INTO cronlatch_schema VALUES (1, 0, 0, NULL, clock_timestamp()) ON CONFLICT DO NOTHING;
-COMMIT";
+COMMIT"
+    )
+}
 
 /// A session that waits for a table lock blocks all later queries, including claims and results. The server therefore
 /// limits the wait, whatever happens to this host.

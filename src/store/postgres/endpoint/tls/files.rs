@@ -7,10 +7,14 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::settings::{Mode, Parameter, Settings};
 use super::verifier::{Roots, is_out_of_date};
+use crate::config::libpq::{Parameter, TlsMode, TlsSettings};
+use crate::text::Text;
 
-type Chain = Vec<CertificateDer<'static>>;
+/// Many times the size of a system's bundle of roots.
+const MAX_BYTES: u64 = 16 * 1024 * 1024;
+
+pub(super) type Chain = Vec<CertificateDer<'static>>;
 
 enum RootSource<'a> {
     System,
@@ -19,7 +23,7 @@ enum RootSource<'a> {
     Missing,
 }
 
-fn root_source(settings: &Settings) -> RootSource<'_> {
+fn root_source(settings: &TlsSettings) -> RootSource<'_> {
     match &settings.root_certificate {
         Some(root) if root.value == "system" => RootSource::System,
         Some(root) if root.exists() => RootSource::Named(root),
@@ -27,19 +31,19 @@ fn root_source(settings: &Settings) -> RootSource<'_> {
         None => match settings.default_file("root.crt").filter(Parameter::exists) {
             Some(file) => RootSource::DefaultFile(file),
             // libpq fails here, but existing installations rely on the system store.
-            None if settings.mode == Mode::VerifyFull => RootSource::System,
+            None if settings.mode == TlsMode::VerifyFull => RootSource::System,
             None => RootSource::Missing,
         },
     }
 }
 
 /// The trusted roots, or `None` if the server is not verified. Any mode verifies it when the root file exists.
-pub(super) fn roots(settings: &Settings) -> Result<Option<Roots>, String> {
+pub(super) fn roots(settings: &TlsSettings) -> Result<Option<Roots>, String> {
     let (certificates, source) = match root_source(settings) {
         RootSource::System => (rustls_native_certs::load_native_certs().certs, None),
         RootSource::Named(file) => (file.certificates()?, Some(file.describe())),
         RootSource::DefaultFile(file) => (file.certificates()?, Some(file.describe())),
-        RootSource::Missing if settings.mode < Mode::VerifyCa => return Ok(None),
+        RootSource::Missing if settings.mode < TlsMode::VerifyCa => return Ok(None),
         RootSource::Missing => {
             let file = settings.root_certificate.as_ref();
             let file = file.map_or_else(|| "~/.postgresql/root.crt".to_owned(), Parameter::describe);
@@ -50,7 +54,7 @@ pub(super) fn roots(settings: &Settings) -> Result<Option<Roots>, String> {
             ));
         }
     };
-    refuse_revocation_lists(settings)?;
+    settings.refuse_revocation_lists().map_err(|why| why.to_string())?;
     let mut store = RootCertStore::empty();
     store.add_parsable_certificates(certificates.iter().filter(|root| !is_out_of_date(root)).cloned());
     match source {
@@ -62,7 +66,7 @@ pub(super) fn roots(settings: &Settings) -> Result<Option<Roots>, String> {
 }
 
 /// Names the trusted roots for an error message.
-pub(super) fn describe_roots(settings: &Settings) -> String {
+pub(super) fn describe_roots(settings: &TlsSettings) -> String {
     match root_source(settings) {
         RootSource::System => "the system store".to_owned(),
         RootSource::Named(file) => file.describe(),
@@ -71,15 +75,8 @@ pub(super) fn describe_roots(settings: &Settings) -> String {
     }
 }
 
-/// Ignoring a revocation list would accept certificates that libpq rejects.
-fn refuse_revocation_lists(settings: &Settings) -> Result<(), String> {
-    let default = || Some(settings.default_file("root.crl").filter(Parameter::exists)?.origin);
-    let Some(origin) = settings.revocation_variable.map(str::to_owned).or_else(default) else { return Ok(()) };
-    Err(format!("cronlatch does not support certificate revocation lists; remove {origin} to connect without one"))
-}
-
 /// The client's certificate chain and key. As in libpq, a missing certificate is not an error, but a missing key is.
-pub(super) fn client_identity(settings: &Settings) -> Result<Option<(Chain, PrivateKeyDer<'static>)>, String> {
+pub(super) fn client_identity(settings: &TlsSettings) -> Result<Option<(Chain, PrivateKeyDer<'static>)>, String> {
     let (default_certificate, default_key) =
         (settings.default_file("postgresql.crt"), settings.default_file("postgresql.key"));
     let certificate = match &settings.client_certificate {
@@ -125,7 +122,8 @@ impl Parameter {
         if self.is_inline() {
             return Ok(self.value.clone().into_bytes());
         }
-        fs::read(&self.value).map_err(|cause| {
+        let text = fs::File::open(&self.value).and_then(|file| Text::read(file, MAX_BYTES));
+        text.map(|text| text.into_string().into_bytes()).map_err(|cause| {
             format!("cannot read {}: {cause}; name a file that the user running cronlatch can read", self.describe())
         })
     }

@@ -2,8 +2,8 @@
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key};
+use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
@@ -62,7 +62,20 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        match verify_tls12_signature(message, certificate, signature, &self.algorithms) {
+            Err(error) if is_version_1(&error) => {
+                // rustls has checked the scheme by now, but has no raw-key function for TLS 1.2.
+                let key = public_key(certificate)?;
+                let key = webpki::RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
+                let schemes = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+                let mut algorithms = schemes.flat_map(|(_, algorithms)| algorithms.iter());
+                algorithms
+                    .any(|algorithm| key.verify_signature(*algorithm, message, signature.signature()).is_ok())
+                    .then(HandshakeSignatureValid::assertion)
+                    .ok_or_else(|| CertificateError::BadSignature.into())
+            }
+            result => result,
+        }
     }
 
     fn verify_tls13_signature(
@@ -71,7 +84,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        verify_tls13_signature_with_raw_key(message, &public_key(certificate)?, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -95,7 +108,22 @@ pub(super) fn is_out_of_date(root: &CertificateDer<'_>) -> bool {
     )
 }
 
+/// Extracts the key without trusting the certificate. webpki parses X.509 version 1 only in the role of an anchor.
+pub(super) fn public_key(certificate: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
+    let parsed = webpki::anchor_from_trusted_cert(certificate).map_err(|_| CertificateError::BadEncoding)?;
+    Ok(webpki::spki_for_anchor(&parsed))
+}
+
+/// Before OpenSSL 3.2, `openssl x509 -req` makes such a certificate unless it is given extensions.
+pub(super) fn is_version_1(error: &Error) -> bool {
+    matches!(webpki_error(error), Some(webpki::Error::UnsupportedCertVersion))
+}
+
 fn is_authority(error: &Error) -> bool {
-    let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
-    matches!(other.0.downcast_ref(), Some(webpki::Error::CaUsedAsEndEntity))
+    matches!(webpki_error(error), Some(webpki::Error::CaUsedAsEndEntity))
+}
+
+fn webpki_error(error: &Error) -> Option<&webpki::Error> {
+    let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return None };
+    other.0.downcast_ref()
 }
