@@ -9,6 +9,10 @@
 --
 --   psql --dbname cronlatch --file postgresql-roles.sql
 --
+-- The script finds the tables in any schema. If several schemas have them, it uses the one on the search path:
+--
+--   psql --dbname cronlatch --command 'SET search_path = "NAME"' --file postgresql-roles.sql
+--
 -- Neither role can log in. Create login roles as their members:
 --
 --   CREATE ROLE web_1 LOGIN PASSWORD '...' IN ROLE cronlatch_daemon;
@@ -17,19 +21,29 @@ BEGIN;
 DO $$
 DECLARE
     wanted text;
+    schemas regnamespace[];
 BEGIN
     FOREACH wanted IN ARRAY ARRAY['cronlatch_daemon', 'cronlatch_reader'] LOOP
         IF to_regrole(wanted) IS NULL THEN
             EXECUTE format('CREATE ROLE %I', wanted);
         END IF;
     END LOOP;
+
+    SELECT coalesce(array_agg(pronamespace) FILTER (WHERE pg_function_is_visible(oid)), array_agg(pronamespace))
+    INTO schemas FROM pg_proc WHERE proname = 'cronlatch_now_v1';
+    IF schemas IS NULL THEN
+        RAISE 'this database has no cronlatch tables' USING HINT = 'Run cronlatch migrate first.';
+    ELSIF cardinality(schemas) > 1 THEN
+        RAISE 'several schemas have cronlatch tables: %', schemas USING HINT = 'Set search_path to one of them.';
+    END IF;
+    EXECUTE format('SET LOCAL search_path = %s', schemas[1]);
+
+    -- Before PostgreSQL 15, every role could create tables in the public schema by default.
+    EXECUTE format('REVOKE CREATE ON SCHEMA %s FROM PUBLIC', schemas[1]);
+    EXECUTE format('GRANT USAGE ON SCHEMA %s TO cronlatch_daemon, cronlatch_reader', schemas[1]);
+    EXECUTE format('REVOKE ALL ON ALL TABLES IN SCHEMA %s FROM cronlatch_daemon, cronlatch_reader', schemas[1]);
+    EXECUTE format('REVOKE ALL ON ALL SEQUENCES IN SCHEMA %s FROM cronlatch_daemon, cronlatch_reader', schemas[1]);
 END $$;
-
--- Before PostgreSQL 15, every role could create tables in this schema by default.
-REVOKE CREATE ON SCHEMA public FROM PUBLIC;
-
-REVOKE ALL ON ALL TABLES IN SCHEMA public FROM cronlatch_daemon, cronlatch_reader;
-REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM cronlatch_daemon, cronlatch_reader;
 
 GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_schema, cronlatch_silences_v1, database_identity, distributed_locks, forced_releases,
