@@ -43,6 +43,7 @@ mod placement;
 mod planned;
 mod process_trees;
 mod processes;
+mod reconnecting;
 mod reload;
 mod replace;
 mod rerun;

@@ -6,6 +6,7 @@ mod containers;
 mod crontabs;
 mod env_files;
 mod log_files;
+mod overrides;
 mod reloading;
 
 use std::path::{Path, PathBuf};

@@ -9,6 +9,7 @@ mod libpq;
 mod names;
 mod roles;
 mod secrets;
+mod shared_database;
 mod time_formats;
 mod unclaimed;
 

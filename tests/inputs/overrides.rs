@@ -1,0 +1,81 @@
+//! `CRONLATCH_DATABASE_URL` and `CRONLATCH_HOST_NAME`.
+
+use std::process::{Command, Stdio};
+
+use crate::support::daemon::BINARY;
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::schedule::{EVERY_SECOND, Schedule};
+
+const URL: &str = "CRONLATCH_DATABASE_URL";
+const HOST: &str = "CRONLATCH_HOST_NAME";
+
+fn run(mut command: Command, arguments: &[&str], environment: &[(&str, &str)]) -> CommandOutput {
+    command.args(arguments).env_remove("CRONLATCH_CONFIG").envs(environment.iter().copied()).stdin(Stdio::null());
+    command.output().unwrap().into()
+}
+
+#[test]
+fn the_variables_replace_the_keys_of_the_file() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let schedule = Schedule::new(&fleet, &database).url("${DATABASE_URL}").job("tick", EVERY_SECOND, "true", &[]);
+    fleet.configure("a", &schedule.on("a"));
+    fleet.launch_with("a", &[(URL, &format!("{}\n", database.url())), (HOST, "pod-7")]);
+    let finished = database.wait_for_run("tick", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(finished.host.as_deref(), Some("pod-7"));
+
+    let config = fleet.config_path("a");
+    let check = |environment| run(Command::new(BINARY), &["check", "--config", config.to_str().unwrap()], environment);
+    for (environment, expected) in [
+        (&[(URL, "")][..], "database.url = \"***\": This is not a PostgreSQL or SQLite URL"),
+        (&[(URL, "mysql://u:hunter2@h/d")], "CRONLATCH_DATABASE_URL: This is not a PostgreSQL or SQLite URL"),
+        (&[(URL, "postgres://u:hunter2@h/d?sslmode=on")], "CRONLATCH_DATABASE_URL: `sslmode`"),
+        (&[(URL, "sqlite:///a.db"), (HOST, "a b")], "CRONLATCH_HOST_NAME: "),
+    ] {
+        let output = check(environment);
+        assert!(output.code == 78 && output.stdout.contains(expected), "{output:?}");
+        assert!(!format!("{output:?}").contains("hunter2"), "{output:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs root with namespaces"]
+fn lock_and_status_need_no_file() {
+    let database = Database::postgres();
+    let environment = [(URL, database.url()), (HOST, "pod-7")];
+    let without_file = || {
+        let script = r#"{ [ ! -d /etc/cronlatch ] || mount -t tmpfs none /etc/cronlatch; } && exec "$0" "$@""#;
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", script, BINARY]);
+        command
+    };
+    for arguments in [&["migrate"][..], &["status"], &["status", "--json"], &["runs"], &["hosts"]] {
+        let output = run(without_file(), arguments, &environment);
+        assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{arguments:?}: {output:?}");
+    }
+    let output = run(without_file(), &["lock", "deploy", "--", BINARY, "locks"], &environment);
+    assert!(output.code == 0 && output.stdout.contains("deploy") && output.stdout.contains("pod-7"), "{output:?}");
+
+    for (arguments, environment, expected) in [
+        (&["status"][..], &[][..], "Cannot read the file"),
+        (&["status", "--config", "/etc/cronlatch/typo.toml"], &environment, "Cannot read the file"),
+        (&["daemon"], &environment, "No jobs are defined"),
+    ] {
+        let output = run(without_file(), arguments, environment);
+        assert!(output.code == 78 && output.stderr.contains(expected), "{arguments:?}: {output:?}");
+    }
+}
+
+#[test]
+fn the_self_test_keeps_its_daemons_out_of_the_real_database() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    fleet.configure("a", "");
+    let config = fleet.config_path("a");
+    let arguments = ["selftest", "--for", "5s", "--hosts", "2", "--config", config.to_str().unwrap()];
+    let output = run(Command::new(BINARY), &arguments, &[(URL, database.url()), (HOST, "pod-7")]);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(!fleet.folder().join("cronlatch.db").exists());
+}

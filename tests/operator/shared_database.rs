@@ -1,0 +1,76 @@
+//! `[database] schema` keeps the tables apart from those of an application in the same database.
+
+use super::{refused, run_cli};
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::pgbouncer::Pgbouncer;
+use crate::support::postgres::Cluster;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+
+const APPLICATION: &str = "CREATE TABLE jobs (title text); INSERT INTO jobs VALUES ('theirs'); CREATE TABLE runs ()";
+const SCHEMA: &str = "schema = \"Cron-Latch\"";
+
+fn configure(fleet: &Fleet, host: &str, schedule: &Schedule, url: &str, keys: &str) {
+    fleet
+        .configure(host, &schedule.clone().url(url).on(host).replace("[database]\n", &format!("[database]\n{keys}\n")));
+}
+
+fn assert_untouched(database: &Database) {
+    let objects = "SELECT relname::text FROM pg_class WHERE relnamespace = 'public'::regnamespace \
+                   UNION SELECT proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace ORDER BY 1";
+    assert_eq!(database.query(objects), ["jobs", "runs"]);
+    assert_eq!(database.query("SELECT title FROM jobs"), ["theirs"]);
+}
+
+#[test]
+fn a_collision_suggests_a_schema_and_the_roles_script_supports_it() {
+    let (cluster, mut fleet) = (Cluster::start(), Fleet::new());
+    let database = Database::postgres_in(&cluster);
+    database.execute(APPLICATION);
+    let schedule = Schedule::new(&fleet, &database).job("manual", NEVER, "true", &[]);
+    configure(&fleet, "owner", &schedule, database.url(), "");
+    let message = refused(&fleet.config_path("owner"), &["migrate"], 69);
+    assert!(message.contains("`schema = \"cronlatch\"`") && message.contains("contains: jobs, runs"), "{message}");
+    assert_untouched(&database);
+
+    database.execute("CREATE ROLE owner LOGIN");
+    configure(&fleet, "owner", &schedule, &database.url().replacen("postgres@", "owner@", 1), SCHEMA);
+    let message = refused(&fleet.config_path("owner"), &["migrate"], 69);
+    assert!(message.contains("CREATE SCHEMA NAME AUTHORIZATION ROLE"), "{message}");
+    database.execute("CREATE SCHEMA \"Cron-Latch\" AUTHORIZATION owner; GRANT CREATE ON SCHEMA public TO PUBLIC");
+    assert_eq!(run_cli(&fleet.config_path("owner"), &["migrate"]).code, 0);
+
+    database.execute(include_str!("../../config/postgresql-roles.sql"));
+    database.execute("CREATE ROLE web_1 LOGIN IN ROLE cronlatch_daemon");
+    configure(&fleet, "a", &schedule, &database.url().replacen("postgres@", "web_1@", 1), SCHEMA);
+    fleet.launch("a");
+    fleet.wait_until_up();
+    for arguments in [&["trigger", "manual", "--wait"][..], &["status"], &["doctor"]] {
+        let output = run_cli(&fleet.config_path("a"), arguments);
+        assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
+    }
+    assert_untouched(&database);
+    let privileges = "SELECT (has_table_privilege('web_1', 'jobs', 'SELECT'), has_schema_privilege('owner', 'public', 'CREATE'))::text";
+    assert_eq!(database.query(privileges), ["(f,t)"]);
+}
+
+#[test]
+fn the_schema_is_created_and_selected_behind_a_pooler() {
+    let (database, mut fleet) = (Database::postgres(), Fleet::new());
+    database.execute(APPLICATION);
+    let pooler = Pgbouncer::before_with(Cluster::shared(), 2, "ignore_startup_parameters = extra_float_digits");
+    let url = pooler.url(database.url(), Cluster::shared());
+    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+    configure(&fleet, "a", &schedule, &url, &format!("{SCHEMA}\npooler = true"));
+    assert!(refused(&fleet.config_path("a"), &["migrate"], 78).contains("Set `direct_url`"));
+
+    configure(&fleet, "a", &schedule, &url, &format!("{SCHEMA}\npooler = true\ndirect_url = {:?}", database.url()));
+    fleet.launch("a");
+    eventually("a run succeeds", WAIT_TIMEOUT, || {
+        run_cli(&fleet.config_path("a"), &["runs"]).stdout.contains("succeeded")
+    });
+    assert_ne!(database.query("SELECT count(*)::text FROM \"Cron-Latch\".runs"), ["0"]);
+    // The application shares the pooler's sessions, so the setting must not outlive a transaction.
+    assert_untouched(&Database::at(url));
+}
