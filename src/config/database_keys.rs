@@ -28,11 +28,17 @@ pub struct DatabaseKeys {
 pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, DatabaseKeys) {
     let overridden = overrides::read(section, URL_VARIABLE, parse_url);
     let is_overridden = overridden.is_some();
+    let url_in_file = overridden
+        .as_ref()
+        .and_then(|_| section.secret_field("url", |value| Ok(read_url(value).ok())).value().flatten());
     let url = overridden.unwrap_or_else(|| section.secret_field("url", read_url));
     let schema = section.field("schema", |value| value.checked(SchemaName::new));
     let password_file = section.field("password_file", Value::absolute_path);
     let pooler = section.field("pooler", Value::boolean);
     let direct_url = section.secret_field("direct_url", read_direct_url);
+    // It belongs to the URL in the file. A migration or repair through it would change the wrong database.
+    let is_replaced = url_in_file.is_some_and(|in_file| url.value() != Some(in_file));
+    let direct_url = if is_replaced { Field::Absent } else { direct_url };
     let migrate =
         section.field("migrate", |value| value.keyword(&[("auto", Migrate::Auto), ("manual", Migrate::Manual)]));
     let max_connections = section.field("max_connections", |value| value.integer(MIN_CONNECTIONS..=MAX_CONNECTIONS));
@@ -56,7 +62,12 @@ pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Data
     }
     if let Some(schema) = schema.located().filter(|_| !is_sqlite && pooler.value_or(false) && direct_url.is_absent()) {
         let message = "Migrations cannot select a schema through a connection pooler.";
-        section.push(schema.location.problem(message, "Set `direct_url` to a URL that bypasses it.").cross_key());
+        let remedy = if is_replaced {
+            "Remove `url` from the file, so that `direct_url` applies to CRONLATCH_DATABASE_URL."
+        } else {
+            "Set `direct_url` to a URL that bypasses it."
+        };
+        section.push(schema.location.problem(message, remedy).cross_key());
     }
     let password_file = if is_sqlite { Field::Absent } else { password_file };
     let settings = url.value().map(|url| DatabaseSettings {

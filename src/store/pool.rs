@@ -136,6 +136,10 @@ impl<C: Connection> Call<'_, C> {
     {
         let connection = self.connection.as_mut().expect("a failed call is never reused");
         match timeout_at(self.deadline, statement(connection)).await {
+            // The new primary may lack what this statement did, and the check for lost commits may have run already.
+            Ok(Ok(_)) if self.server != C::current_server(&self.pool.options) => {
+                Err(count_failure(server_changed(self.operation)))
+            }
             Ok(Ok(value)) => Ok(value),
             Ok(Err(source)) => Err(count_failure(classify(self.operation, source))),
             Err(_) => Err(count_failure(StoreError::TimedOut { operation: self.operation, after: self.timeout })),
@@ -185,6 +189,11 @@ fn count_failure(error: StoreError) -> StoreError {
     };
     events::database_failed(failure);
     error
+}
+
+/// The error for a connection to a server that newer connections no longer use.
+pub(super) fn server_changed(operation: &'static str) -> StoreError {
+    classify(operation, std::io::Error::other("another server has become the primary").into())
 }
 
 /// Classifies a failure to connect, which guarantees that no statement was sent.

@@ -64,6 +64,24 @@ fn a_daemon_follows_a_promotion_while_the_first_host_hangs() {
 }
 
 #[test]
+fn a_daemon_that_accepts_any_server_returns_to_the_restarted_primary() {
+    let (mut primary, mut fleet) = (Cluster::start(), Fleet::new());
+    let database = Database::postgres_in(&primary);
+    let standby = primary.start_asynchronous_standby();
+    let [first, second] = [&primary, &standby].map(|cluster| format!("127.0.0.1:{}", cluster.port()));
+    let url = database.url().replace(&first, &format!("{first},{second}")) + "&target_session_attrs=any";
+    let schedule = Schedule::new(&fleet, &database).url(url).job("tick", EVERY_SECOND, "true", &[]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    wait_for_new_success(&database);
+    primary.stop(Shutdown::Fast);
+    eventually("the daemon tries to write on the standby", WAIT_TIMEOUT, || {
+        standby.log().contains("read-only transaction")
+    });
+    primary.start_again();
+    wait_for_new_success(&database);
+}
+
+#[test]
 fn a_rotated_password_is_reported_and_then_read_from_the_file() {
     let (mut cluster, mut fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);

@@ -79,3 +79,13 @@ fn the_self_test_keeps_its_daemons_out_of_the_real_database() {
     assert_eq!(output.code, 0, "{output:?}");
     assert!(!fleet.folder().join("cronlatch.db").exists());
 }
+
+#[test]
+fn the_direct_url_of_an_overridden_url_is_not_migrated() {
+    let (fleet, in_file, wanted) = (Fleet::new(), Database::postgres(), Database::postgres());
+    fleet.configure("a", &format!("[database]\nurl = {0:?}\npooler = true\ndirect_url = {0:?}\n", in_file.url()));
+    let config = fleet.config_path("a");
+    let output = run(Command::new(BINARY), &["migrate", "--config", config.to_str().unwrap()], &[(URL, wanted.url())]);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert_eq!([in_file, wanted].map(|database| database.rows("cronlatch_schema").len()), [0, 1]);
+}

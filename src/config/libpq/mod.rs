@@ -89,8 +89,13 @@ impl ConnectionSettings {
         refuse_unsupported(&parameters, &servers, &tls)?;
         let session = SessionAttributes::resolve(&parameters, &servers)?;
         let shuffles = parameters.keyword("load_balance_hosts", &[("disable", false), ("random", true)])?;
+        let connect_timeout = match parameters.positive("connect_timeout") {
+            // Earlier releases ignored the variable, and every call has a deadline anyway.
+            Err(_) if !parameters.is_in_url("connect_timeout") => None,
+            result => result?,
+        };
         // As in libpq, the minimum is two seconds.
-        let connect_timeout = parameters.positive("connect_timeout")?.map(|timeout| seconds(timeout.max(2)));
+        let connect_timeout = connect_timeout.map(|timeout| seconds(timeout.max(2)));
         parameters.positive("statement-cache-capacity")?;
         Ok(Self {
             servers,

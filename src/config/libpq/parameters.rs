@@ -9,7 +9,7 @@ use crate::config::document::closest_match;
 pub(in crate::config) type Environment<'a> = dyn Fn(&str) -> Option<String> + 'a;
 
 /// Each parameter, and the variable that sets it if the URL does not.
-const PARAMETERS: [(&str, Option<&str>); 43] = [
+const PARAMETERS: [(&str, Option<&str>); 44] = [
     ("host", Some("PGHOST")),
     ("hostaddr", Some("PGHOSTADDR")),
     ("port", Some("PGPORT")),
@@ -55,6 +55,7 @@ const PARAMETERS: [(&str, Option<&str>); 43] = [
     ("max_protocol_version", None),
     ("sslcompression", None),
     ("krbsrvname", None),
+    ("gsslib", None),
     ("gssdelegation", None),
 ];
 
@@ -163,6 +164,8 @@ impl<'a> Parameters<'a> {
             let mut parameter = decode(encoded, format!("`{written}` in `{setting}`"))?;
             match written {
                 "ssl" if encoded != "true" => return Err(parameter.invalid("use `sslmode` instead")),
+                // libpq would let these weaken an earlier `sslmode`.
+                "ssl" | "requiressl" if sets_verification(&parts.query) => continue,
                 "ssl" => parameter.value = "require".to_owned(),
                 "requiressl" => parameter.value = if encoded == "1" { "require" } else { "prefer" }.to_owned(),
                 _ if encoded.contains('+') && PLUS_IS_SPACE.contains(&name) => {
@@ -171,6 +174,13 @@ impl<'a> Parameters<'a> {
                 _ => {}
             }
             in_url.push((name, parameter));
+        }
+        // The server would repeat such a value in its error.
+        let is_echoed = |name: &str| matches!(name, "user" | "dbname" | "host");
+        if let Some((_, given)) =
+            in_url.iter().find(|(name, given)| is_echoed(name) && given.value.contains("password="))
+        {
+            return Err(given.invalid("start the parameters with `?` and separate them with `&`"));
         }
         Ok(Self { setting, in_url, query: parts.query, environment })
     }
@@ -224,7 +234,7 @@ impl<'a> Parameters<'a> {
             let message = format!("a `+` in {} is ambiguous: it can mean a space", parameter.origin);
             Diagnostic::new(message, "write a plus sign as %2B and a space as %20")
         });
-        let jdbc = self.query.iter().find(|(name, _)| *name == "ssl").map(|_| {
+        let jdbc = self.query.iter().find(|(name, _)| *name == "ssl" && !sets_verification(&self.query)).map(|_| {
             let message = "`ssl=true` encrypts the connection but, unlike in JDBC, need not verify the server";
             Diagnostic::new(
                 message,
@@ -233,6 +243,10 @@ impl<'a> Parameters<'a> {
         });
         ambiguous.chain(jdbc)
     }
+}
+
+fn sets_verification(query: &[(&str, &str)]) -> bool {
+    query.iter().any(|(name, value)| matches!(*name, "sslmode" | "ssl-mode") && value.starts_with("verify"))
 }
 
 /// Unlike in libpq, a `%` that starts no escape stands for itself, as it did in earlier releases.

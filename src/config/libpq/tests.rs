@@ -48,6 +48,8 @@ fn rejects_what_can_never_connect() {
         ("h/d?ssl_max_protocol_version=TLSv1.1", "use TLSv1.2 or TLSv1.3"),
         ("h/d?ssl_min_protocol_version=TLSv1.3&ssl_max_protocol_version=TLSv1.2", "is below"),
         ("u:%00@h/d", "the password in `url` has an invalid percent-encoding"),
+        ("h/d&password=hunter2", "start the parameters with `?`"),
+        ("h/d?user=u;password=hunter2", "separate them with `&`"),
         ("h/d?sslcrl=list", "revocation lists"),
         ("h/d?sslmode=require&service=production", "copy the service's settings"),
         ("h/d?sslpassword=hunter2", "openssl pkey"),
@@ -81,4 +83,12 @@ fn a_keepalive_time_enables_keepalives_unless_they_are_turned_off() {
     let tcp = |rest| resolve(rest, &[]).unwrap().tcp;
     assert_eq!(tcp("h?tcp_user_timeout=0"), TcpSettings::default());
     assert!(tcp("h?keepalives_idle=30").keepalives && !tcp("h?keepalives=0&keepalives_idle=30").keepalives);
+}
+
+#[test]
+fn a_legacy_tls_parameter_never_weakens_verification() {
+    let mode =
+        |rest| resolve(rest, &[("PGCONNECT_TIMEOUT", "10s")]).map(|found| (found.tls.mode, found.warnings.len()));
+    assert_eq!(mode("h?sslmode=verify-full&ssl=true&requiressl=0"), Ok((TlsMode::VerifyFull, 0)));
+    assert_eq!(mode("h?sslmode=disable&ssl=true"), Ok((TlsMode::Require, 1)));
 }

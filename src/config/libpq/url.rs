@@ -95,7 +95,9 @@ pub(crate) fn redact(url: &str) -> String {
     });
     let (address, query) = rest.split_once('?').map_or((rest, None), |(address, query)| (address, Some(query)));
     let hosts = address.split('/').next().unwrap_or_default();
-    let is_safe = hosts.split(',').all(|host| split_host(host).is_some()) && !address.contains('#');
+    let is_safe = hosts.split(',').all(|host| split_host(host).is_some())
+        && !address.contains('#')
+        && !address.contains("password=");
     let address = if is_safe || scheme == "sqlite" { address } else { HIDDEN };
     let query = query.map(|query| format!("?{}", query.split('&').map(redact_parameter).collect::<Vec<_>>().join("&")));
     format!("{scheme}://{}{address}{}", user.unwrap_or_default(), query.unwrap_or_default())

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::endpoint::Session;
 use super::{Endpoint, PostgresStore, Statement, sql};
 use crate::fleet::InstanceId;
-use crate::store::pool::{Call, classify};
+use crate::store::pool::{Call, classify, server_changed};
 use crate::store::{Listener, Notified, PendingRequests, StoreError, rows};
 
 const OPERATION: &str = "listen for requests";
@@ -201,7 +201,7 @@ impl Listener for PostgresListener {
 
     async fn asked_for(&mut self, instance: InstanceId, for_stuck: bool) -> Result<PendingRequests, StoreError> {
         if self.server != self.endpoint.current_server().0 {
-            return Err(classify(OPERATION, io::Error::other("another server has become the primary").into()));
+            return Err(server_changed(OPERATION));
         }
         let query = sqlx::query::<Postgres>(sql::PENDING_REQUESTS).bind(*instance.as_uuid()).bind(for_stuck);
         let rows = timeout(self.timeout, query.fetch_all(&mut self.session.listener)).await;

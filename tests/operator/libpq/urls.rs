@@ -51,6 +51,7 @@ const HOSTS: &[Case] = &[
     ("app@127.0.0.1:/postgres", "PGPORT=$P", Primary),
     ("app@127.0.0.1:$D/other?port=$P&dbname=postgres", "", Primary),
     ("postgres@127.0.0.1:$P", "", Primary),
+    ("/postgres?host=$DIR&port=$P", "", Primary),
     ("", "PGHOST=$DIR PGPORT=$P PGUSER=app PGDATABASE=postgres", Primary),
     ("app@127.0.0.1:$D/postgres", "", Refused("127.0.0.1 port $D: Connection refused")),
     ("app@127.0.0.1:$P/missing", "", Refused("database \"missing\" does not exist")),
@@ -141,6 +142,10 @@ impl Bench {
         write_private(&config, &format!("[database]\nurl = {:?}\n", primary.url("postgres")));
         assert_eq!(cli::run_cli(&config, &["migrate"]).code, 0);
         Database::at(primary.url("postgres")).execute(USERS);
+        let own_name = nix::unistd::User::from_uid(nix::unistd::geteuid()).unwrap().unwrap().name;
+        if own_name != "postgres" {
+            Database::at(primary.url("postgres")).execute(&format!("CREATE USER \"{own_name}\" SUPERUSER"));
+        }
         let rules = "local all all trust\nhost replication all all trust\nhost all app,postgres all trust\n\
                      host all all all md5\n";
         fs::write(primary.folder().join("data/pg_hba.conf"), rules).unwrap();

@@ -87,8 +87,9 @@ pub(super) fn combine(mut failures: Vec<(String, sqlx::Error)>) -> sqlx::Error {
     match failures.as_slice() {
         [(_, sqlx::Error::Io(error))] => io::Error::new(error.kind(), message).into(),
         [_] => failures.remove(0).1,
-        _ => match failures.iter().find_map(|(_, error)| code(error)) {
-            Some(code) => Annotated { code, message }.into(),
+        // It is a refusal only if every server answered. Otherwise the primary may just be unreachable.
+        _ => match failures.iter().map(|(_, error)| code(error)).collect::<Option<Vec<_>>>() {
+            Some(mut codes) => Annotated { code: codes.remove(0), message }.into(),
             None => io::Error::other(message).into(),
         },
     }

@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use nix::unistd::{User, geteuid};
 use parking_lot::Mutex;
 use sqlx::postgres::{PgConnectOptions, PgRow, PgSslMode};
 use sqlx::{ConnectOptions, Executor, PgConnection, Row};
@@ -109,8 +110,9 @@ impl Endpoint {
             })?
             .ssl_mode(PgSslMode::Disable)
             .disable_statement_logging();
-        if let Some(user) = &settings.user {
-            options = options.username(user);
+        // The driver is built without the ability to look up the operating system's user.
+        if let Some(user) = settings.user.clone().or_else(|| Some(User::from_uid(geteuid()).ok()??.name)) {
+            options = options.username(&user);
         }
         let database = settings.database.clone().unwrap_or_else(|| options.get_username().to_owned());
         let passwords = Passwords::new(&settings, password, password_file);
@@ -163,6 +165,15 @@ impl Endpoint {
         })
     }
 
+    /// Returns the server and address to try first. If any server is accepted, the last one may be a standby that was
+    /// chosen during a restart of the primary, so the listed order applies.
+    fn preferred(&self, wanted: SessionAttributes) -> (usize, Option<Target>) {
+        match wanted {
+            SessionAttributes::Any { .. } => (0, None),
+            _ => self.shared.current.lock().clone(),
+        }
+    }
+
     async fn try_servers<T: Session>(
         &self,
         wanted: SessionAttributes,
@@ -170,7 +181,7 @@ impl Endpoint {
     ) -> Result<(T, usize, Target), sqlx::Error> {
         let servers = &self.shared.settings.servers;
         let mut order: Vec<_> = (0..servers.len()).collect();
-        order[..=self.current_server().0].rotate_right(1);
+        order[..=self.preferred(wanted).0].rotate_right(1);
         let mut attempts = Vec::new();
         for &index in &order {
             let attempt = self.try_addresses::<T>(&servers[index], wanted, deadline);
@@ -190,7 +201,7 @@ impl Endpoint {
         deadline: Instant,
     ) -> Result<(T, Target), sqlx::Error> {
         let mut targets = before(deadline, resolve(server)).await?;
-        let last = self.shared.current.lock().1.clone();
+        let (_, last) = self.preferred(wanted);
         targets.sort_by_key(|target| Some(target) != last.as_ref());
         let mut attempts = Vec::new();
         for target in targets {
