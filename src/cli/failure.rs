@@ -4,7 +4,8 @@ use std::fmt::Display;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 
-use super::{print, print_notice};
+use super::output::print_stderr;
+use super::{escape, print, print_notice};
 use crate::config::Loaded;
 use crate::daemon::DaemonError;
 use crate::http::BindError;
@@ -134,10 +135,13 @@ impl From<Refusal> for Failure {
 }
 
 /// Prints a usage error, or the help or version text, which clap also returns as errors.
-pub(super) fn report_clap_error(error: &clap::Error) -> ExitCode {
+pub(super) fn report_clap_error(mut error: clap::Error) -> ExitCode {
     if error.use_stderr() {
-        // There is nowhere to report a failure to write to standard error.
-        error.print().ok();
+        match escape::usage_error(&mut error) {
+            Some(text) => print_stderr(&text),
+            // There is nowhere to report a failure to write to standard error.
+            None => error.print().unwrap_or_default(),
+        }
         return ExitCode::from(USAGE);
     }
     let text = error.render();

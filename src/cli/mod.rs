@@ -10,6 +10,7 @@ mod args;
 mod commands;
 mod compat;
 mod database;
+mod escape;
 mod failure;
 mod foreground;
 mod help;
@@ -39,6 +40,6 @@ pub fn main() -> ExitCode {
     }
     match help::parser().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments.run().unwrap_or_else(Failure::report),
-        Err(error) => failure::report_clap_error(&error),
+        Err(error) => failure::report_clap_error(error),
     }
 }

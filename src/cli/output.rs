@@ -5,12 +5,16 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{Failure, timestamp};
+use super::{Failure, escape, timestamp};
 use crate::operator::run_details::printable;
 use crate::store::RunRow;
 
 /// Writes to standard output. A closed pipe, as after `| head`, is not an error.
 pub(super) fn print(text: &str) -> Result<(), Failure> {
+    write_stdout(&escape::result(text))
+}
+
+fn write_stdout(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
@@ -23,18 +27,18 @@ pub(super) fn print(text: &str) -> Result<(), Failure> {
 /// Prints `rows` as one JSON array.
 pub(super) fn print_json(rows: &[impl serde::Serialize]) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(rows).map_err(|error| Failure::bug(error.to_string()))?;
-    print(&format!("{text}\n"))
+    write_stdout(&format!("{}\n", escape::json(&text)))
 }
 
-/// Writes to standard error. Errors are ignored because there is nowhere to report them.
+/// Writes lines to standard error, with other controls escaped. Errors are ignored because there is nowhere to report them.
 pub(super) fn print_stderr(text: &str) {
-    std::io::stderr().lock().write_all(text.as_bytes()).ok();
+    std::io::stderr().lock().write_all(escape::lines(text).as_bytes()).ok();
 }
 
-/// Writes the line `cronlatch: {message}` to standard error, unless `message` is empty.
+/// Writes the line `cronlatch: {message}` to standard error, with controls escaped, unless it is empty.
 pub(super) fn print_notice(message: &str) {
     if !message.is_empty() {
-        writeln!(std::io::stderr().lock(), "cronlatch: {message}").ok();
+        writeln!(std::io::stderr().lock(), "cronlatch: {}", escape::diagnostic(message)).ok();
     }
 }
 

@@ -34,7 +34,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::cli::Failure;
+use crate::cli::{Failure, escape};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -133,6 +133,7 @@ impl Arguments {
     /// Runs the selected command.
     pub(super) fn run(self) -> Result<ExitCode, Failure> {
         let path = crate::config::locate(self.config);
+        escape::record_invocation(&path);
         let result = match self.command {
             Command::Demo(demo) => demo.run(&path),
             Command::Daemon => daemon::run(&path),
