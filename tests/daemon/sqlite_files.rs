@@ -1,7 +1,8 @@
 //! A SQLite database whose files belong to another user, or were deleted.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, lchown, symlink};
+use std::path::PathBuf;
 use std::process::Command;
 
 use rustix::process::Signal;
@@ -93,6 +94,119 @@ fn a_daemon_waits_for_an_unwritable_directory_which_may_be_a_mount_point() {
 
     chown_to_other_user(&fleet, &["mount"]);
     daemon.wait_for_event("run.succeeded", |_| true);
+}
+
+const FILES: [&str; 4] = ["cronlatch.db", "cronlatch.db-gate", "cronlatch.db-wal", "cronlatch.db-shm"];
+
+/// Returns a fleet without a database, in a directory of the other user.
+fn in_directory_of_other_user() -> Fleet {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    fleet.configure("a", &Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]).on("a"));
+    fleet.install("a", BINARY.as_ref());
+    chown(fleet.folder(), Some(OTHER_USER), Some(OTHER_USER)).unwrap();
+    fleet
+}
+
+fn as_root(fleet: &Fleet, umask: &str, arguments: &[&str]) -> CommandOutput {
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"umask "$0" && exec "$@""#, umask, BINARY]).args(arguments);
+    command.env("CRONLATCH_CONFIG", fleet.config_path("a")).current_dir(fleet.folder()).output().unwrap().into()
+}
+
+/// `migrate` opens every file for writing, even if there is nothing to migrate.
+fn migrate_as_other_user(fleet: &Fleet) -> CommandOutput {
+    as_other_user(fleet, "migrate").output().unwrap().into()
+}
+
+#[test]
+#[ignore = "needs root"]
+fn root_creates_every_file_for_the_owner_of_the_directory_under_any_umask() {
+    let fleet = in_directory_of_other_user();
+    assert_eq!(as_root(&fleet, "0777", &["migrate"]).code, 0);
+    for umask in ["0000", "0277"] {
+        fs::remove_file(fleet.folder().join("cronlatch.db-gate")).unwrap();
+        // The files are listed while they are open. The command itself must remain root's, with the caller's umask.
+        let script = format!("umask; id -u; stat -c '%u:%g %a' {}", FILES.join(" "));
+        let output = as_root(&fleet, umask, &["lock", "deploy", "--", "sh", "-c", &script]);
+        assert_eq!(output.stdout, format!("{umask}\n0\n{}", "54321:54321 600\n".repeat(4)), "{output:?}");
+    }
+    assert_eq!(migrate_as_other_user(&fleet).code, 0);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn any_root_command_repairs_the_files_that_root_left_and_the_error_says_so() {
+    let fleet = created_by_root(&[]);
+    chown_to_other_user(&fleet, &["cronlatch.db"]);
+    let refused = CommandOutput::from(as_other_user(&fleet, "daemon").output().unwrap());
+    assert_explains(&fleet, "cronlatch.db-gate", &refused.stderr);
+    assert!(refused.stderr.contains("run `cronlatch status` once as root"), "{refused:?}");
+
+    assert_eq!(as_root(&fleet, "022", &["status"]).code, 0);
+    let repaired = migrate_as_other_user(&fleet);
+    assert!(repaired.stdout.contains("up to date"), "{repaired:?}");
+}
+
+#[test]
+#[ignore = "needs root"]
+fn the_gate_of_a_database_that_is_shared_with_a_group_is_shared_too() {
+    let fleet = created_by_root(&[]);
+    for file in FILES.map(|name| fleet.folder().join(name)).iter().filter(|file| !file.ends_with(FILES[1])) {
+        if file.exists() {
+            chown(file, None, Some(OTHER_USER)).unwrap();
+            fs::set_permissions(file, fs::Permissions::from_mode(0o660)).unwrap();
+        }
+    }
+    assert_eq!(as_root(&fleet, "077", &["migrate"]).code, 0);
+    let output = migrate_as_other_user(&fleet);
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
+#[test]
+#[ignore = "needs root"]
+fn root_still_uses_a_database_whose_owner_cannot_reach_it() {
+    let fleet = created_by_root(&[]);
+    chown_to_other_user(&fleet, &["cronlatch.db"]);
+    for mode in [0o755, 0o770] {
+        fs::set_permissions(fleet.folder(), fs::Permissions::from_mode(mode)).unwrap();
+        let output = as_root(&fleet, "022", &["lock", "deploy", "--", "true"]);
+        assert_eq!(output.code, 0, "{output:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn root_changes_no_file_through_a_link_beside_the_database() {
+    let fleet = in_directory_of_other_user();
+    assert_eq!(as_root(&fleet, "022", &["migrate"]).code, 0);
+    let saved: Vec<_> =
+        FILES.iter().filter_map(|name| Some((name, fs::read(fleet.folder().join(name)).ok()?))).collect();
+    let (private, missing) = (fleet.folder().join("a/private"), fleet.folder().join("a/missing"));
+    fs::write(&private, "").unwrap();
+    fs::set_permissions(&private, fs::Permissions::from_mode(0o600)).unwrap();
+    let soft =
+        |target: &PathBuf, link: &PathBuf| symlink(target, link).and_then(|()| lchown(link, Some(OTHER_USER), None));
+    for (name, kind) in FILES.iter().flat_map(|name| ["symbolic", "dangling", "hard"].map(|kind| (name, kind))) {
+        FILES.iter().for_each(|name| drop(fs::remove_file(fleet.folder().join(name))));
+        for (other, contents) in saved.iter().filter(|(other, _)| *other != name) {
+            let path = fleet.folder().join(other);
+            fs::write(&path, contents).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
+            chown(&path, Some(OTHER_USER), Some(OTHER_USER)).unwrap();
+        }
+        let link = fleet.folder().join(name);
+        match kind {
+            "symbolic" => soft(&private, &link).unwrap(),
+            "dangling" => soft(&missing, &link).unwrap(),
+            _ => fs::hard_link(&private, &link).unwrap(),
+        }
+        let output = as_root(&fleet, "022", &["migrate"]);
+        let found = fs::metadata(&private).unwrap();
+        let state = (found.uid(), found.gid(), found.mode() & 0o777, found.len(), missing.exists());
+        assert_eq!(state, (0, 0, 0o600, 0, false), "{kind} link as {name}: {output:?}");
+        assert!([0, 69].contains(&output.code), "{kind} link as {name}: {output:?}");
+    }
 }
 
 #[test]

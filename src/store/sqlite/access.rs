@@ -11,7 +11,16 @@ use nix::unistd::{Uid, User, geteuid};
 use rustix::fs::{Access, AtFlags, CWD, accessat, statfs};
 
 use super::gate;
+use super::owner::acting_user;
 use crate::store::StoreError;
+
+/// The suffixes of the database and of the files that accompany it.
+pub(super) const SUFFIXES: [&str; 4] = ["", gate::SUFFIX, "-wal", "-shm"];
+
+/// Returns the directory that contains a file.
+pub(super) fn directory_of(file: &Path) -> &Path {
+    file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
 
 /// Returns the path of a file that accompanies the database, such as `-wal`.
 pub(super) fn companion(database: &Path, suffix: &str) -> PathBuf {
@@ -25,17 +34,13 @@ pub(super) fn companion(database: &Path, suffix: &str) -> PathBuf {
 /// # Errors
 /// The error names the first unusable file, the cause and the fix.
 pub(crate) fn check_files(database: &Path) -> io::Result<()> {
-    for suffix in ["", gate::SUFFIX, "-wal", "-shm"] {
+    for suffix in SUFFIXES {
         let file = companion(database, suffix);
-        let result = if suffix == gate::SUFFIX && file.exists() {
-            // With `fs.protected_regular`, even root cannot open another user's gate in a directory like /tmp.
-            gate::open(&file).map(drop)
-        } else {
-            // Never opens the database: closing any descriptor of it would release this process's SQLite locks.
-            access(&file, Access::READ_OK | Access::WRITE_OK)
-        };
+        let needed = if suffix == gate::SUFFIX { Access::WRITE_OK } else { Access::READ_OK | Access::WRITE_OK };
+        // Never opens the database: closing any descriptor of it would release this process's SQLite locks.
+        let result = access(&file, needed);
         if let (Err(error), true) = (result, file.exists()) {
-            return Err(explain(&file, &error));
+            return Err(explain_file(database, &file, &error));
         }
     }
     Ok(())
@@ -51,22 +56,39 @@ pub(in crate::store) fn diagnose(database: &Path) -> Option<io::Error> {
 
 /// Checks that files can be created beside the database.
 pub(super) fn check_directory(database: &Path) -> io::Result<()> {
-    let directory = database.parent().unwrap_or(Path::new("/"));
+    let directory = directory_of(database);
     access(directory, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| explain(directory, &error))
 }
 
-fn access(path: &Path, mode: Access) -> io::Result<()> {
+pub(super) fn access(path: &Path, mode: Access) -> io::Result<()> {
     Ok(accessat(CWD, path, mode, AtFlags::EACCESS)?)
 }
 
+/// Like [`explain`], for one of the database's files. Recognizes the files that root can repair.
+pub(super) fn explain_file(database: &Path, file: &Path, error: &io::Error) -> io::Error {
+    let uid = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
+    let is_left_by_root = uid(file) == Some(0) && uid(database) == Some(geteuid().as_raw()) && !geteuid().is_root();
+    let advice = match error.kind() {
+        ErrorKind::PermissionDenied if is_left_by_root => "; to repair it, run `cronlatch status` once as root",
+        _ if file != database && file.is_symlink() => "; it is a symbolic link, so remove it",
+        _ => "",
+    };
+    io::Error::new(error.kind(), format!("{}{advice}", explain(file, error)))
+}
+
 /// Adds the path and the fix to an error. Keeps its kind.
-pub(super) fn explain(path: &Path, error: &io::Error) -> io::Error {
+fn explain(path: &Path, error: &io::Error) -> io::Error {
     let advice = match (error.kind(), path.metadata()) {
         (ErrorKind::PermissionDenied, Ok(found)) => {
-            let (owner, user) = (user_name(found.uid().into()), user_name(geteuid()));
+            let (owner, user) = (user_name(found.uid().into()), user_name(acting_user()));
             let mode = found.mode() & 0o7777;
             if owner == user {
                 format!("; its mode is {mode:04o}, so give its owner access with chmod")
+            } else if acting_user() != geteuid() {
+                format!(
+                    "; it belongs to {owner} (mode {mode:04o}), and root opens this database as {user}; if the file is \
+                     not a link to another one, change its owner with chown"
+                )
             } else {
                 format!(
                     "; it belongs to {owner} (mode {mode:04o}) and cronlatch runs as {user}; run cronlatch as the owner, \
@@ -107,7 +129,7 @@ const NETWORK: &[(u32, &str)] = &[
 /// Rejects a file on a network file system. WAL and file locking require all users of the database to share memory and
 /// a kernel (sqlite.org, "Write-Ahead Logging", section 1).
 pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
-    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory = directory_of(path);
     // A missing directory is reported by the first call.
     let Ok(found) = statfs(directory) else { return Ok(()) };
     match network_file_system(u32::try_from(found.f_type & 0xffff_ffff).unwrap_or_default()) {

@@ -10,11 +10,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{OnceLock, mpsc};
 use std::{io, thread};
 
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, OFlags, flock};
 use tokio::sync::{Mutex, MutexGuard, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::access;
+use super::owner::{self, Owner};
 use crate::store::{StoreError, WriteBarrier};
 
 /// Appended to the path of the database.
@@ -22,6 +23,7 @@ pub(super) const SUFFIX: &str = "-gate";
 
 #[derive(Debug)]
 pub(super) struct Gate {
+    database: PathBuf,
     path: PathBuf,
     /// Queues the writers of this process.
     queue: Mutex<()>,
@@ -45,7 +47,8 @@ struct FileLock(File);
 
 impl Gate {
     pub(super) fn new(database: &Path) -> Self {
-        Self { path: access::companion(database, SUFFIX), queue: Mutex::new(()), waiter: OnceLock::new() }
+        let path = access::companion(database, SUFFIX);
+        Self { database: database.to_owned(), path, queue: Mutex::new(()), waiter: OnceLock::new() }
     }
 
     /// Waits for permission to write, until `deadline` at the latest.
@@ -62,7 +65,7 @@ impl Gate {
         let queue = timeout_at(deadline, self.queue.lock())
             .await
             .map_err(|_| busy("too many writes are queued in this process".to_owned()))?;
-        let gate = open(&self.path).map_err(|error| failed(self.explain(&error)))?;
+        let gate = self.open_or_create().map_err(|error| failed(self.explain(&error)))?;
         let lock = match flock(&gate, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => FileLock(gate),
             Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::INTR) => {
@@ -74,10 +77,19 @@ impl Gate {
         Ok(WritePermit { _lock: lock, _queue: queue })
     }
 
+    fn open_or_create(&self) -> io::Result<File> {
+        match open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                create(&self.database).and_then(|()| open(&self.path))
+            }
+            result => result,
+        }
+    }
+
     /// Explains a failure to open the gate. If it does not exist, the directory is the likely cause.
     fn explain(&self, error: &io::Error) -> io::Error {
         let directory = access::check_directory(&self.path).err().filter(|_| !self.path.exists());
-        directory.unwrap_or_else(|| access::explain(&self.path, error))
+        directory.unwrap_or_else(|| access::explain_file(&self.database, &self.path, error))
     }
 
     /// Locks the file in a dedicated thread, because a blocking `flock` cannot be cancelled. If this future is dropped,
@@ -121,7 +133,22 @@ impl Gate {
 
 /// Opens the gate file with close-on-exec. Each writer opens it again, because `flock` locks belong to the open file.
 pub(super) fn open(path: &Path) -> io::Result<File> {
-    OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path)
+    // Another user may have put a symbolic link or a named pipe in its place.
+    let links = if rustix::process::geteuid().is_root() { OFlags::NOFOLLOW } else { OFlags::empty() };
+    OpenOptions::new().write(true).custom_flags((OFlags::NONBLOCK | links).bits().cast_signed()).open(path)
+}
+
+/// Creates the gate of a database unless it exists. Exactly the users who can write the database can open it.
+pub(super) fn create(database: &Path) -> io::Result<()> {
+    let found = fs::metadata(database).ok();
+    let writers = found.as_ref().map_or(0, |found| found.mode() & 0o022);
+    let group = found.filter(|_| writers & 0o020 != 0).map(|found| found.gid());
+    let create = || owner::create_file(&access::companion(database, SUFFIX), 0o600 | writers | writers << 1, group);
+    match Owner::of(database) {
+        // The path may be a symbolic link in a directory that only root can write to.
+        Some(owner) if database.is_symlink() => owner.run(create).or_else(|_| create()),
+        owner => owner::run_as(owner, create),
+    }
 }
 
 fn lock_blocking(gate: File) -> io::Result<FileLock> {

@@ -21,6 +21,8 @@ mod hosts;
 mod jobs;
 mod locks;
 mod notifications;
+mod owner;
+mod pool;
 mod pruning;
 mod recovery;
 mod reports;
@@ -31,8 +33,6 @@ mod schema;
 mod sql;
 mod transaction;
 
-use std::fs::OpenOptions as FileOptions;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -42,7 +42,9 @@ use sqlx::sqlite::{
 };
 use sqlx::{ConnectOptions, Executor, Sqlite};
 
-use super::pool::{Call, Connections};
+use self::owner::Owner;
+use self::pool::Pool;
+use super::pool::Call;
 use super::{OpenOptions, StoreError};
 use crate::fleet::ClusterName;
 
@@ -52,8 +54,8 @@ const MAX_WAL_BYTES: u32 = 16 << 20;
 
 #[derive(Debug)]
 pub(super) struct SqliteStore {
-    work: Connections<SqliteConnection>,
-    heartbeat: Connections<SqliteConnection>,
+    work: Pool,
+    heartbeat: Pool,
     gate: Arc<gate::Gate>,
     /// The database file, if it should be created when missing.
     file_to_create: Option<PathBuf>,
@@ -64,6 +66,9 @@ pub(super) struct SqliteStore {
 impl SqliteStore {
     pub(super) fn new(path: &Path, options: &OpenOptions) -> Result<Self, StoreError> {
         access::refuse_network(path)?;
+        if let Some(owner) = Owner::of(path) {
+            owner.prepare(path);
+        }
         Ok(Self::with_gate(path, options, Arc::new(gate::Gate::new(path))))
     }
 
@@ -88,8 +93,8 @@ impl SqliteStore {
         };
         let most = options.max_connections.saturating_sub(1);
         Self {
-            work: Connections::new(connect(options.call_timeout), most, options.call_timeout),
-            heartbeat: Connections::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
+            work: Pool::new(connect(options.call_timeout), most, options.call_timeout),
+            heartbeat: Pool::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
             gate,
             file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),
@@ -116,7 +121,8 @@ impl SqliteStore {
         let Some(path) = self.file_to_create.as_deref().filter(|path| matches!(path.try_exists(), Ok(false))) else {
             return;
         };
-        if let Err(error) = FileOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path) {
+        let target = owner::follow_trusted_links(path);
+        if let Err(error) = owner::run_as(Owner::of(path), || owner::create_file(&target, 0o600, None)) {
             // The next call fails for the same reason and reports it.
             tracing::debug!(path = %path.display(), "Cannot create the database file: {error}");
         }
