@@ -29,6 +29,12 @@ fn first_run_lasts(name: &str, seconds: u32) -> String {
     job(name, &format!("mkdir {name}.began 2>/dev/null && exec sleep {seconds}; true"), "")
 }
 
+/// Returns a job that makes calls which ordinary programs need and which `RestrictSUIDSGID` rejects.
+fn system_calls_job() -> String {
+    let openat2 = r#"my ($path, $how) = ("/", pack("QQQ", 0, 0, 0)); syscall(437, -100, $path, $how, 24) >= 0"#;
+    job("calls", &format!("perl -e '{openat2} or die \"openat2: $!\n\"' && chmod g+s \"$(mktemp -d)\""), "")
+}
+
 fn field<'a>(entry: &'a Value, name: &str) -> &'a str {
     entry[name].as_str().unwrap_or_else(|| panic!("{name} is missing in {entry}"))
 }
@@ -145,7 +151,8 @@ fn two_hosts_on_postgres_block_each_other_and_take_over_after_a_crash() {
 #[ignore = "needs root with containers"]
 fn an_unprivileged_daemon_runs_jobs_as_itself_with_no_new_privileges() {
     let script = "id -un; grep -E '^(NoNewPrivs|CapBnd):' /proc/self/status | tr -d '\\t'; grep ^0:: /proc/self/cgroup; touch ~/made /tmp/made";
-    let config = format!("{SQLITE}[defaults]\nuser = \"@daemon\"\n{}", job("tells", script, ""));
+    let jobs = job("tells", script, "") + &system_calls_job();
+    let config = format!("{SQLITE}[defaults]\nuser = \"@daemon\"\n{jobs}");
     let host = Host::boot("one", &config);
     host.must("systemctl start cronlatch-unprivileged");
     let ended = &host.wait_for(&["CRONLATCH_JOB=tells", "CRONLATCH_EVENT=run.succeeded"])[0];
@@ -156,6 +163,19 @@ fn an_unprivileged_daemon_runs_jobs_as_itself_with_no_new_privileges() {
     assert!(lines.contains(&"NoNewPrivs:1") && lines.contains(&"CapBnd:0000000000000000"), "{lines:?}");
     let group = lines.last().unwrap();
     assert!(group.contains("/cronlatch-unprivileged.service/") && !group.ends_with(UNPRIVILEGED), "{group}");
+    host.wait_for(&["CRONLATCH_JOB=calls", "CRONLATCH_EVENT=run.succeeded"]);
+
+    for unit in [UNIT, UNPRIVILEGED] {
+        let (after, wants) = (host.property(unit, "After"), host.property(unit, "Wants"));
+        for target in ["remote-fs.target", "nss-user-lookup.target"] {
+            assert!(after.contains(target) && !wants.contains(target), "{unit}: after {after}; wants {wants}");
+        }
+    }
+
+    // The manual warns against this setting.
+    host.drop_in(UNPRIVILEGED, "RestrictSUIDSGID=yes");
+    host.must("systemctl restart cronlatch-unprivileged");
+    host.wait_for(&["CRONLATCH_JOB=calls", "CRONLATCH_LINE=openat2: Function not implemented"]);
     host.must("systemctl stop cronlatch-unprivileged");
     assert_eq!(host.property(UNPRIVILEGED, "Result"), "success");
 }
