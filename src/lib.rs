@@ -69,6 +69,7 @@ pub mod config;
 pub mod contention;
 mod crontab;
 pub mod daemon;
+mod env_file;
 pub mod events;
 pub mod fleet;
 pub mod http;

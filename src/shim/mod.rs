@@ -65,6 +65,7 @@ pub use daemon_process::{DaemonProcess, ProcessRole};
 pub use executable::Executable;
 pub use fork_server::run_fork_server_if_requested;
 pub use handover::{DescriptorNumber, Descriptors, InheritedState, Successor, take_inherited_state};
+pub(crate) use launch::inspect_environment;
 pub use launch::{Variable, VariableSource, environment_of};
 pub use passwd::{User, current_user};
 pub use signals::Signals;

@@ -13,12 +13,14 @@ mod source;
 use source::{Kind, Reference, Source};
 
 /// Each top-level module with its level. A layer may use only layers with a lower level.
-const LAYERS: [(&str, u32); 21] = [
+const LAYERS: [(&str, u32); 22] = [
     // A private module.
     ("text", 0),
     ("clock", 0),
     ("telemetry", 0),
     ("metrics", 0),
+    // A private module.
+    ("env_file", 1),
     ("fleet", 10),
     ("lock", 11),
     ("job", 12),

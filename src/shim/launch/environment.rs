@@ -1,9 +1,12 @@
-//! Builds a job's environment and parses its `env_file`.
+//! Builds a job's environment.
 
+use std::collections::HashSet;
 use std::ffi::CString;
+use std::fs::File;
 
 use super::account::Account;
 use super::{Context, SetupError, setup_error};
+use crate::env_file::EnvFile;
 use crate::shim::wire::SpawnRequest;
 
 /// An environment variable that a job would get.
@@ -32,53 +35,36 @@ pub enum VariableSource {
 
 /// Returns the environment as `NAME=VALUE` strings for `execve`.
 pub(super) fn build(request: &SpawnRequest, account: &Account) -> Result<Vec<CString>, SetupError> {
-    let entry = |variable: &Variable| format!("{}={}", variable.name, variable.value);
-    c_strings(&variables(request, account)?.iter().map(entry).collect::<Vec<_>>())
+    let variables = variables(request, account, &read_env_file(request)?);
+    let entry = |variable: Variable| format!("{}={}", variable.name, variable.value);
+    c_strings(&variables.into_iter().map(entry).collect::<Vec<_>>())
+}
+
+/// Reads the request's `env_file`, which may be a pipe. Without one, the result is empty.
+pub(super) fn read_env_file(request: &SpawnRequest) -> Result<EnvFile, SetupError> {
+    let Some(path) = &request.setup.env_file else { return Ok(EnvFile::default()) };
+    let file = File::open(path).and_then(EnvFile::read).with_context(|| format!("read env_file {path:?}"))?;
+    let Some(error) = file.errors.first() else { return Ok(file) };
+    let reason = format!("{} {}", error.message(), error.remedy());
+    Err(setup_error(format!("read env_file {path:?}, line {}", error.line), reason.trim_end_matches('.')))
 }
 
 /// Merges all sources of variables, in the order of [`VariableSource`].
-pub(super) fn variables(request: &SpawnRequest, account: &Account) -> Result<Vec<Variable>, SetupError> {
-    let base = |(name, value)| Variable { name, value, from: VariableSource::Base };
-    let mut env: Vec<_> = request.base_env.iter().cloned().map(base).collect();
-    let mut set = |name: &str, value: &str, from| {
-        env.retain(|known| known.name != name);
-        env.push(Variable { name: name.to_owned(), value: value.to_owned(), from });
-    };
-    set("HOME", &account.home.to_string_lossy(), VariableSource::User);
-    set("USER", &account.name, VariableSource::User);
-    set("LOGNAME", &account.name, VariableSource::User);
-    if let Some(path) = &request.setup.env_file {
-        let file = std::fs::read_to_string(path).with_context(|| format!("read env_file {path:?}"))?;
-        let invalid = |(line, reason)| setup_error(format!("read env_file {path:?}, line {line}"), reason);
-        for (name, value) in parse(&file).map_err(invalid)? {
-            set(&name, &value, VariableSource::EnvFile);
-        }
-    }
-    for (name, value) in &request.env {
-        set(name, value, VariableSource::Request);
-    }
-    Ok(env)
-}
-
-/// Parses `NAME=VALUE` lines, a subset of the format in `systemd.exec(5)`. Blank lines, comments, a leading `export`
-/// and quotes around a value are ignored. Nothing is expanded. An error holds the 1-based line number and a message.
-fn parse(text: &str) -> Result<Vec<(String, String)>, (usize, &'static str)> {
-    let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line.trim()));
-    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', ';'])).map(parse_line).collect()
-}
-
-fn parse_line((number, line): (usize, &str)) -> Result<(String, String), (usize, &'static str)> {
-    let line = line.strip_prefix("export ").map_or(line, str::trim_start);
-    let (name, value) = line.split_once('=').ok_or((number, "expected NAME=VALUE"))?;
-    if name.is_empty() || name.contains(char::is_whitespace) {
-        return Err((number, "the variable name is empty or contains whitespace"));
-    }
-    if value.contains('\0') {
-        return Err((number, "the value contains a NUL byte"));
-    }
-    let quoted = |quote| value.strip_prefix(quote).and_then(|rest: &str| rest.strip_suffix(quote));
-    let value = quoted('"').or_else(|| quoted('\'')).unwrap_or(value);
-    Ok((name.to_owned(), value.to_owned()))
+pub(super) fn variables(request: &SpawnRequest, account: &Account, file: &EnvFile) -> Vec<Variable> {
+    let home = account.home.to_string_lossy();
+    let user = [("HOME", &*home), ("USER", account.name.as_str()), ("LOGNAME", account.name.as_str())];
+    let base = request.base_env.iter().map(|(name, value)| (name.as_str(), value.as_str(), VariableSource::Base));
+    let all = base
+        .chain(user.map(|(name, value)| (name, value, VariableSource::User)))
+        .chain(file.assignments.iter().map(|one| (one.name.as_str(), one.value.as_str(), VariableSource::EnvFile)))
+        .chain(request.env.iter().map(|(name, value)| (name.as_str(), value.as_str(), VariableSource::Request)));
+    let mut seen = HashSet::new();
+    let effective = all.rev().filter(|(name, ..)| seen.insert(*name));
+    let mut variables: Vec<_> = effective
+        .map(|(name, value, from)| Variable { name: name.to_owned(), value: value.to_owned(), from })
+        .collect();
+    variables.reverse();
+    variables
 }
 
 pub(super) fn c_strings<T: AsRef<[u8]>>(texts: &[T]) -> Result<Vec<CString>, SetupError> {
@@ -86,20 +72,4 @@ pub(super) fn c_strings<T: AsRef<[u8]>>(texts: &[T]) -> Result<Vec<CString>, Set
     let nul_error =
         |_| setup_error("execute the command".to_owned(), "an argument or environment variable contains a NUL byte");
     texts.iter().map(c_string).collect::<Result<_, _>>().map_err(nul_error)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_env_file_supports_comments_export_and_quotes() {
-        let text = "# a comment\n\nA=1\n export B = x\n";
-        assert_eq!(parse(text), Err((4, "the variable name is empty or contains whitespace")));
-        let text = "A=1\nexport B=\"two words\"\n; also a comment\nC='$HOME'\nD=\nE=a=b\r\nF=\"\n";
-        let expected = [("A", "1"), ("B", "two words"), ("C", "$HOME"), ("D", ""), ("E", "a=b"), ("F", "\"")];
-        let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        assert_eq!(parse(text), Ok(expected.to_vec()));
-        assert_eq!(parse("A=1\nodd"), Err((2, "expected NAME=VALUE")));
-    }
 }

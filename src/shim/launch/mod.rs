@@ -32,6 +32,7 @@ use super::sys::signals;
 use super::wire::setup::{EXECUTING, GO, NOT_EXECUTED, READY};
 use super::wire::{self, Cause, NotStarted, Program, SpawnMessage, SpawnRequest, encode};
 use super::writer::write_files;
+use crate::env_file::EnvFile;
 use crate::job::{OutputRetention, Stdin};
 use account::Account;
 pub use environment::{Variable, VariableSource};
@@ -60,10 +61,16 @@ struct SetupError {
 /// # Errors
 /// Returns a message that explains why the program could not be started on this host.
 pub fn environment_of(request: &SpawnRequest) -> Result<Vec<Variable>, String> {
+    inspect_environment(request).map(|(variables, _)| variables)
+}
+
+/// Like [`environment_of`], but also returns the parsed `env_file`, because a pipe can be read only once.
+pub(crate) fn inspect_environment(request: &SpawnRequest) -> Result<(Vec<Variable>, EnvFile), String> {
     let setup = &request.setup;
-    Account::look_up(setup.user.as_deref(), setup.group.as_deref(), &current_user())
-        .and_then(|account| environment::variables(request, &account))
-        .map_err(|error| classify(request, &error).message)
+    let describe = |error: SetupError| classify(request, &error).message;
+    let account = Account::look_up(setup.user.as_deref(), setup.group.as_deref(), &current_user()).map_err(describe)?;
+    let file = environment::read_env_file(request).map_err(describe)?;
+    Ok((environment::variables(request, &account, &file), file))
 }
 
 /// Sets up this process and executes the program. Returns an exit code if that fails, or if the process is an output

@@ -1,7 +1,6 @@
 //! Finds and executes a program as `execvp(3)` does, but with the job's own `PATH`.
 
 use std::ffi::{CString, OsStr};
-use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
@@ -9,6 +8,7 @@ use nix::errno::Errno;
 use nix::unistd::execve;
 
 use super::{SetupError, setup_error};
+use crate::env_file::exec_limits::Excess;
 use crate::shim::sys;
 
 /// Runs scripts that have no `#!` line.
@@ -24,14 +24,27 @@ pub(super) fn execute(argv: &[CString], env: &[CString]) -> SetupError {
     // The job must not inherit descriptors that the daemon was started with.
     sys::close_descriptors_on_exec();
     let shown = Path::new(OsStr::from_bytes(name.as_bytes()));
-    if name.as_bytes().contains(&b'/') {
-        let error = try_execute(name, argv, env);
-        let lacks_interpreter = error == Errno::ENOENT && shown.exists();
-        let hint = if lacks_interpreter { " (the file exists, but its interpreter does not)" } else { "" };
-        return SetupError { action: format!("execute {shown:?}{hint}"), source: error.into() };
-    }
-    let error = search(argv, env);
-    SetupError { action: format!("execute {shown:?} (searched PATH={:?})", search_path(env)), source: error }
+    let is_path = name.as_bytes().contains(&b'/');
+    let error = if is_path { try_execute(name, argv, env) } else { search(argv, env) };
+    let hint = match error {
+        Errno::E2BIG => format!(" ({})", explain_size(argv, env)),
+        _ if !is_path => format!(" (searched PATH={:?})", search_path(env)),
+        Errno::ENOENT if shown.exists() => " (the file exists, but its interpreter does not)".to_owned(),
+        _ => String::new(),
+    };
+    SetupError { action: format!("execute {shown:?}{hint}"), source: error.into() }
+}
+
+/// Explains `E2BIG`. It names no variable, because an oversized name is probably a misplaced secret.
+fn explain_size(argv: &[CString], env: &[CString]) -> String {
+    let cause = match Excess::of(argv.iter().chain(env).map(|text| text.as_bytes().len())) {
+        Some(excess @ Excess::String { index, .. }) if index < argv.len() => format!("argument {index} takes {excess}"),
+        Some(excess @ Excess::String { .. }) => format!("an environment variable takes {excess}"),
+        Some(excess @ Excess::Total { .. }) => format!("the arguments and environment take {excess}"),
+        // The kernel also counts the paths of the program and its interpreter.
+        None => "the arguments and environment exceed the kernel's size limit".to_owned(),
+    };
+    format!("{cause}; pass large data in a file instead")
 }
 
 /// Returns the paths to try, in order: `name` itself if it contains `/`, otherwise one for each directory in `PATH`.
@@ -54,16 +67,16 @@ fn search_path(env: &[CString]) -> &OsStr {
 }
 
 /// Tries each candidate. `EACCES` is returned only if no other candidate exists.
-fn search(argv: &[CString], env: &[CString]) -> io::Error {
+fn search(argv: &[CString], env: &[CString]) -> Errno {
     let mut denied = None;
     for candidate in candidates(&argv[0], env) {
         match try_execute(&candidate, argv, env) {
             Errno::ENOENT | Errno::ENOTDIR | Errno::ENODEV | Errno::ESTALE | Errno::ETIMEDOUT => {}
             Errno::EACCES => denied = Some(Errno::EACCES),
-            other => return other.into(),
+            other => return other,
         }
     }
-    denied.unwrap_or(Errno::ENOENT).into()
+    denied.unwrap_or(Errno::ENOENT)
 }
 
 fn try_execute(program: &CString, argv: &[CString], env: &[CString]) -> Errno {
