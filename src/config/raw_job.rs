@@ -1,6 +1,6 @@
 //! The output of the parse stage for one job: its keys as written, before defaults and validation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use super::job_keys::notifications::RawNotifications;
 use super::job_keys::outcome::RawOutcome;
 use super::job_keys::output::RawOutput;
 use super::job_keys::parameters::read_parameters;
+use super::job_keys::pass_env::read_pass_env;
 use super::job_keys::placement::RawPlacement;
 use super::job_keys::process::RawProcess;
 use super::job_keys::timing::RawTiming;
@@ -31,6 +32,7 @@ pub struct RawJob {
     pub wait_for: Field<Duration>,
     pub timeout: Field<Duration>,
     pub env: Field<BTreeMap<String, String>>,
+    pub pass_env: Field<BTreeSet<String>>,
     pub parameters: Field<Vec<Parameter>>,
     pub directory: Field<PathBuf>,
     pub process: RawProcess,
@@ -100,6 +102,7 @@ impl RawJob {
             wait_for: section.field("wait_for", |value| value.duration(MIN_TIMEOUT)),
             timeout: section.field("timeout", |value| value.duration(MIN_TIMEOUT)),
             env: section.field("env", read_env),
+            pass_env: section.field("pass_env", read_pass_env),
             parameters: section.field("parameters", read_parameters),
             directory: section.field("directory", Value::absolute_path),
             process: RawProcess::read(section),
@@ -129,6 +132,7 @@ impl RawJob {
             env: self
                 .env
                 .merged(&defaults.env, |own, inherited| inherited.clone().into_iter().chain(own.clone()).collect()),
+            pass_env: self.pass_env.or(&defaults.pass_env),
             parameters: self.parameters.or(&defaults.parameters),
             directory: self.directory.or(&defaults.directory),
             process: self.process.with_defaults(&defaults.process),

@@ -79,7 +79,7 @@ impl Validator<'_> {
             timing,
             overlap,
             timeout: keys.timeout.value(),
-            env: keys.env.value_or(BTreeMap::new()).into_iter().chain(keys.process.linger_variable()).collect(),
+            env: variables(keys),
             parameters: keys.parameters.value_or(Vec::new()),
             directory: keys.directory.value(),
             process: keys.process.resolve(),
@@ -186,6 +186,12 @@ impl Validator<'_> {
         }
         resource
     }
+}
+
+/// Returns `env` together with the entries that carry `linger` and `pass_env`.
+fn variables(keys: &RawJob) -> BTreeMap<String, String> {
+    let pass_env = keys.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
+    keys.env.value_or(BTreeMap::new()).into_iter().chain(keys.process.linger_variable()).chain(pass_env).collect()
 }
 
 /// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.

@@ -1,6 +1,6 @@
 //! The definition of a job.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -45,7 +45,8 @@ pub struct Job {
     pub overlap: Overlap,
     /// The time limit of one run, if any.
     pub timeout: Option<Duration>,
-    /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default.
+    /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default, and
+    /// the names of `pass_env` in `CRONLATCH_PASS_ENV`, which the job does not receive.
     pub env: BTreeMap<String, String>,
     /// The parameters that a manual trigger can set.
     pub parameters: Vec<Parameter>,
@@ -87,6 +88,27 @@ impl Job {
 
     /// The longest `linger`.
     pub(crate) const MAX_LINGER: Duration = Duration::from_secs(24 * 60 * 60);
+
+    /// The entry of [`Self::env`] that holds the names of `pass_env`, separated by commas. This puts the names into the
+    /// digest and the handover state. The values are looked up only when a process is started.
+    const PASS_ENV_ENTRY: &str = "CRONLATCH_PASS_ENV";
+
+    /// Returns the entry of [`Self::env`] for `pass_env`. An empty list has none, so that the digest does not change.
+    pub(crate) fn pass_env_entry(names: &BTreeSet<String>) -> Option<(String, String)> {
+        let names: Vec<_> = names.iter().map(String::as_str).collect();
+        (!names.is_empty()).then(|| (Self::PASS_ENV_ENTRY.to_owned(), names.join(",")))
+    }
+
+    /// Returns the names in `pass_env` that `env` does not override.
+    pub(crate) fn passed_names(&self) -> impl Iterator<Item = &str> {
+        let names = self.env.get(Self::PASS_ENV_ENTRY).into_iter().flat_map(|names| names.split(','));
+        names.filter(|name| !self.env.contains_key(*name))
+    }
+
+    /// Returns the variables whose values are part of the definition.
+    pub(crate) fn fixed_variables(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.env.iter().filter(|(name, _)| *name != Self::PASS_ENV_ENTRY)
+    }
 
     /// Returns the lock that a run on `host` takes.
     pub fn resource_on(&self, host: &HostName) -> Resource {

@@ -1,5 +1,6 @@
 //! Builds a job's spawn request and environment variables.
 
+use std::env::{self, VarError};
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
@@ -14,12 +15,26 @@ use crate::trigger::{ManualDetails, RunId};
 /// The time limit for setting up a process. A name service or file system that takes longer is considered unreachable.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the default variables, which all other sources override. Jobs do not inherit the daemon's environment,
-/// because it differs between hosts and may contain secrets.
+/// Returns the default variables, which all other sources override. Apart from `pass_env`, jobs do not inherit
+/// the daemon's environment, because it differs between hosts and may contain secrets.
 pub(super) fn base_environment() -> Vec<(String, String)> {
     let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
     let defaults = [("PATH", path), ("SHELL", "/bin/sh"), ("LANG", "C.UTF-8")];
     defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+}
+
+/// Returns the variables of `pass_env`, with their values in this process, and those of `env`.
+pub(super) fn job_variables(job: &Job) -> Vec<(String, String)> {
+    let passed = job.passed_names().filter_map(|name| Some((name.to_owned(), env::var(name).ok()?)));
+    passed.chain(job.fixed_variables().map(|(name, value)| (name.clone(), value.clone()))).collect()
+}
+
+/// Returns each name in `pass_env` that this process cannot pass, with a reason that completes "The variable is ...".
+pub(crate) fn unpassed_variables(job: &Job) -> impl Iterator<Item = (&str, &'static str)> {
+    job.passed_names().filter_map(|name| match env::var(name).err()? {
+        VarError::NotPresent => Some((name, "not set")),
+        VarError::NotUnicode(_) => Some((name, "not valid UTF-8")),
+    })
 }
 
 /// Identifies a run to its job, through the `CRONLATCH_*` variables.
@@ -42,6 +57,8 @@ pub struct RunIdentity<'a> {
 }
 
 /// Builds the request that starts a run's job. It has no deadline; a caller that holds a lease must set one.
+///
+/// The request contains this process's values of the variables in `pass_env`, so it must not be logged or stored.
 pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
     let job = identity.job;
     SpawnRequest {
@@ -59,7 +76,7 @@ pub fn spawn_request(identity: &RunIdentity<'_>) -> SpawnRequest {
 /// The `CRONLATCH_*` variables come after the job's own, so that nothing overrides them.
 fn environment(identity: &RunIdentity<'_>) -> Vec<(String, String)> {
     let RunIdentity { job, run, scheduled_at, attempt, host, lock, particulars } = *identity;
-    let mut env: Vec<_> = job.env.clone().into_iter().collect();
+    let mut env = job_variables(job);
     let mut set = |name: &str, value: String| env.push((name.to_owned(), value));
     set("CRONLATCH_JOB", job.name.as_str().to_owned());
     set("CRONLATCH_RUN_ID", run.to_string());

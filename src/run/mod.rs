@@ -40,6 +40,7 @@ pub use adhoc::{
 pub use assignment::Assignment;
 #[doc(hidden)]
 pub use compat::*;
+pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
 pub use notify::{NotificationEvent, Notifier, ping_once};

@@ -1,5 +1,6 @@
 //! `cronlatch env`: shows the environment that a job would have on this host.
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use chrono::{SubsecRound, Utc};
@@ -10,10 +11,12 @@ use crate::cli::lookup::configured_job;
 use crate::cli::{Failure, print, print_json, print_notice};
 use crate::clock::counted;
 use crate::config;
+use crate::env_file::EnvFile;
+use crate::env_file::exec_limits::Excess;
 use crate::job::{Job, JobName};
 use crate::lock::FencingToken;
-use crate::run::{RunIdentity, spawn_request};
-use crate::shim::{Variable, VariableSource, environment_of};
+use crate::run::{RunIdentity, spawn_request, unpassed_variables};
+use crate::shim::{Variable, VariableSource, inspect_environment};
 use crate::trigger::{ManualDetails, RunId};
 
 /// Shown instead of a value that may be a secret.
@@ -30,7 +33,7 @@ pub(super) struct Env {
     /// The job name
     #[arg(value_name = "JOB", value_parser = |name: &str| JobName::new(name))]
     job: JobName,
-    /// Show masked values: everything from `env_file`, and `env` values that look like secrets
+    /// Show masked values: everything from `env_file` and `pass_env`, and `env` values that look like secrets
     #[arg(long)]
     reveal: bool,
     /// Print a JSON array instead of NAME=VALUE lines
@@ -54,9 +57,23 @@ impl Env {
             lock: Some((&resource, FencingToken::new(0))),
             particulars: &ManualDetails::default(),
         };
-        let mut variables = environment_of(&spawn_request(&identity)).map_err(Failure::host)?;
+        let (mut variables, file) = inspect_environment(&spawn_request(&identity)).map_err(Failure::host)?;
+        if let Some(path) = &job.process.env_file {
+            warn_about_file(path, &file);
+        }
+        warn_about_unpassed_variables(job);
+        if !self.reveal {
+            omit_fragments(&mut variables, &file);
+        }
         variables.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        let is_masked = |variable: &Variable| !self.reveal && may_be_secret(variable);
+        self.print(&variables, job)
+    }
+
+    fn print(&self, variables: &[Variable], job: &Job) -> Result<(), Failure> {
+        let passed: HashSet<_> = job.passed_names().collect();
+        let is_passed =
+            |variable: &Variable| variable.from == VariableSource::Request && passed.contains(variable.name.as_str());
+        let is_masked = |variable: &Variable| !self.reveal && (is_passed(variable) || may_be_secret(variable));
         if self.json {
             let object = |variable: &Variable| {
                 let masked = is_masked(variable);
@@ -64,21 +81,61 @@ impl Env {
                     "name": variable.name,
                     "value": (!masked).then_some(&variable.value),
                     "masked": masked,
-                    "source": source(variable, job),
+                    "source": if is_passed(variable) { "pass_env" } else { source(variable, job) },
                 })
             };
             return print_json(&variables.iter().map(object).collect::<Vec<_>>());
         }
         let line = |variable: &Variable| {
             let value = if is_masked(variable) { MASK.to_owned() } else { escape_controls(&variable.value) };
-            format!("{}={value}\n", variable.name)
+            format!("{}={value}\n", escape_controls(&variable.name))
         };
         print(&variables.iter().map(line).collect::<String>())?;
         let masked = variables.iter().filter(|variable| is_masked(variable)).count();
         if masked > 0 {
             print_notice(&format!("{} masked; use `--reveal` to show masked values", counted(masked, "value")));
         }
+        let names: Vec<_> = variables.iter().filter(|one| is_passed(one)).map(|one| one.name.as_str()).collect();
+        if !names.is_empty() {
+            print_notice(&format!(
+                "`pass_env` took {} from the calling environment; a scheduled run gets the daemon's values",
+                names.join(", ")
+            ));
+        }
         Ok(())
+    }
+}
+
+/// Warns about each variable in `pass_env` that the calling environment does not provide.
+pub(super) fn warn_about_unpassed_variables(job: &Job) {
+    for (name, reason) in unpassed_variables(job) {
+        print_notice(&format!("warning: `pass_env` skips {name}, which is {reason} in the calling environment"));
+    }
+}
+
+fn warn_about_file(path: &Path, file: &EnvFile) {
+    for warning in &file.warnings {
+        let (line, message, remedy) = (warning.line, warning.message(), warning.remedy());
+        print_notice(&format!("warning: env_file {path:?}, line {line}: {message} {remedy}"));
+    }
+    if file.omitted_warnings > 0 {
+        print_notice(&format!("warning: env_file {path:?} has {}", counted(file.omitted_warnings, "more warning")));
+    }
+    if let Some((_, message)) = file.exec_excess() {
+        print_notice(&format!("warning: env_file {path:?}: {message} {}", Excess::REMEDY));
+    }
+}
+
+/// Removes the variables whose names may be part of a secret.
+fn omit_fragments(variables: &mut Vec<Variable>, file: &EnvFile) {
+    let names: HashSet<_> = file.assignments.iter().filter(|one| one.may_be_fragment).map(|one| &one.name).collect();
+    let before = variables.len();
+    variables.retain(|variable| variable.from != VariableSource::EnvFile || !names.contains(&variable.name));
+    if variables.len() < before {
+        let omitted = counted(before - variables.len(), "variable");
+        print_notice(&format!(
+            "{omitted} omitted, because the name may be part of a value; use `--reveal` to list all"
+        ));
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use chrono::{SubsecRound, Utc};
 use clap::Args;
 
+use super::env::warn_about_unpassed_variables;
 use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::foreground::{
     Caller, ForegroundCommand, LockRequest, Payload, Wait, describe_event, run_to_exit, run_without_lock,
@@ -72,6 +73,7 @@ impl Run {
             lock: None,
             particulars: &particulars,
         };
+        warn_about_unpassed_variables(job);
         let request = spawn_request(&identity);
         if self.no_lock {
             let Job { name, resource, .. } = job;

@@ -16,6 +16,7 @@ pub mod notifications;
 pub mod outcome;
 pub mod output;
 pub mod parameters;
+pub mod pass_env;
 pub mod placement;
 pub mod process;
 pub mod timing;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::clock::BootInstant;
 use crate::events;
 use crate::job::{Command, Job, Limits, ProcessSetup, Stdin};
-use crate::run::environment::{START_TIMEOUT, base_environment};
+use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
 use crate::run::wait_for_success;
 use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
 
@@ -68,7 +68,7 @@ fn spawn_request(job: &Job, payload: &Value, command: &Command) -> SpawnRequest 
 
 /// Returns the job's variables plus the payload's fields, for commands that do not parse JSON.
 fn environment(job: &Job, payload: &Value) -> Vec<(String, String)> {
-    let mut env: Vec<_> = job.env.clone().into_iter().collect();
+    let mut env = job_variables(job);
     for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {
             Value::Null => continue,
