@@ -98,6 +98,15 @@ pub fn run_claimed_elsewhere(trigger: &Trigger, other: RunId, by: Option<&str>) 
         by.map_or_else(|| "recorded, but no host has claimed it yet".to_owned(), |by| format!("claimed by host {by}")));
 }
 
+/// A variable in the job's `pass_env` could not be passed. `reason` completes "The variable is ...".
+pub(crate) fn run_variable_skipped(label: RunLabel<'_>, variable: &str, reason: &str) {
+    run_event!(
+        warn, "run.variable_skipped", label, { variable, },
+        "Job {} does not get {variable} from `pass_env`, because it is {reason} in the daemon's environment. Set it \
+        and restart the daemon, or remove it from `pass_env`.", label.trigger.job
+    );
+}
+
 /// The job's process started.
 pub fn run_started(label: RunLabel<'_>, late: Option<Duration>, kind: &str, pid: i32) {
     // Retries wait for the previous attempt, so only the first one counts towards lateness.

@@ -288,12 +288,13 @@ fn a_daemon_passes_variables_across_a_reload_and_an_upgrade_without_storing_them
     configure(r#"pass_env = ["ONE"]"#);
     fleet.install("a", Path::new(BINARY));
     let daemon = fleet.start_installed("a", &[("ONE", "hunter1"), ("TWO", "hunter2")]);
-    configure(r#"pass_env = ["TWO"]"#);
+    configure(r#"pass_env = ["TWO", "UNSET"]"#);
     daemon.signal(Signal::HUP);
     daemon.wait_for_event("daemon.reloaded", |_| true);
     fleet.trigger("a", "job");
     let seen = fleet.folder().join("seen");
     wait_for_content(&seen, "1::hunter2:\n");
+    assert_eq!(daemon.wait_for_event("run.variable_skipped", |_| true)["variable"], "UNSET");
 
     // The retry and the notification use the definition in the handover state.
     fleet.install("a", Path::new(BINARY));

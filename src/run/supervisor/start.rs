@@ -17,7 +17,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::{Deadline, LeaseState};
 use crate::run::output::{FileOutput, FileWriter, OutputSource, Pump, finish_writing};
-use crate::run::{Assignment, PreciseTimer, spawn_request};
+use crate::run::{Assignment, PreciseTimer, spawn_request, unpassed_variables};
 use crate::shim::SpawnError;
 use crate::store::CancelCause;
 use crate::trigger::RunState;
@@ -144,6 +144,9 @@ impl Runner {
                 Err(error) => return self.spawn_failed(&error, cancel.cause()),
             };
         self.exhaustion.record_success();
+        for (variable, reason) in unpassed_variables(&assignment.job) {
+            events::run_variable_skipped(assignment.label(Some(context.token)), variable, reason);
+        }
         let lateness = assignment.lateness(started_at);
         events::run_started(assignment.label(Some(context.token)), lateness, assignment.kind.as_str(), child.pid());
         inject_panic("at the start");
