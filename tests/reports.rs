@@ -201,7 +201,7 @@ fn contention_agrees_across_database_logs_and_journal_on_sqlite() {
 }
 
 #[test]
-fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
+fn contention_skips_bad_lines_but_rejects_xz_text_or_missing_logs() {
     let folder = Fleet::new();
     let file = |name: &str, bytes: &[u8]| {
         let path = folder.folder().join(name);
@@ -220,13 +220,13 @@ fn contention_skips_bad_lines_but_rejects_gzip_text_or_missing_logs() {
             && result.stderr.contains("line 2"),
         "{result:?}"
     );
-    let compressed = file("web.log.2.gz", b"\x1f\x8b\x08\x00");
+    let compressed = file("web.log.2.xz", b"\xfd7zXZ\x00");
     let refused = [
         of(&[&cut, &compressed]),
         of(&[&file("text.log", b"Dec 2 cronlatch: backup started\n")]),
         of(&["/no/such.log"]),
     ];
-    let remedies = ["zcat", "format = \"json\"", "cannot read /no/such.log"];
+    let remedies = ["xzcat", "format = \"json\"", "cannot read /no/such.log"];
     for (refused, remedy) in refused.iter().zip(remedies) {
         assert_eq!((refused.code, refused.stdout.as_str()), (64, ""), "{refused:?}");
         assert!(refused.stderr.contains(remedy), "{refused:?}");

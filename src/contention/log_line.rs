@@ -6,6 +6,7 @@ use chrono::{DateTime, Datelike, TimeDelta, Utc};
 use serde_json::{Map, Value};
 
 use super::fact::{Blocker, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::wrappers::LogParser;
 use crate::trigger::RunState;
 
 /// A parsed log line.
@@ -24,6 +25,40 @@ pub enum LogLine {
     Broken,
 }
 
+/// A cronlatch event.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Event {
+    pub(crate) at: DateTime<Utc>,
+    pub(crate) lock: Option<String>,
+    pub(crate) facts: Vec<Fact>,
+}
+
+/// Why a line is not an event, least significant first. From `Labeled` on, an event may have been missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Skipped {
+    /// Text without any sign of cronlatch.
+    Text,
+    /// Another program's JSON, or an envelope around it.
+    Foreign,
+    /// Another program's JSON with an `event` and a timestamp.
+    ForeignEvent,
+    /// JSON after a `NAME: ` prefix, which may be the output of a job.
+    Labeled,
+    /// The message of an event, in the text format or as the journal displays it.
+    TextFormat,
+    /// The first line of JSON that is spread over several lines.
+    Indented,
+    /// Incomplete or invalid JSON.
+    Damaged,
+    /// An event without a valid timestamp.
+    NoTimestamp,
+    /// A line above the length limit.
+    TooLong,
+}
+
+/// No valid name is longer. Reports repeat names many times, so longer ones are truncated.
+const MAX_NAME_CHARS: usize = 255;
+
 /// Log lines are untrusted. This limit and [`is_plausible`] keep time arithmetic from overflowing.
 const MAX_DURATION: Duration = Duration::from_secs(1_000 * 366 * 86_400);
 
@@ -31,35 +66,45 @@ fn is_plausible(at: &DateTime<Utc>) -> bool {
     (1970..10_000).contains(&at.year())
 }
 
-/// Parses one line, without its newline.
+/// Parses one line, without its newline. The event may be inside the wrapper of a container runtime, syslog or a log
+/// shipper. Lines that such a wrapper has split are not joined, and of several events only the first is returned.
 pub fn parse_log_line(line: &str) -> LogLine {
-    match serde_json::from_str(line) {
-        Ok(Value::Object(object)) => parse_object(object),
-        _ => LogLine::Broken,
+    let mut parser = LogParser::default();
+    let parsed = parser.parse(line);
+    match parsed.events.into_iter().chain(parser.finish().events).next() {
+        Some(Event { at, facts, .. }) => LogLine::Event { at, facts },
+        None if parsed.skipped == Some(Skipped::NoTimestamp) => LogLine::Broken,
+        None => serde_json::from_str::<Map<String, Value>>(line).map_or(LogLine::Broken, |_| LogLine::Foreign),
     }
 }
 
-fn parse_object(object: Map<String, Value>) -> LogLine {
+/// Converts an object that is itself an event, without any wrapper.
+pub(super) fn parse_event(object: &Map<String, Value>) -> Result<Event, Skipped> {
     let (at, prefix) = if object.contains_key("CRONLATCH_EVENT") {
         // Prefer the event's timestamp: the journal's is the time of delivery, which may be later.
-        (parse_time(object.get("CRONLATCH_TIMESTAMP")).or_else(|| journal_time(&object)), "CRONLATCH_")
-    } else if object.contains_key("event") {
-        (parse_time(object.get("timestamp")), "")
+        (parse_time(object.get("CRONLATCH_TIMESTAMP")).or_else(|| journal_time(object)), "CRONLATCH_")
     } else {
-        // The journal may hold a JSON log line as a plain message.
-        return match object.get("MESSAGE") {
-            Some(Value::String(text)) if text.starts_with('{') => match serde_json::from_str(text) {
-                Ok(Value::Object(inner)) if inner.contains_key("event") => parse_object(inner),
-                _ => LogLine::Foreign,
-            },
-            _ => LogLine::Foreign,
-        };
+        // A shipper that parses the event may move its timestamp to another field.
+        (["timestamp", "@timestamp", "time"].iter().find_map(|name| parse_time(object.get(*name))), "")
     };
     let fields = Fields { object, prefix };
-    match (at, fields.text("event")) {
-        (Some(at), Some(event)) => LogLine::Event { at, facts: fields.facts(&event, at) },
-        _ => LogLine::Broken,
+    let event = fields.name("event").ok_or(Skipped::Foreign)?;
+    // Other programs also log a field named `event`.
+    let is_own = ["run.", "lock.", "daemon."].iter().any(|group| event.starts_with(group))
+        || is_event_name(&event) && fields.value("host").is_some()
+        || !prefix.is_empty();
+    match at {
+        Some(at) if is_own => Ok(Event { at, lock: fields.name("lock"), facts: fields.facts(&event, at) }),
+        None if is_own => Err(Skipped::NoTimestamp),
+        Some(_) => Err(Skipped::ForeignEvent),
+        None => Err(Skipped::Foreign),
     }
+}
+
+/// Returns whether `name` has the form `group.event`.
+pub(super) fn is_event_name(name: &str) -> bool {
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    name.split_once('.').is_some_and(|(group, event)| is_word(group) && is_word(event))
 }
 
 fn parse_time(value: Option<&Value>) -> Option<DateTime<Utc>> {
@@ -73,12 +118,12 @@ fn journal_time(object: &Map<String, Value>) -> Option<DateTime<Utc>> {
     DateTime::from_timestamp_micros(micros).filter(is_plausible)
 }
 
-struct Fields {
-    object: Map<String, Value>,
+struct Fields<'a> {
+    object: &'a Map<String, Value>,
     prefix: &'static str,
 }
 
-impl Fields {
+impl Fields<'_> {
     fn value(&self, name: &str) -> Option<&Value> {
         if self.prefix.is_empty() {
             return self.object.get(name);
@@ -92,6 +137,12 @@ impl Fields {
 
     fn text(&self, name: &str) -> Option<String> {
         self.value(name)?.as_str().map(str::to_owned)
+    }
+
+    fn name(&self, field: &str) -> Option<String> {
+        let name = self.value(field)?.as_str()?;
+        let end = name.char_indices().nth(MAX_NAME_CHARS).map_or(name.len(), |(end, _)| end);
+        Some(name[..end].to_owned())
     }
 
     fn number(&self, name: &str) -> Option<i64> {
@@ -124,29 +175,29 @@ impl Fields {
     }
 
     fn requeued(&self) -> Option<Fact> {
-        Some(Fact::GivenBack { lock: self.text("lock")?, token: self.number("token")?, run: self.text("run") })
+        Some(Fact::GivenBack { lock: self.name("lock")?, token: self.number("token")?, run: self.name("run") })
     }
 
     fn held(&self, from: Option<DateTime<Utc>>, end: Option<HoldEnd>) -> Option<Fact> {
-        let (lock, token) = (self.text("lock")?, self.number("token")?);
+        let (lock, token) = (self.name("lock")?, self.number("token")?);
         // `run.lost` may be logged by a host other than the holder.
-        let host = self.text("holder_host").filter(|_| from.is_none()).or_else(|| self.text("host"));
-        let (job, run) = (self.text("job"), self.text("run"));
+        let host = self.name("holder_host").filter(|_| from.is_none()).or_else(|| self.name("host"));
+        let (job, run) = (self.name("job"), self.name("run"));
         Some(Fact::Held(Hold { lock, token, host, job, command: None, run, from, end }))
     }
 
     fn taken_over(&self) -> Option<Fact> {
-        let (lock, token) = (self.text("lock")?, self.number("token")?);
+        let (lock, token) = (self.name("lock")?, self.number("token")?);
         Some(Fact::TakenOver { lock, token, from: self.number("holder_token")? })
     }
 
     fn lost(&self, at: DateTime<Utc>) -> Option<Fact> {
         Some(Fact::Lost(Loss {
-            lock: self.text("lock")?,
+            lock: self.name("lock")?,
             token: self.number("token")?,
-            run: self.text("run")?,
-            job: self.text("job")?,
-            host: self.text("holder_host"),
+            run: self.name("run")?,
+            job: self.name("job")?,
+            host: self.name("holder_host"),
             at,
             reason: self.text("reason")?,
         }))
@@ -154,15 +205,15 @@ impl Fields {
 
     fn blocked(&self, at: DateTime<Utc>) -> Option<Fact> {
         Some(Fact::HeldOff(LockConflict {
-            lock: self.text("lock")?,
-            run: self.text("run")?,
-            job: self.text("job")?,
+            lock: self.name("lock")?,
+            run: self.name("run")?,
+            job: self.name("job")?,
             scheduled_at: parse_time(self.value("scheduled_at")),
             at,
             by: Blocker {
-                run: self.text("holder_run"),
-                forced_by: self.text("forced_by"),
-                host: self.text("holder_host").or_else(|| self.text("holder")),
+                run: self.name("holder_run"),
+                forced_by: self.name("forced_by"),
+                host: self.name("holder_host").or_else(|| self.name("holder")),
                 held: self.duration("held_ms"),
                 left: self.duration("remaining_ms"),
                 ..Blocker::default()
@@ -176,7 +227,7 @@ impl Fields {
         let name = event.trim_start_matches("run.");
         let state = RunState::from_column(name)?;
         let reason = self.text("reason").unwrap_or_else(|| name.to_owned());
-        let run = self.text("run").filter(|_| self.number("token").is_none())?;
+        let run = self.name("run").filter(|_| self.number("token").is_none())?;
         Some(Fact::Closed { run, at, state, reason })
     }
 }

@@ -15,18 +15,23 @@
 //! Losing the race to claim a trigger is not contention, since all hosts but one normally lose it. If the logs begin
 //! during a hold, only the logged part of it is counted.
 
+mod budget;
 mod compat;
 mod fact;
 mod format;
 mod log_line;
 mod report;
 mod tally;
+mod wrappers;
 
+pub(crate) use budget::Budget;
 #[doc(hidden)]
 pub use compat::*;
 pub use fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
 pub use format::{bar, format_holder, spark_line, summarize_outcomes, times};
+pub(crate) use log_line::{Event, Skipped};
 pub use log_line::{LogLine, parse_log_line};
 pub use report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 pub use tally::lanes::{HoldOutcome, Lane, LaneHold, PreviousHolder};
 pub use tally::{Tally, Window};
+pub(crate) use wrappers::{LogParser, MAX_LINE_BYTES, Parsed};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::fact::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss};
+use super::fact::{Command, Fact, Hold, HoldEnd, LockConflict, Loss};
 use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 use crate::trigger::RunState;
 
@@ -25,6 +25,9 @@ pub struct Window {
 
 /// The skip reasons of triggers that never waited.
 const SKIPPED_IMMEDIATELY: [&str; 2] = ["lock_held", "already_waiting"];
+
+/// A run has at most 1,000 retries. Searching no further keeps the time linear if a log repeats one token.
+const MAX_ATTEMPTS: usize = 1_024;
 
 /// Accumulates [`Fact`]s, merging those about the same hold or run.
 #[derive(Clone, Debug, Default)]
@@ -101,7 +104,10 @@ impl Tally {
         record.host = hold.host.or(record.host.take());
         record.job = hold.job.or(record.job.take());
         record.command = hold.command.or(record.command.take());
-        let Some(attempt) = record.attempts.iter_mut().find(|attempt| attempt.run == hold.run) else {
+        let mut latest = record.attempts.iter_mut().rev().take(MAX_ATTEMPTS);
+        let Some(attempt) = latest.find(|attempt| attempt.run == hold.run) else {
+            // Most holds have one attempt, and a vector would otherwise allocate four.
+            record.attempts.reserve_exact(usize::from(record.attempts.is_empty()));
             return record.attempts.push(HoldAttempt { run: hold.run, from: hold.from, end: hold.end });
         };
         attempt.from = [attempt.from, hold.from].into_iter().flatten().min();
@@ -123,6 +129,11 @@ impl Tally {
         let lost = self.lost.keys().map(|(lock, _)| lock);
         let blocked = self.blocked.values().map(|conflict| &conflict.lock);
         locks.chain(lost).chain(blocked).map(String::as_str).collect::<BTreeSet<_>>().into_iter()
+    }
+
+    /// Returns whether a hold is known to last beyond `at`.
+    pub(crate) fn is_held_after(&self, lock: &str, token: i64, at: DateTime<Utc>) -> bool {
+        self.intervals(lock).iter().any(|hold| hold.token == token && hold.to.is_none_or(|to| to > at))
     }
 
     /// Returns a report for each lock with activity in the window, those with the most blocked triggers first.
@@ -187,9 +198,12 @@ impl Tally {
         include: impl Fn(DateTime<Utc>) -> bool,
     ) -> BTreeMap<&str, Vec<BlockedTrigger>> {
         let mut by_lock: BTreeMap<&str, Vec<BlockedTrigger>> = BTreeMap::new();
-        let grants = self.first_grants();
+        let (grants, jobs) = (self.first_grants(), self.blocking_jobs());
         for conflict in self.blocked.values().filter(|conflict| include(conflict.at)) {
-            let trigger = self.trigger(conflict, grants.get(conflict.run.as_str()), now);
+            let mut trigger = self.trigger(conflict, grants.get(conflict.run.as_str()), now);
+            if let (None, Some(run)) = (&conflict.by.job, conflict.by.run.as_deref()) {
+                trigger.by.job = jobs.get(&(conflict.lock.as_str(), run)).copied().flatten().map(str::to_owned);
+            }
             by_lock.entry(&conflict.lock).or_default().push(trigger);
         }
         by_lock.values_mut().for_each(|triggers| triggers.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run))));
@@ -219,24 +233,27 @@ impl Tally {
             job: conflict.job.clone(),
             scheduled_at: conflict.scheduled_at,
             at: conflict.at,
-            by: self.blocker(conflict),
+            by: conflict.by.clone(),
             waited: if has_waited(&outcome) { elapsed(conflict.at, until) } else { Duration::ZERO },
             became: outcome,
         }
     }
 
-    /// Returns the blocker, with its job filled in from the blocking run's hold if necessary.
-    fn blocker(&self, conflict: &LockConflict) -> Blocker {
-        let mut by = conflict.by.clone();
-        if by.job.is_none() && by.run.is_some() {
-            let records = self.holds.get(&conflict.lock).into_iter().flat_map(|holds| holds.values().rev());
-            by.job = records
-                .filter(|record| record.attempts.iter().any(|attempt| attempt.run == by.run))
-                .find_map(|record| record.job.clone());
+    /// Maps the lock and run ID of each blocking run to the job of its latest hold.
+    fn blocking_jobs(&self) -> BlockingJobs<'_> {
+        let blockers =
+            self.blocked.values().filter_map(|conflict| Some((&*conflict.lock, conflict.by.run.as_deref()?)));
+        let mut jobs: BlockingJobs<'_> = blockers.map(|blocker| (blocker, None)).collect();
+        for (lock, record) in self.holds.iter().flat_map(|(lock, holds)| holds.values().map(move |hold| (lock, hold))) {
+            for run in record.attempts.iter().filter_map(|attempt| attempt.run.as_deref()) {
+                jobs.entry((lock.as_str(), run)).and_modify(|job| *job = record.job.as_deref().or(*job));
+            }
         }
-        by
+        jobs
     }
 }
+
+type BlockingJobs<'a> = HashMap<(&'a str, &'a str), Option<&'a str>>;
 
 impl HoldRecord {
     /// Returns the attempts that were not requeued.

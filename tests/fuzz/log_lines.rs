@@ -6,7 +6,7 @@ use crate::harness::FuzzTarget;
 
 const LINES: &str = include_str!("../data/log_lines.json");
 
-const WORDS: [&str; 36] = [
+const WORDS: [&str; 44] = [
     "timestamp",
     "event",
     "MESSAGE",
@@ -43,11 +43,26 @@ const WORDS: [&str; 36] = [
     "{",
     "}\n{",
     "[",
+    "log",
+    "stream",
+    "logtag",
+    " stderr P ",
+    "cronlatch[7]: ",
+    "@cee:",
+    "=\"",
+    "\x1b[0m",
 ];
 
-/// Returns each sample line and the whole sample log.
+/// Returns each sample line, the whole sample log, and its first line inside wrappers.
 fn seeds() -> Vec<Vec<u8>> {
-    LINES.lines().chain([LINES]).map(|line| line.into()).collect()
+    let first = LINES.lines().next().unwrap();
+    let wrapped = [
+        serde_json::json!({ "log": format!("{first}\n"), "stream": "stderr" }).to_string(),
+        format!("2026-12-17T09:21:30Z stderr P {first}"),
+        format!("Dec 17 09:21:30 web-1 cronlatch: {first}"),
+        format!("<30>1 2026-12-17T09:21:30Z web-1 cronlatch 7 - [a@1 b=\"c\"] \u{feff}{first}"),
+    ];
+    LINES.lines().chain([LINES]).map(str::to_owned).chain(wrapped).map(String::into_bytes).collect()
 }
 
 #[test]

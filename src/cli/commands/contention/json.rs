@@ -1,23 +1,66 @@
 //! The JSON output of `contention`. The field names are a stable interface.
 
+use std::io::{self, BufWriter, Write};
+
+use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Value, json};
 
 use crate::cli::output::millis;
-use crate::cli::timestamp;
-use crate::contention::{BlockedTrigger, LockReport, Loss, WaitOutcome, Window};
+use crate::cli::{Failure, timestamp};
+use crate::contention::{BlockedTrigger, HostShare, LockReport, Loss, WaitOutcome, Window};
+
+/// Prints the reports as they are serialized, because their JSON would need several times as much memory as they do.
+pub(super) fn print(reports: &[LockReport], window: Window) -> Result<(), Failure> {
+    let reports: Vec<_> = reports.iter().map(|report| Report(report, window)).collect();
+    let mut out = BufWriter::new(io::stdout().lock());
+    let written = serde_json::to_writer_pretty(&mut out, &reports).map_err(io::Error::from);
+    match written.and_then(|()| writeln!(out)).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Failure::io(format!("cannot write to standard output: {error}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+struct Report<'a>(&'a LockReport, Window);
+
+impl Serialize for Report<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(report, window) = self;
+        let mut map = serializer.serialize_map(None)?;
+        for (name, value) in report_json(report, *window).as_object().into_iter().flatten() {
+            match name.as_str() {
+                "hosts" => map.serialize_entry(name, &Array(&report.hosts, host_json))?,
+                "held_off_triggers" => map.serialize_entry(name, &Array(&report.held_off, trigger_json))?,
+                "lost_runs" => map.serialize_entry(name, &Array(&report.lost, lost_run_json))?,
+                _ => map.serialize_entry(name, value)?,
+            }
+        }
+        map.end()
+    }
+}
+
+/// An array whose elements are converted one at a time.
+struct Array<'a, T>(&'a [T], fn(&T) -> Value);
+
+impl<T> Serialize for Array<'_, T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.iter().map(self.1))
+    }
+}
 
 fn round_share(fraction: f64) -> f64 {
     (fraction * 10_000.0).round() / 10_000.0
 }
 
-pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
-    let hosts = report.hosts.iter();
+/// The empty arrays are filled in by [`Report`].
+fn report_json(report: &LockReport, window: Window) -> Value {
     json!({
         "lock": report.lock,
         "since": timestamp::json(window.from),
         "until": timestamp::json(window.to),
         "grants": report.grants,
-        "hosts": hosts.map(|host| json!({ "host": host.host, "grants": host.grants, "held_ms": millis(host.held) })).collect::<Vec<_>>(),
+        "hosts": [],
         "ended": report.held.count,
         "held_median_ms": millis(report.held.median),
         "held_p99_ms": millis(report.held.p99),
@@ -32,7 +75,7 @@ pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
             "pid": holder.command.as_ref().and_then(|command| command.pid),
         })),
         "held_off": report.held_off.len(),
-        "held_off_triggers": report.held_off.iter().map(trigger_json).collect::<Vec<_>>(),
+        "held_off_triggers": [],
         "waited": report.waits.count,
         "wait_median_ms": millis(report.waits.median),
         "wait_p99_ms": millis(report.waits.p99),
@@ -40,8 +83,12 @@ pub(super) fn report_json(report: &LockReport, window: Window) -> Value {
         "expired": report.expired,
         "taken_over": report.taken_over,
         "lost": report.lost.len(),
-        "lost_runs": report.lost.iter().map(lost_run_json).collect::<Vec<_>>(),
+        "lost_runs": [],
     })
+}
+
+fn host_json(host: &HostShare) -> Value {
+    json!({ "host": host.host, "grants": host.grants, "held_ms": millis(host.held) })
 }
 
 fn trigger_json(trigger: &BlockedTrigger) -> Value {

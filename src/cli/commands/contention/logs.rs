@@ -1,14 +1,18 @@
 //! Reads lock activity from the hosts' logs, which works without the database.
 
+use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{BufRead, BufReader, stdin};
+use std::io::{self, Read, stdin};
 use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, Utc};
 
+use super::input::{self, Format, Input, Line, Lines};
+use super::summary::{FileSummary, Selection, Span, extend};
 use crate::cli::{Failure, print_notice};
-use crate::contention::{LogLine, Tally, parse_log_line};
+use crate::contention::{Budget, Event, LogParser, Parsed, Skipped, Tally};
 use crate::shim::CommandReader;
+use crate::text::describe_size;
 
 /// The events that concern locks.
 const EVENTS: [&str; 14] = [
@@ -29,29 +33,26 @@ const EVENTS: [&str; 14] = [
 ];
 
 /// The events read so far.
-#[derive(Default)]
 pub(super) struct LogEvents {
     pub(super) tally: Tally,
-    /// The times of the first and the last event.
-    pub(super) span: Option<(DateTime<Utc>, DateTime<Utc>)>,
-    count: u64,
+    pub(super) span: Option<Span>,
+    /// The names of the locks that were not selected. Their facts are not kept.
+    pub(super) other_locks: BTreeSet<String>,
+    selection: Selection,
+    budget: Budget,
+    files: Vec<FileSummary>,
 }
 
-/// Reads log files, or standard input for `-`. Fails if none of them contains a cronlatch event.
-pub(super) fn read_files(paths: &[PathBuf]) -> Result<LogEvents, Failure> {
-    let mut log = LogEvents::default();
-    for path in paths {
-        if path.as_os_str() == "-" {
-            log.read_lines("standard input", &mut stdin().lock())?;
-            continue;
-        }
-        let name = path.display().to_string();
-        let file = File::open(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-        let mut file = BufReader::new(file);
-        reject_compressed(path, &mut file)?;
-        log.read_lines(&name, &mut file)?;
-    }
-    if log.count == 0 {
+/// Reads log files, or standard input for `-`. Fails if none of them contains an event.
+pub(super) fn read_files(
+    paths: &[PathBuf],
+    since: Option<DateTime<Utc>>,
+    lock: Option<&str>,
+) -> Result<LogEvents, Failure> {
+    let mut log = LogEvents::new(since, lock);
+    paths.iter().try_for_each(|path| log.read_file(path))?;
+    // Another program's events give an empty report and a warning; scripts may rely on that exit code.
+    if log.span.is_none() && !log.files.iter().any(FileSummary::has_foreign_events) {
         return Err(Failure::usage(
             "no cronlatch JSON events found in these logs; set `format = \"json\"` under [log], or export the journal \
              with `journalctl -o json -u cronlatch`",
@@ -61,16 +62,16 @@ pub(super) fn read_files(paths: &[PathBuf]) -> Result<LogEvents, Failure> {
 }
 
 /// Reads this host's journal: structured events if there are any, or else JSON lines logged as plain messages.
-pub(super) fn read_journal(since: DateTime<Utc>) -> Result<LogEvents, Failure> {
+pub(super) fn read_journal(since: DateTime<Utc>, lock: Option<&str>) -> Result<LogEvents, Failure> {
     let matches: Vec<_> = EVENTS.iter().map(|event| format!("CRONLATCH_EVENT={event}")).collect();
-    let log = run_journalctl(since, &matches)?;
-    if log.count > 0 {
+    let log = run_journalctl(since, lock, &matches)?;
+    if log.span.is_some() {
         return Ok(log);
     }
-    run_journalctl(since, &["SYSLOG_IDENTIFIER=cronlatch".to_owned()])
+    run_journalctl(since, lock, &["SYSLOG_IDENTIFIER=cronlatch".to_owned()])
 }
 
-fn run_journalctl(since: DateTime<Utc>, matches: &[String]) -> Result<LogEvents, Failure> {
+fn run_journalctl(since: DateTime<Utc>, lock: Option<&str>, matches: &[String]) -> Result<LogEvents, Failure> {
     let mut arguments: Vec<_> = ["-o", "json", "--no-pager", "--quiet"].map(str::to_owned).to_vec();
     arguments.push(format!("--since=@{}", since.timestamp()));
     arguments.extend_from_slice(matches);
@@ -79,8 +80,9 @@ fn run_journalctl(since: DateTime<Utc>, matches: &[String]) -> Result<LogEvents,
     };
     let mut reader = CommandReader::start("journalctl", &arguments)
         .map_err(|error| unavailable(format!("cannot run `journalctl`: {error}")))?;
-    let mut log = LogEvents::default();
-    log.read_lines("the journal", reader.output())?;
+    let mut log = LogEvents::new(None, lock);
+    let summary = log.read_lines("the journal", Lines::new(reader.output(), false))?;
+    summary.skipped_lines().iter().for_each(|warning| print_notice(warning));
     match reader.finish() {
         Ok(status) if status.success() => Ok(log),
         Ok(status) => Err(unavailable(format!("`journalctl` failed ({status})"))),
@@ -88,60 +90,146 @@ fn run_journalctl(since: DateTime<Utc>, matches: &[String]) -> Result<LogEvents,
     }
 }
 
-/// Rejects compressed files, which rotated logs often are, with a hint on how to read them.
-fn reject_compressed(path: &Path, file: &mut impl BufRead) -> Result<(), Failure> {
-    const DECOMPRESSORS: [(&[u8], &str); 4] =
-        [(b"\x1f\x8b", "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ", "xzcat"), (b"BZh", "bzcat")];
-    let name = path.display();
-    let header = file.fill_buf().map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-    match DECOMPRESSORS.iter().find(|(magic, _)| header.starts_with(magic)) {
-        Some((_, decompress)) => Err(Failure::usage(format!(
-            "cannot read {name}: the file is compressed; use `{decompress} {name} | cronlatch contention --from-log -`"
-        ))),
-        None => Ok(()),
-    }
-}
-
 impl LogEvents {
-    /// Reads all lines. Malformed ones are reported and skipped, because a log may end in the middle of a line.
-    fn read_lines(&mut self, name: &str, input: &mut impl BufRead) -> Result<(), Failure> {
-        let mut line = Vec::new();
-        let (mut count, mut malformed, mut first_malformed) = (0_u64, 0_u64, 0_u64);
-        loop {
-            line.clear();
-            let length = input.read_until(b'\n', &mut line);
-            if length.map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))? == 0 {
-                break;
-            }
-            count += 1;
-            let text = String::from_utf8_lossy(&line);
-            let text = text.trim();
-            if !text.is_empty() && !self.add_line(text) {
-                malformed += 1;
-                first_malformed = if first_malformed == 0 { count } else { first_malformed };
-            }
+    fn new(since: Option<DateTime<Utc>>, lock: Option<&str>) -> Self {
+        Self {
+            tally: Tally::default(),
+            span: None,
+            other_locks: BTreeSet::new(),
+            selection: Selection { since, lock: lock.map(str::to_owned) },
+            budget: Budget::new(Budget::MAX_BYTES),
+            files: Vec::new(),
         }
-        if malformed > 0 {
-            print_notice(&format!(
-                "{name}: skipped {malformed} of {count} lines that are not valid JSON events, first at line \
-                 {first_malformed}"
-            ));
+    }
+
+    /// Returns a warning for each file that has events but adds nothing to the report.
+    pub(super) fn unused_files(&self) -> Vec<String> {
+        let used: Vec<_> = self.files.iter().map(|file| file.adds_facts(&self.selection, &self.tally)).collect();
+        let spans = self.files.iter().zip(&used).filter_map(|(file, is_used)| file.span.filter(|_| *is_used));
+        let covered = spans.flat_map(|(first, last)| [first, last]).fold(None, |span, at| Some(extend(span, at)));
+        let unused = self.files.iter().zip(used).filter(|(_, is_used)| !is_used);
+        unused.filter_map(|(file, _)| file.unused(&self.selection, covered)).collect()
+    }
+
+    fn read_file(&mut self, path: &Path) -> Result<(), Failure> {
+        let is_stdin = path.as_os_str() == "-";
+        let name = if is_stdin { "standard input".to_owned() } else { escape_controls(&path.to_string_lossy()) };
+        let unreadable = |error: io::Error| Failure::usage(format!("cannot read {name}: {error}"));
+        let source: Box<dyn Read> =
+            if is_stdin { Box::new(stdin()) } else { Box::new(File::open(path).map_err(unreadable)?) };
+        match input::open(source).map_err(unreadable)? {
+            Input::Text(lines) => {
+                let summary = self.read_lines(&name, lines)?;
+                summary.warnings().iter().for_each(|warning| print_notice(warning));
+                self.files.push(summary);
+            }
+            Input::Unsupported(format) if is_stdin => {
+                // Otherwise the writer of the pipe would fail.
+                io::copy(&mut stdin(), &mut io::sink()).map_err(unreadable)?;
+                print_notice(&format!("{name}: skipped: {}", how_to_read(format, "FILE")));
+            }
+            Input::Unsupported(format) if format.is_fatal => {
+                return Err(Failure::usage(format!("cannot read {name}: {}", how_to_read(format, &quote(&name)))));
+            }
+            Input::Unsupported(format) => {
+                print_notice(&format!("{name}: skipped: {}", how_to_read(format, &quote(&name))));
+            }
         }
         Ok(())
     }
 
-    /// Returns `false` if the line is malformed.
-    fn add_line(&mut self, text: &str) -> bool {
-        match parse_log_line(text) {
-            LogLine::Broken => return false,
-            LogLine::Foreign => {}
-            LogLine::Event { at, facts } => {
-                self.count += 1;
-                let (first, last) = self.span.unwrap_or((at, at));
-                self.span = Some((first.min(at), last.max(at)));
-                facts.into_iter().for_each(|fact| self.tally.add(fact));
-            }
+    /// Reads all lines. Malformed ones are counted and skipped, because a log may end in the middle of a line.
+    fn read_lines(&mut self, name: &str, mut lines: Lines<'_>) -> Result<FileSummary, Failure> {
+        let (mut summary, mut parser) = (FileSummary::new(name), LogParser::default());
+        loop {
+            let parsed = match lines.read() {
+                Ok(None) => break,
+                Ok(Some(Line::Text(text))) => parser.parse(&text),
+                Ok(Some(Line::TooLong)) => Parsed { skipped: Some(Skipped::TooLong), ..Parsed::default() },
+                Err(error) if input::is_damage(&error) => {
+                    summary.damage = Some(error);
+                    break;
+                }
+                Err(error) => return Err(Failure::usage(format!("cannot read {name}: {error}"))),
+            };
+            summary.lines += 1;
+            self.add_line(parsed, &mut summary)?;
         }
-        true
+        self.add_line(parser.finish(), &mut summary)?;
+        Ok(summary)
+    }
+
+    fn add_line(&mut self, parsed: Parsed, summary: &mut FileSummary) -> Result<(), Failure> {
+        summary.count_line(&parsed, &self.selection);
+        parsed.events.into_iter().for_each(|event| self.add_event(event));
+        if !self.budget.is_exhausted() {
+            return Ok(());
+        }
+        let remedy = if self.selection.lock.is_none() { "select one lock with `--lock`, or read" } else { "read" };
+        Err(Failure::usage(format!(
+            "cannot read {}: at line {}, the lock activity needs more than the limit of {} of memory; {remedy} the logs \
+             of a shorter period",
+            summary.name,
+            summary.lines,
+            describe_size(Budget::MAX_BYTES)
+        )))
+    }
+
+    fn add_event(&mut self, event: Event) {
+        self.span = Some(extend(self.span, event.at));
+        if self.selection.includes_lock_of(&event) {
+            for fact in event.facts {
+                self.budget.charge(&fact);
+                self.tally.add(fact);
+            }
+        } else if let Some(lock) = event.lock.filter(|_| !event.facts.is_empty()) {
+            self.budget.charge_name(&lock);
+            self.other_locks.insert(lock);
+        }
+    }
+}
+
+fn how_to_read(format: &Format, argument: &str) -> String {
+    let Format { description, command, .. } = format;
+    format!("it is {description}; use `{command} {argument} | cronlatch contention --from-log -`")
+}
+
+fn escape_controls(name: &str) -> String {
+    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
+}
+
+/// Quotes a file name for the shell, if necessary.
+fn quote(name: &str) -> String {
+    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+@:".contains(c));
+    if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads a `run.started` for each lock and token, with a small budget.
+    fn read(selected: Option<&str>, holds: impl Iterator<Item = (String, u32)>) -> Result<(), String> {
+        let fields = r#""timestamp":"2027-01-01T03:00:00Z","event":"run.started""#;
+        let lines: Vec<_> =
+            holds.map(|(lock, token)| format!(r#"{{{fields},"lock":"{lock}","token":{token}}}"#)).collect();
+        let mut log = LogEvents { budget: Budget::new(50_000), ..LogEvents::new(None, selected) };
+        let result = log.read_lines("a.log", Lines::new(lines.join("\n").as_bytes(), false)).map(drop);
+        result.map_err(|failure| failure.message().to_owned())
+    }
+
+    #[test]
+    fn too_many_holds_or_locks_are_refused() {
+        let message = read(None, (0..100).map(|token| ("a".to_owned(), token))).unwrap_err();
+        assert!(message.starts_with("cannot read a.log: at line 63, ") && message.contains("`--lock`"), "{message}");
+        assert!(read(None, (0..10).map(|lock| (lock.to_string(), 1))).is_err());
+        let message = read(Some("a"), (0..200).map(|lock| (lock.to_string(), 1))).unwrap_err();
+        assert!(!message.contains("`--lock`"), "{message}");
+    }
+
+    #[test]
+    fn repeated_events_and_the_holds_of_other_locks_need_no_memory() {
+        assert_eq!(read(None, (0..200).map(|_| ("a".to_owned(), 1))), Ok(()));
+        assert_eq!(read(Some("b"), (0..200).map(|token| ("a".to_owned(), token))), Ok(()));
     }
 }

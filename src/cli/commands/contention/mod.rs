@@ -1,10 +1,13 @@
 //! `cronlatch contention`: reports who held each lock, for how long, and which triggers it blocked. The data comes from
 //! the database or from the hosts' logs.
 
+mod input;
 mod json;
 mod logs;
+mod summary;
 mod text;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -14,7 +17,7 @@ use clap::Args;
 use crate::cli::args::resolve_time;
 use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
-use crate::cli::{Database, Failure, print, print_json, timestamp};
+use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::contention::{LockReport, Tally, Window};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::lock::Resource;
@@ -44,7 +47,7 @@ pub(super) struct Contention {
     /// Show activity since a time, a date or a duration ago, such as 2h [default: 24h, or all with `--from-log`]
     #[arg(long, value_name = "TIME", value_parser = parse)]
     since: Option<TimeInput>,
-    /// Read JSON log files from one or more hosts instead of the database. Use `-` for standard input
+    /// Read JSON log files, plain or gzip, from one or more hosts instead of the database. Use `-` for standard input
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "from_journal")]
     from_log: Vec<PathBuf>,
     /// Read this host's systemd journal instead of the database
@@ -62,6 +65,8 @@ struct Activity {
     source: &'static str,
     /// `None` if the activity was read from logs.
     db: Option<Database>,
+    /// The locks in the logs that were not selected, and are therefore not in the tally.
+    other_locks: BTreeSet<String>,
 }
 
 impl Activity {
@@ -84,7 +89,7 @@ impl Activity {
         if let Some(db) = &self.db {
             return require_lock(db, lock, path);
         }
-        let known: Vec<_> = self.tally.locks().collect();
+        let known: Vec<_> = self.tally.locks().chain(self.other_locks.iter().map(String::as_str)).collect();
         if known.contains(&lock.as_str()) {
             return Ok(());
         }
@@ -97,22 +102,26 @@ impl Contention {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let lock = self.resource.as_deref().or(self.lock.as_deref()).map(Resource::new).transpose();
         let lock = lock.map_err(|error| Failure::usage(error.to_string()))?;
+        let selected = lock.as_ref().map(Resource::as_str);
         let activity = if self.from_journal {
             let since = self.since(configured_zone(path))?;
-            log_activity(since, logs::read_journal(since.unwrap_or_else(a_day_ago))?, "the journal")
+            let events = logs::read_journal(since.unwrap_or_else(a_day_ago), selected)?;
+            log_activity(since, events, "the journal")
         } else if !self.from_log.is_empty() {
-            log_activity(self.since(configured_zone(path))?, logs::read_files(&self.from_log)?, "the logs")
+            let since = self.since(configured_zone(path))?;
+            let events = logs::read_files(&self.from_log, since, selected)?;
+            events.unused_files().iter().for_each(|warning| print_notice(warning));
+            log_activity(since, events, "the logs")
         } else {
             self.database_activity(path, lock.as_ref())?
         };
-        let is_selected = |report: &LockReport| lock.as_ref().is_none_or(|lock| lock.as_str() == report.lock);
+        let is_selected = |report: &LockReport| selected.is_none_or(|lock| lock == report.lock);
         let reports: Vec<_> = activity.tally.reports(activity.window).into_iter().filter(is_selected).collect();
         if let (Some(lock), []) = (&lock, reports.as_slice()) {
             activity.require(lock, path)?;
         }
         if self.json {
-            let objects: Vec<_> = reports.iter().map(|report| json::report_json(report, activity.window)).collect();
-            return print_json(&objects);
+            return json::print(&reports, activity.window);
         }
         print(&text::render(&reports, activity.window, &activity.heading(), width()))
     }
@@ -125,7 +134,8 @@ impl Contention {
         })?;
         let tally = store::tally(uses, holds);
         let to = Utc::now().max(from);
-        Ok(Activity { tally, window: Window { from, to, parts: SPARKLINE_BARS }, source: "the database", db: Some(db) })
+        let window = Window { from, to, parts: SPARKLINE_BARS };
+        Ok(Activity { tally, window, source: "the database", db: Some(db), other_locks: BTreeSet::new() })
     }
 
     fn since(&self, zone: Tz) -> Result<Option<DateTime<Utc>>, Failure> {
@@ -138,7 +148,7 @@ fn log_activity(since: Option<DateTime<Utc>>, events: logs::LogEvents, source: &
     let (first, last) = events.span.unwrap_or_else(|| (a_day_ago(), Utc::now()));
     let from = since.unwrap_or(first);
     let window = Window { from, to: last.max(from), parts: SPARKLINE_BARS };
-    Activity { tally: events.tally, window, source, db: None }
+    Activity { tally: events.tally, window, source, db: None, other_locks: events.other_locks }
 }
 
 /// Returns the `[daemon]` time zone, or UTC, because logs can be read without a configuration.
