@@ -1,4 +1,4 @@
-//! Extracts facts from log lines: cronlatch's JSON log format and the output of `journalctl -o json`.
+//! Extracts facts from log lines: cronlatch's JSON log format and the fields of its journal entries.
 
 use std::time::Duration;
 
@@ -108,7 +108,8 @@ pub(super) fn is_event_name(name: &str) -> bool {
 }
 
 fn parse_time(value: Option<&Value>) -> Option<DateTime<Utc>> {
-    Some(DateTime::parse_from_rfc3339(value?.as_str()?).ok()?.to_utc()).filter(is_plausible)
+    // Unlike `parse_from_rfc3339`, this accepts an offset without a colon, which shippers may write.
+    value?.as_str()?.parse().ok().filter(is_plausible)
 }
 
 /// Returns the journal's timestamp, which is a string of microseconds since the Unix epoch.
@@ -147,7 +148,9 @@ impl Fields<'_> {
 
     fn number(&self, name: &str) -> Option<i64> {
         let value = self.value(name)?;
-        value.as_i64().or_else(|| value.as_str()?.parse().ok())
+        // Some shippers convert every number to floating point.
+        let whole = || value.as_f64()?.to_string().parse().ok();
+        value.as_i64().or_else(|| value.as_str()?.parse().ok()).or_else(whole)
     }
 
     fn duration(&self, name: &str) -> Option<Duration> {

@@ -2,7 +2,8 @@
 //!
 //! Database rows and log lines ([`parse_log_line`]) are converted to [`Fact`]s. A [`Tally`] merges them and produces a
 //! [`LockReport`] (statistics) or a [`Lane`] (timeline) for each lock. Facts may arrive in any order, more than once
-//! and from several hosts.
+//! and from several hosts. `wrappers` finds the events in container and syslog files, and `budget` limits how many
+//! facts are kept.
 //!
 //! # Terms
 //! - A *hold* lasts from the grant of a lock to its end. Lock name and fencing token identify it, since tokens are

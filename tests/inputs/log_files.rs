@@ -52,7 +52,7 @@ fn hold() -> String {
 
 fn gzip(bytes: impl AsRef<[u8]>) -> Vec<u8> {
     let mut compressed = Vec::new();
-    GzEncoder::new(bytes.as_ref(), Compression::fast()).read_to_end(&mut compressed).unwrap();
+    GzEncoder::new(bytes.as_ref(), Compression::default()).read_to_end(&mut compressed).unwrap();
     compressed
 }
 
@@ -170,11 +170,10 @@ fn a_line_of_2_gib_is_skipped_within_the_memory_cap() {
     assert_hold(&result, &[&format!("{path}: skipped 1 line longer than the limit of 1 MiB, first at line 1")]);
 }
 
-/// The decompressor is slow in a debug build, so this line is shorter. It is skipped by the same code.
 #[test]
-fn a_highly_compressed_line_is_skipped_within_the_memory_cap() {
+fn a_gzip_file_that_expands_to_1_gib_is_skipped_within_the_memory_cap() {
     let logs = Logs::new();
-    let path = logs.write("bomb.gz", [gzip(vec![b'x'; 1 << 20]).repeat(32), gzip(format!("\n{}", hold()))].concat());
+    let path = logs.write("bomb.gz", [gzip(vec![0; 1 << 20]).repeat(1024), gzip(format!("\n{}", hold()))].concat());
     let result = run_with_memory_cap(&["contention", "--json", "--from-log", &path]).into();
     assert_hold(&result, &[&format!("{path}: skipped 1 line longer than the limit of 1 MiB, first at line 1")]);
 }

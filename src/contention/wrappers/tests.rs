@@ -91,7 +91,7 @@ fn an_event_is_found_behind_every_prefix_and_in_every_envelope() {
 
 #[test]
 fn an_event_that_a_shipper_has_parsed_is_found() {
-    let moved = EVENT.replace("\"timestamp\"", "\"@timestamp\"");
+    let moved = EVENT.replace("\"timestamp\"", "\"@timestamp\"").replace("01Z", "01+0000").replace(":1}", ":1.0}");
     let lines = [format!(r#"{{"jsonPayload":{EVENT}}}"#), format!("[{EVENT},{EVENT}]"), moved];
     assert_eq!(parse(&lines), clean(4));
 }

@@ -20,7 +20,10 @@ const CAUSES: [(Skipped, &str); 9] = [
         "its JSON follows a `NAME: ` prefix, so it cannot be told from the output of a job; remove the prefix, export \
          the journal with `journalctl -o json`, or set `Format plain` in Fluent Bit",
     ),
-    (Skipped::Indented, "its JSON is spread over several lines; convert it with `jq -c .`"),
+    (
+        Skipped::Indented,
+        "its JSON is spread over several lines; convert it with `jq -c .`, or an array with `jq -c '.[]'`",
+    ),
     (Skipped::NoTimestamp, "its events have no valid `timestamp` field; configure the log shipper to keep it"),
     (Skipped::ForeignEvent, "it contains another program's JSON"),
     (Skipped::Foreign, "it contains another program's JSON, or a wrapper around text or in an unknown format"),
