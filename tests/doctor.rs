@@ -165,6 +165,14 @@ fn unsafe_permissions_are_reported_with_the_fix() {
 }
 
 #[test]
+fn an_unusable_state_directory_is_reported() {
+    let fixture = Fixture::sqlite();
+    let state = fixture.fleet.config_path("a").join("state");
+    fixture.configure(&fixture.schedule().on("a").replace("[daemon]", &format!("[daemon]\nstate_dir = {state:?}")));
+    fixture.assert_problem(0, "state directory", "warn", "cronlatch.toml is not a directory");
+}
+
+#[test]
 fn an_unreachable_or_unmigrated_database_fails_with_69() {
     let mut cluster = Cluster::start();
     let fixture = Fixture::postgres(&cluster);

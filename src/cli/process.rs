@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
 use super::{Failure, internal_error};
+use crate::shim::kernel::check_kernel;
 use crate::shim::{Executable, current_user};
 
 /// Returns `user@host`, which the history records as the origin of a manual action.
@@ -18,7 +19,9 @@ pub(super) fn requesting_user() -> String {
     std::env::var("SUDO_USER").ok().filter(is_name).unwrap_or_else(|| current_user().name)
 }
 
+/// Opens the executable from which jobs are started. Fails if this kernel cannot supervise them.
 pub(super) fn own_executable() -> Result<Executable, Failure> {
+    check_kernel().map_err(|error| Failure::host(format!("cannot run jobs: {error}; {}", error.remedy())))?;
     Executable::own().map_err(internal_error("cannot open the cronlatch executable"))
 }
 

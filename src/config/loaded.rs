@@ -27,7 +27,6 @@ pub struct Loaded {
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
     /// `[daemon] watch`. It is not in [`Settings`], because a new public field would break programs that construct one.
-    #[allow(dead_code, reason = "not used yet")]
     pub(crate) watch: bool,
 }
 

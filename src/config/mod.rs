@@ -31,6 +31,8 @@ mod database_url;
 mod digest;
 mod document;
 mod duration;
+mod exposure;
+mod fingerprint;
 mod http;
 mod job_keys;
 pub(crate) mod libpq;
@@ -46,6 +48,7 @@ mod schedule_keys;
 mod schema_name;
 mod settings;
 mod size;
+mod snapshot;
 mod validation;
 mod warnings;
 
@@ -53,6 +56,8 @@ mod warnings;
 pub use compat::*;
 pub use database_url::{DatabaseUrl, InvalidDatabaseUrl, PostgresUrl};
 pub use digest::Digest;
+pub(crate) use exposure::{exposed_directories, is_on_read_only_mount};
+pub(crate) use fingerprint::Fingerprint;
 pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
@@ -66,6 +71,7 @@ pub use settings::{
     DaemonSettings, DatabaseSettings, Drain, HistorySettings, HttpSettings, Listen, LogFormat, LogLevel, LogSettings,
     Migrate, Settings,
 };
+pub(crate) use snapshot::Snapshot;
 
 /// Returns every supported key as the path of its table, such as `jobs.NAME`, and its name.
 pub fn known_keys() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -25,6 +25,16 @@ pub fn daemon_panicked(what: &str) {
     }, "A daemon task panicked. This is a bug in cronlatch; please report it: {}", with_period(what));
 }
 
+/// `[daemon] watch` found that the files have changed. The result of the reload is logged next.
+pub(crate) fn config_changed() {
+    event!(info, "config.changed", {}, "The configuration files have changed. Reloading.");
+}
+
+/// A root daemon reads its configuration through a world-writable directory.
+pub(crate) fn config_exposed(directory: &str, problem: &str, remedy: &str) {
+    event!(warn, "config.exposed", { directory, }, "{problem} {remedy}");
+}
+
 /// A reloaded configuration is in use.
 pub fn daemon_reloaded(jobs: usize, schedule_digest: &str) {
     event!(info, "daemon.reloaded", {

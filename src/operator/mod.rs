@@ -1,17 +1,21 @@
 //! The queries, actions and messages that the command line and the web interface share.
 //!
 //! - Cluster state: [`ClusterStatus`], [`HostRoster`] and [`JobOutcomes`] read it, and [`health`] finds its problems.
+//! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
 //! - Actions: [`manual_run`], [`cancel`], [`pause`] and [`held_locks`].
 //!
-//! This layer returns data and sentences and leaves their layout to the caller. It uses only the store traits and makes
-//! no scheduling decisions. Values that take several queries to read are not a consistent snapshot.
+//! This layer returns data and sentences and leaves their layout to the caller. It reaches the database only through
+//! the store traits and makes no scheduling decisions. Values that take several queries to read are not a consistent
+//! snapshot.
 
 pub mod cancel;
 mod compat;
+pub(crate) mod drift;
 pub mod health;
 pub mod held_locks;
 pub mod history;
+pub(crate) mod load_record;
 pub mod manual_run;
 pub mod overdue;
 pub mod pause;

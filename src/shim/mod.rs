@@ -53,6 +53,7 @@ mod wire;
 mod command_reader;
 mod daemon_process;
 mod handover;
+pub(crate) mod kernel;
 mod signals;
 
 mod compat;

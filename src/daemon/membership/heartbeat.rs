@@ -22,6 +22,9 @@ use crate::{events, telemetry};
 /// How long a heartbeat may take: two calls of at most five seconds.
 const MAX_DURATION: Duration = Duration::from_secs(10);
 
+/// How often to check whether reloaded jobs have been registered.
+const REGISTRATION_POLL: Duration = Duration::from_millis(50);
+
 pub(crate) struct Heartbeat {
     ctx: Arc<Context>,
     db: Arc<Database>,
@@ -49,9 +52,13 @@ impl Heartbeat {
     /// Sends heartbeats until dropped. Cancel safe.
     pub(crate) async fn run(&self, watchdog: &LoopWatchdog) {
         let (interval, mut dropped_lines) = (self.ctx.options.heartbeat, 0);
+        let mut follows_reload = false;
         loop {
             watchdog.expect_within(MAX_DURATION);
-            let is_normal = self.db.health.on_error(self.beat().await).is_some() && !self.db.restore.is_behind();
+            let digest = self.jobs.registered_digest();
+            // Just after a reload, the other hosts are probably about to reload too, so a difference means nothing.
+            let reply = self.send(!follows_reload).await;
+            let is_normal = self.db.health.on_error(reply).is_some() && !self.db.restore.is_behind();
             // Notice soon when the database is reachable again or has been repaired.
             let delay = if is_normal { interval } else { (interval / 4).min(Duration::from_secs(2)) };
             events::log_repeated_failures();
@@ -60,7 +67,16 @@ impl Heartbeat {
                 events::log_dropped(dropped);
             }
             watchdog.expect_within(delay);
-            tokio::time::sleep(delay).await;
+            // `status` compares the digest in the database with the files, so a reload is announced at once.
+            follows_reload = tokio::time::timeout(delay, self.until_registered_digest_is_not(&digest)).await.is_ok();
+        }
+    }
+
+    async fn until_registered_digest_is_not(&self, digest: &str) {
+        // The sender lives as long as `self`.
+        self.jobs.watch().wait_for(|jobs| jobs.digest != digest).await.ok();
+        while self.jobs.registered_digest() == digest {
+            tokio::time::sleep(REGISTRATION_POLL).await;
         }
     }
 
@@ -70,6 +86,10 @@ impl Heartbeat {
     }
 
     pub(crate) async fn beat(&self) -> Result<HeartbeatReply, StoreError> {
+        self.send(true).await
+    }
+
+    async fn send(&self, compares_definitions: bool) -> Result<HeartbeatReply, StoreError> {
         let Self { ctx, db, membership, .. } = self;
         let mut warnings = self.warnings.lock().await;
         let (jobs, token_floor) = (self.jobs.current(), db.restore.highest_token());
@@ -105,7 +125,9 @@ impl Heartbeat {
         warnings.check_clock_skew(ctx);
         warnings.check_duplicate_name(ctx, &fleet.live);
         warnings.check_placement(membership, &jobs);
-        warnings.check_definitions(&db.store, &fleet.live).await;
+        if compares_definitions {
+            warnings.check_definitions(&db.store, &fleet.live).await;
+        }
         self.slots.log_if_freed();
         let is_only_daemon = fleet.live.iter().all(|host| host.instance == ctx.instance);
         Ok(HeartbeatReply { database_time: fleet.sample.at, is_only_daemon })

@@ -7,6 +7,7 @@
 mod http_server;
 mod options;
 mod reload;
+mod watcher;
 
 use std::convert::Infallible;
 use std::io::ErrorKind;
@@ -18,6 +19,7 @@ use tokio::sync::{Notify, mpsc};
 
 use self::http_server::HttpTask;
 use self::reload::{LoadedJobs, Reloader};
+use self::watcher::Watcher;
 use crate::cli::database::{CALL_TIMEOUT, IfMissing, open_options, postgres_options};
 use crate::cli::process::{block_on_workers, own_executable};
 use crate::cli::{Failure, internal_error, print_notice};
@@ -27,7 +29,7 @@ use crate::shim::{self, Executable, InheritedState, Signals};
 use crate::store::{OpenOptions, SharedStore};
 use crate::{events, store, telemetry};
 
-pub(super) use options::{describe_database, state_dir};
+pub(super) use options::{UNIT_STATE_DIR, describe_database, detect_drift, state_dir};
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     // These come first: inherited descriptors have no owner yet, and every later thread must block the signals.
@@ -37,7 +39,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     Signals::block().map_err(internal_error("cannot block signals"))?;
     // Opened early because a package upgrade can replace the file at any time.
     let executable = own_executable()?;
-    let loaded = config::load_to_run(path);
+    let (watcher, loaded) = Watcher::new(path);
     let (true, Some(settings)) = (loaded.is_usable(), loaded.settings.clone()) else {
         return Err(startup_failure(&loaded));
     };
@@ -52,7 +54,12 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     for problem in &loaded.problems {
         events::schedule_problem(&problem.to_string());
     }
-    let jobs = LoadedJobs::new(loaded);
+    if rustix::process::geteuid().is_root() {
+        for exposed in config::exposed_directories(path) {
+            events::config_exposed(&exposed.path.to_string_lossy(), &exposed.to_string(), &exposed.remedy());
+        }
+    }
+    let jobs = LoadedJobs::new(loaded, &settings, watcher);
     shim::trim_heap();
     let workers = std::thread::available_parallelism().map_or(2, std::num::NonZero::get).clamp(2, 8);
     let result = loop {

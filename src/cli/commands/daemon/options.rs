@@ -6,8 +6,13 @@ use std::path::{Path, PathBuf};
 use crate::cli::Failure;
 use crate::config::{self, DatabaseUrl, Drain, Migrate, Settings};
 use crate::daemon::{HealthPing, Options, STATE_VERSION};
+use crate::fleet::HostRow;
+use crate::operator::drift::Drift;
 use crate::shim::WIRE_VERSION;
 use crate::telemetry;
+
+/// The `StateDirectory` of the supplied systemd units.
+pub(in crate::cli) const UNIT_STATE_DIR: &str = "/var/lib/cronlatch";
 
 pub(super) fn daemon_options(path: &Path, settings: &Settings) -> Options {
     Options {
@@ -50,6 +55,10 @@ pub(in crate::cli) fn describe_database(settings: &Settings) -> String {
 
 /// Returns the state directory: the configured one, else systemd's, else the conventional one for this user.
 pub(in crate::cli) fn state_dir(settings: &Settings) -> Option<PathBuf> {
+    settings.daemon.state_dir.clone().or_else(default_state_dir)
+}
+
+fn default_state_dir() -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     // systemd passes a colon-separated list, which has one entry for the supplied unit.
     let managed = std::env::var("STATE_DIRECTORY").ok().and_then(|list| Some(list.split(':').next()?.to_owned()));
@@ -57,7 +66,14 @@ pub(in crate::cli) fn state_dir(settings: &Settings) -> Option<PathBuf> {
     let root = || rustix::process::geteuid().is_root().then(|| PathBuf::from("/var/lib"));
     let home = || variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
     let conventional = || Some(root().or_else(home)?.join("cronlatch"));
-    settings.daemon.state_dir.clone().or(managed).or_else(conventional)
+    managed.or_else(conventional)
+}
+
+/// Compares the files at `path` with what the daemon on this host has loaded.
+pub(in crate::cli) fn detect_drift(path: &Path, settings: &Settings, live: &[HostRow]) -> Option<Drift> {
+    // The daemon may have another environment than this process, or may have started before `state_dir` was set.
+    let state_dirs = [settings.daemon.state_dir.clone(), default_state_dir(), Some(UNIT_STATE_DIR.into())];
+    Drift::detect(path, settings, &state_dirs.into_iter().flatten().collect::<Vec<_>>(), live)
 }
 
 /// Returns the configured log format, unless `CRONLATCH_LOG_FORMAT` overrides it.

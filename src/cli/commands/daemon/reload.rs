@@ -1,14 +1,17 @@
-//! Reloads the jobs on SIGHUP.
+//! Reloads the jobs on SIGHUP or, with `[daemon] watch`, when the files change, and records what is loaded.
 
 use std::cell::{Cell, RefCell};
 use std::path::Path;
 use std::sync::Arc;
 
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
 
-use crate::config::{self, DaemonSettings, Loaded, Settings};
+use super::options::state_dir;
+use super::watcher::Watcher;
+use crate::config::{DaemonSettings, Loaded, Settings};
 use crate::daemon::{ConfigValidity, JobSet, SystemdNotifier};
 use crate::events;
+use crate::operator::load_record::LoadRecord;
 use crate::shim;
 
 /// The result of the latest load. It outlives a daemon, so that reloads still apply after a failed upgrade.
@@ -16,12 +19,29 @@ pub(super) struct LoadedJobs {
     pub(super) job_set: RefCell<Arc<JobSet>>,
     /// Whether the configuration files were free of problems.
     pub(super) is_config_valid: Cell<bool>,
+    /// `[daemon] watch`. A refused reload leaves it unchanged, so that the repair of the files is noticed.
+    is_watching: Cell<bool>,
+    watcher: Watcher,
+    record: watch::Sender<LoadRecord>,
 }
 
 impl LoadedJobs {
-    pub(super) fn new(loaded: Loaded) -> Self {
-        let is_config_valid = Cell::new(loaded.problems.is_empty());
-        Self { job_set: RefCell::new(Arc::new(into_job_set(loaded))), is_config_valid }
+    pub(super) fn new(loaded: Loaded, settings: &Settings, watcher: Watcher) -> Self {
+        Self {
+            is_config_valid: Cell::new(loaded.problems.is_empty()),
+            is_watching: Cell::new(loaded.watch),
+            watcher,
+            record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
+            job_set: RefCell::new(Arc::new(into_job_set(loaded))),
+        }
+    }
+
+    fn replace(&self, loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
+        self.is_watching.set(loaded.watch);
+        self.record.send_replace(LoadRecord::new(settings, &loaded));
+        let job_set = Arc::new(into_job_set(loaded));
+        self.job_set.replace(job_set.clone());
+        job_set
     }
 }
 
@@ -35,45 +55,79 @@ pub(super) struct Reloader<'a> {
 }
 
 impl Reloader<'_> {
-    /// Reloads after each notification, until dropped. Any number of requests during a reload cause one more reload.
+    /// Reloads after each notification or watched change, until dropped. Any number of requests during a reload cause
+    /// one more reload.
     pub(super) async fn run(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
+        // These are separate, so that a hung state directory cannot delay a reload.
+        tokio::join!(self.reload_repeatedly(requested, job_sets), self.publish_records());
+    }
+
+    async fn reload_repeatedly(&self, requested: &Notify, job_sets: mpsc::Sender<Arc<JobSet>>) {
         loop {
-            requested.notified().await;
-            self.systemd.reloading();
-            let path = self.path.to_owned();
-            // The panic hook has already logged a panic of this task.
-            let loaded = tokio::task::spawn_blocking(move || config::load_to_run(&path)).await.ok();
-            let job_set = loaded.and_then(|loaded| validate(loaded, self.settings)).map(Arc::new);
-            self.config_valid.set(job_set.is_some());
-            match job_set {
+            let loaded = self.next_load(requested).await.filter(|loaded| validate(loaded, self.settings));
+            self.config_valid.set(loaded.is_some());
+            match loaded {
                 // The daemon notifies systemd once it uses the new jobs. The channel is closed only during shutdown.
-                Some(job_set) => {
-                    self.jobs.job_set.replace(job_set.clone());
-                    job_sets.send(job_set).await.ok();
+                Some(loaded) => {
+                    job_sets.send(self.jobs.replace(loaded, self.settings)).await.ok();
                     shim::trim_heap();
                 }
                 None => self.systemd.ready(),
             }
         }
     }
+
+    /// Waits for a reason to reload, and reads the files. Returns `None` after a panic.
+    async fn next_load(&self, requested: &Notify) -> Option<Loaded> {
+        let LoadedJobs { watcher, is_watching, .. } = self.jobs;
+        tokio::select! {
+            biased;
+            () = requested.notified() => {
+                self.systemd.reloading();
+                watcher.load(self.path).await
+            }
+            loaded = watcher.load_after_change(self.path), if is_watching.get() => {
+                events::config_changed();
+                self.systemd.reloading();
+                loaded
+            }
+        }
+    }
+
+    /// Keeps the record for `status` and `doctor` up to date. Without one they compare only the jobs, and
+    /// `state.unwritable` already reports an unusable directory, so a failure is not logged as an event.
+    async fn publish_records(&self) {
+        let Some(state_dir) = state_dir(self.settings) else { return };
+        let mut records = self.jobs.record.subscribe();
+        loop {
+            let (record, state_dir, path) =
+                (records.borrow_and_update().clone(), state_dir.clone(), self.path.to_owned());
+            let published = tokio::task::spawn_blocking(move || record.publish(&state_dir, &path)).await;
+            if let Ok(Err(error)) = &published {
+                tracing::debug!("Cannot record the loaded configuration in the state directory: {error}");
+            }
+            // `published` holds the record's lock until it is out of date. The sender outlives this future.
+            records.changed().await.ok();
+        }
+    }
 }
 
-/// Returns the new jobs only if the configuration has no problems. At startup an invalid file in `jobs.d` disables only
-/// its own jobs, because the others have to run. On a reload the complete old set can be kept instead.
-fn validate(loaded: Loaded, current: &Settings) -> Option<JobSet> {
+/// Accepts the configuration only if it has no problems. At startup an invalid file in `jobs.d` disables only its own
+/// jobs, because the others have to run. On a reload the complete old set can be kept instead.
+fn validate(loaded: &Loaded, current: &Settings) -> bool {
     for problem in &loaded.problems {
         events::schedule_problem(&problem.to_string());
     }
     let settings = loaded.settings.as_ref().filter(|_| loaded.is_usable() && loaded.problems.is_empty());
     let Some(settings) = settings else {
         events::daemon_reload_refused(loaded.problems.len());
-        return None;
+        return false;
     };
     let changed = changed_sections(settings, current);
     if !changed.is_empty() {
         events::daemon_reload_ignored(&changed.join(", "));
     }
-    Some(into_job_set(loaded))
+    true
 }
 
 /// Lists the changed sections that a reload ignores. `[daemon] timezone` is exempt because it is a job default, which a

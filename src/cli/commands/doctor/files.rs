@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::finding::Finding;
 use crate::cli::commands::daemon::state_dir;
-use crate::config::{DatabaseUrl, Listen, Loaded, Settings};
+use crate::config::{self, DatabaseUrl, Listen, Loaded, Settings};
 
 const OTHERS_READ: u32 = 0o004;
 const OTHERS_WRITE: u32 = 0o002;
@@ -27,6 +27,7 @@ pub(super) fn findings(path: &Path, loaded: &Loaded) -> Vec<Finding> {
     let Some(settings) = &loaded.settings else { return Vec::new() };
     let mut found: Vec<_> = check_password(path, settings).into_iter().collect();
     found.extend(trusted_paths(path, settings).iter().flat_map(TrustedPath::findings));
+    found.extend(check_exposure(path, settings));
     if found.is_empty() {
         let mode = mode(path).unwrap_or_default();
         found.push(Finding::ok("permissions", format!("File {} has mode {mode:04o}.", path.display())));
@@ -49,6 +50,20 @@ fn check_password(path: &Path, settings: &Settings) -> Option<Finding> {
     Some(Finding::fail("permissions", found, remedy))
 }
 
+/// Reports the other world-writable directories that lead to the configuration, such as ancestors and link targets.
+fn check_exposure(path: &Path, settings: &Settings) -> Vec<Finding> {
+    let database_directory = settings.database.url.sqlite_path().and_then(Path::parent).map(Path::to_owned);
+    let checked = [Some(directory_of(path)), Some(path.with_file_name("jobs.d")), database_directory];
+    let is_reported = |directory: &PathBuf| mode(directory).is_some_and(|mode| mode & STICKY == 0);
+    let reported: Vec<_> = checked.into_iter().flatten().filter(is_reported).flat_map(fs::canonicalize).collect();
+    let others = config::exposed_directories(path).into_iter().filter(|exposed| !reported.contains(&exposed.path));
+    others.map(|exposed| Finding::warn("permissions", exposed.to_string(), exposed.remedy())).collect()
+}
+
+fn directory_of(file: &Path) -> PathBuf {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new(".")).to_owned()
+}
+
 fn trusted_paths(path: &Path, settings: &Settings) -> Vec<TrustedPath> {
     let write_protected = |path: &Path, write_risk| TrustedPath { path: path.to_owned(), write_risk, read_risk: None };
     let schedule = |path: &Path| write_protected(path, "change which jobs run on this host");
@@ -56,8 +71,7 @@ fn trusted_paths(path: &Path, settings: &Settings) -> Vec<TrustedPath> {
     let job_files = fs::read_dir(&jobs).into_iter().flatten().flatten().map(|entry| entry.path());
     let job_files = job_files.filter(|file| file.extension().is_some_and(|extension| extension == "toml"));
     let mut trusted: Vec<_> = job_files.map(|file| schedule(&file)).collect();
-    trusted.extend([schedule(path), schedule(&jobs)]);
-    trusted.extend(path.parent().map(schedule));
+    trusted.extend([schedule(path), schedule(&jobs), schedule(&directory_of(path))]);
     if let Some(file) = settings.database.url.sqlite_path() {
         let read_risk = Some("read the run history and job output");
         trusted.push(TrustedPath { path: file.to_owned(), write_risk: "release locks and start jobs", read_risk });
@@ -77,7 +91,7 @@ impl TrustedPath {
         let Some(mode) = mode(&self.path) else { return Vec::new() };
         let shown = self.path.display();
         let mut findings = Vec::new();
-        if mode & OTHERS_WRITE != 0 && mode & STICKY == 0 {
+        if mode & OTHERS_WRITE != 0 && mode & STICKY == 0 && !config::is_on_read_only_mount(&self.path) {
             let found =
                 format!("Path {shown} is world-writable (mode {mode:04o}), so any user can {}.", self.write_risk);
             findings.push(Finding::fail("permissions", found, format!("Run `chmod o-w {shown}`.")));

@@ -52,7 +52,7 @@ impl Finding {
     pub(super) fn to_failure(&self, message: String) -> Failure {
         match self.check {
             "configuration" | "permissions" | "cluster" => Failure::config(message),
-            "users" | "limits" | "clock" | "cgroup" | "time zones" | "tzdata" => Failure::host(message),
+            "kernel" | "users" | "limits" | "clock" | "cgroup" | "time zones" | "tzdata" => Failure::host(message),
             _ => Failure::unavailable(message),
         }
     }

@@ -1,13 +1,13 @@
-//! Checks this host's users, resource limits, cgroup, clock and time zone.
+//! Checks this host's kernel, users, resource limits, cgroup, clock and time zone.
 
 use std::path::Path;
 
 use rustix::process::{Resource, geteuid, getrlimit};
 
-use super::finding::Finding;
+use super::finding::{Finding, sentence};
 use crate::config::{Loaded, Settings};
 use crate::job::tzdata;
-use crate::shim::{current_user, is_cgroup_delegated, is_clock_synchronised};
+use crate::shim::{current_user, is_cgroup_delegated, is_clock_synchronised, kernel};
 
 /// The most descriptors that one run uses in the daemon: its channel, its shim, two streams and its file writer.
 const DESCRIPTORS_PER_RUN: u64 = 8;
@@ -34,6 +34,13 @@ pub(super) fn findings(loaded: &Loaded, settings: &Settings) -> Vec<Finding> {
         check_clock(is_clock_synchronised()),
         check_time_zone(),
     ]
+}
+
+pub(super) fn check_kernel() -> Finding {
+    match kernel::check_kernel() {
+        Ok(release) => Finding::ok("kernel", format!("Linux {release} provides the required system calls.")),
+        Err(error) => Finding::fail("kernel", sentence(&error), sentence(error.remedy())),
+    }
 }
 
 /// Checks that this process can switch to the users that jobs run as.

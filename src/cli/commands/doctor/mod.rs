@@ -3,12 +3,14 @@
 //! Each module reads some state and turns it into findings. The only change to the database is a test lock.
 
 mod database;
+mod drift;
 mod files;
 mod finding;
 mod fleet;
 mod host;
 mod postgres;
 mod sqlite;
+mod state_directory;
 mod time_zones;
 
 use std::path::Path;
@@ -76,14 +78,17 @@ fn run_checks(path: &Path, loaded: &Loaded) -> Vec<Finding> {
             // The message includes its own advice, for example for a file on a network file system.
             Err(failure) => findings.push(Finding::fail("database", sentence(failure.message()), "")),
         }
-        if findings.iter().any(|finding| finding.check == "schema" && finding.status == Status::Ok) {
-            // A new store, because connections belong to the runtime that opened them.
-            let store = open_store(settings, timing.call_timeout(), IfMissing::Fail);
-            findings.extend(store.ok().and_then(|store| time_zones::check_cluster_rules(&store, loaded)));
-        }
+        let has_schema = findings.iter().any(|finding| finding.check == "schema" && finding.status == Status::Ok);
+        // Each check needs a new store, because connections belong to the runtime that opened them.
+        let new_store =
+            || has_schema.then(|| open_store(settings, timing.call_timeout(), IfMissing::Fail).ok()).flatten();
+        findings.extend(new_store().and_then(|store| time_zones::check_cluster_rules(&store, loaded)));
+        findings.extend(drift::finding(path, settings, new_store()));
+        findings.push(state_directory::finding(settings));
         findings.extend(host::findings(loaded, settings));
         findings.push(time_zones::check_host_tzdata(loaded));
     }
+    findings.push(host::check_kernel());
     findings
 }
 

@@ -1,6 +1,7 @@
 //! `cronlatch status --check`: a Nagios-compatible monitoring plugin.
 //!
-//! Paused jobs and drained hosts are intentional, so they are listed but do not raise the severity.
+//! Paused jobs and drained hosts are intentional, so they are listed but do not raise the severity. Neither
+//! do files that the daemon has not loaded yet, which are a normal step of a deployment.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -8,9 +9,11 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
+use super::find_drift;
 use crate::cli::{Database, Failure, print, timestamp};
 use crate::clock::{counted, human};
 use crate::config::Loaded;
+use crate::operator::drift::Drift;
 use crate::operator::health::{Finding, Severity, failed, findings};
 use crate::operator::time_zones::{Mismatch, TzdataReport};
 use crate::operator::{ClusterStatus, JobOutcomes};
@@ -30,6 +33,7 @@ struct Snapshot {
     /// The number of problems in the local configuration.
     problems: usize,
     mismatches: Vec<Mismatch>,
+    drift: Option<Drift>,
 }
 
 /// Prints the result and returns its exit code, which is always 0 to 3.
@@ -53,11 +57,12 @@ pub(super) fn run(path: &Path, selected_jobs: &[String]) -> ExitCode {
 
 fn gather(path: &Path) -> Result<Snapshot, Failure> {
     let db = Database::open(path)?;
-    let snapshot =
-        db.block_on(async |store| match tokio::time::timeout(TIMEOUT, Snapshot::read(store, db.config())).await {
+    let snapshot = db.block_on(async |store| {
+        match tokio::time::timeout(TIMEOUT, Snapshot::read(store, path, db.config())).await {
             Ok(snapshot) => Ok(snapshot?),
             Err(_) => Err(Failure::unavailable(format!("the database did not respond within {}", human(TIMEOUT)))),
-        });
+        }
+    });
     // Do not wait for a DNS lookup that hangs.
     db.abandon();
     snapshot
@@ -70,13 +75,15 @@ fn unknown_job_message(snapshot: &Snapshot, selected_jobs: &[String]) -> Option<
 }
 
 impl Snapshot {
-    async fn read(store: &SharedStore, loaded: &Loaded) -> Result<Self, StoreError> {
+    async fn read(store: &SharedStore, path: &Path, loaded: &Loaded) -> Result<Self, StoreError> {
         store.check_schema().await?;
+        let situation = ClusterStatus::read(store).await?;
         Ok(Self {
-            situation: ClusterStatus::read(store).await?,
             jobs: JobOutcomes::read(store).await?,
             problems: loaded.problems.len(),
             mismatches: TzdataReport::read(store, &loaded.jobs).await?.mismatches,
+            drift: find_drift(path, loaded, &situation),
+            situation,
         })
     }
 
@@ -141,7 +148,8 @@ impl Snapshot {
             let text = format!("{} {}", drain.host, drain.describe());
             format!("drained: {}\n", sanitize(&text))
         });
-        paused.chain(drained)
+        let not_loaded = self.drift.as_ref().and_then(Drift::warning);
+        paused.chain(drained).chain(not_loaded.map(|warning| format!("not loaded: {}\n", sanitize(&warning))))
     }
 
     /// Formats performance data as the plugin guidelines require, with no whitespace within an item.

@@ -8,13 +8,14 @@ use crate::cli::timestamp;
 use crate::fleet::{HostName, HostRow};
 use crate::lock::FencingToken;
 use crate::operator::ClusterStatus;
+use crate::operator::drift::Drift;
 use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
-pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport) -> Vec<Value> {
-    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata));
-    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata)))
+pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, drift: Option<&Drift>) -> Vec<Value> {
+    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift));
+    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata, None)))
         .chain(status.open.iter().map(run_json))
         .chain(status.asked.iter().map(request_json))
         .chain(status.overdue().map(overdue_json))
@@ -26,7 +27,7 @@ pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport) -> Vec<Value
         .collect()
 }
 
-fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport) -> Value {
+fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport, drift: Option<&Drift>) -> Value {
     json!({
         "kind": kind,
         "host": host.name.as_str(),
@@ -35,11 +36,16 @@ fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport) -> Value {
         "tzdata": tzdata.version_of(host.instance),
         "labels": host.labels.iter().map(crate::fleet::Label::as_str).collect::<Vec<_>>(),
         "schedule_digest": host.schedule_digest,
+        "config_drift": drift.filter(|drift| drift.host == host.name.as_str()).and_then(drift_json),
         "clock_offset_ms": host.clock_offset_ms,
         "draining": host.draining,
         "started_at": timestamp::json(host.started_at),
         "seen_at": timestamp::json(host.seen_at),
     })
+}
+
+fn drift_json(drift: &Drift) -> Option<Value> {
+    Some(json!({ "fix": drift.fix()?.as_str(), "settings": drift.settings, "message": drift.warning()? }))
 }
 
 fn run_json(run: &RunRow) -> Value {

@@ -12,9 +12,12 @@ use chrono::{DateTime, Utc};
 use clap::Args;
 
 use self::watch::watch;
+use super::daemon::detect_drift;
 use crate::cli::{Database, Failure, print, print_json};
+use crate::config::Loaded;
 use crate::fleet::HostName;
 use crate::operator::ClusterStatus;
+use crate::operator::drift::Drift;
 use crate::operator::time_zones::TzdataReport;
 use crate::store::{RunRow, SharedStore, StoreError};
 
@@ -50,19 +53,28 @@ impl Status {
     fn show(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let read = async |store: &SharedStore| -> Result<_, StoreError> {
-            Ok((ClusterStatus::read(store).await?, TzdataReport::read(store, &db.config().jobs).await?))
+            let situation = ClusterStatus::read(store).await?;
+            let drift = find_drift(path, db.config(), &situation);
+            Ok((situation, TzdataReport::read(store, &db.config().jobs).await?, drift))
         };
         if self.watch {
             return watch(&db, async |store| {
-                read(store).await.map(|(situation, tzdata)| text::render(&situation, &tzdata, Utc::now()))
+                read(store)
+                    .await
+                    .map(|(situation, tzdata, drift)| text::render(&situation, &tzdata, drift.as_ref(), Utc::now()))
             });
         }
-        let (situation, tzdata) = db.query_checked(read)?;
+        let (situation, tzdata, drift) = db.query_checked(read)?;
         if self.json {
-            return print_json(&json::render(&situation, &tzdata));
+            return print_json(&json::render(&situation, &tzdata, drift.as_ref()));
         }
-        print(&text::render(&situation, &tzdata, Utc::now()))
+        print(&text::render(&situation, &tzdata, drift.as_ref(), Utc::now()))
     }
+}
+
+/// Reads the files again, because they can change during `--watch`.
+fn find_drift(path: &Path, loaded: &Loaded, status: &ClusterStatus) -> Option<Drift> {
+    detect_drift(path, loaded.settings.as_ref()?, &status.roll.live)
 }
 
 /// Returns when the run entered its current state.

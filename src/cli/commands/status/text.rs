@@ -7,6 +7,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::timestamp;
 use crate::clock::human;
 use crate::fleet::{HostName, HostRow};
+use crate::operator::drift::Drift;
 use crate::operator::overdue::subject;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
@@ -59,7 +60,12 @@ const OVERDUE: [Column<'static>; 4] = [
 const ZONES: [Column<'static>; 3] =
     [("TIME ZONE", Overflow::Wrap), ("TZDATA", Overflow::Keep), ("EFFECTIVE FROM", Overflow::Keep)];
 
-pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, now: DateTime<Utc>) -> String {
+pub(super) fn render(
+    status: &ClusterStatus,
+    tzdata: &TzdataReport,
+    drift: Option<&Drift>,
+    now: DateTime<Utc>,
+) -> String {
     let live = status.roll.live.iter().map(|host| host_cells(host, tzdata, now));
     let dead = status.roll.gone.iter().map(|host| dead_host_cells(host, tzdata, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
@@ -78,6 +84,7 @@ pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, now: DateTim
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
         time_zone_section(tzdata),
         disagreements.map(|table| format!("{warning}{table}")).unwrap_or_default(),
+        drift.and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
     ];
     parts.concat()
 }
