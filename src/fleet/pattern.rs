@@ -18,11 +18,18 @@ pub enum InvalidHostPattern {
     #[error("A host pattern must have 1 to 128 characters, but this one has {0}.")]
     Length(usize),
     /// It contains a character that is not allowed in host names, or unsupported glob syntax (brackets or braces).
-    #[error(
-        "This pattern can never match because host names cannot contain {0:?}. Use a host name, with `*` and `?` as \
-         wildcards."
-    )]
+    #[error("{}", describe_forbidden(*.0))]
     Forbidden(char),
+}
+
+fn describe_forbidden(c: char) -> String {
+    if matches!(c, '[' | ']' | '{' | '}') {
+        return format!("Host patterns do not support {c:?}. List each host, or use `*` and `?` as wildcards.");
+    }
+    format!(
+        "This pattern can never match because host names cannot contain {c:?}. Use a host name, with `*` and `?` as \
+         wildcards."
+    )
 }
 
 impl HostPattern {
@@ -86,6 +93,14 @@ mod tests {
             [("web-1", "web-10"), ("web-*", "db-1"), ("db?", "db"), ("*a*b", "xaxbx"), ("WEB", "web")]
         {
             assert!(!matches(pattern, host), "{pattern} {host}");
+        }
+    }
+
+    #[test]
+    fn blames_host_names_only_for_characters_that_they_cannot_contain() {
+        for c in "/@ []{}".chars() {
+            let message = HostPattern::new(c).expect_err("a forbidden character").to_string();
+            assert_eq!(message.contains("host names cannot contain"), HostName::new(c).is_err(), "{message}");
         }
     }
 
