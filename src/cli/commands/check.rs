@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use serde_json::json;
 
-use crate::cli::{Failure, print, print_json};
+use crate::cli::{Failure, print};
 use crate::clock::{counted, human};
 use crate::config::{self, Loaded, Problem, ScheduleSummary, Settings};
 use crate::job::OnLeaseLost;
@@ -28,7 +28,7 @@ impl Check {
             let problems = loaded.problems.iter().map(|problem| problem_json(problem, "error"));
             let warnings = loaded.warnings.iter().map(|warning| problem_json(warning, "warning"));
             let descriptions = loaded.words.iter().map(description_json);
-            print_json(&problems.chain(warnings).chain(descriptions).collect::<Vec<_>>())?;
+            print_rows(problems.chain(warnings).chain(descriptions))?;
         } else {
             let problems = loaded.problems.iter().map(|problem| format!("{problem}\n"));
             let warnings = loaded.warnings.iter().map(|warning| format!("warning: {warning}\n"));
@@ -46,6 +46,21 @@ impl Check {
             _ => Ok(()),
         }
     }
+}
+
+/// Prints a JSON array in pieces, because the rows of 100,000 jobs would take more memory than the jobs.
+fn print_rows(rows: impl Iterator<Item = serde_json::Value>) -> Result<(), Failure> {
+    const PIECE_BYTES: usize = 64 * 1024;
+    let (mut text, mut separator) = ("[".to_owned(), "");
+    for row in rows {
+        text.push_str(separator);
+        text.push_str(&format!("\n{row:#}").replace('\n', "\n  "));
+        separator = ",";
+        if text.len() >= PIECE_BYTES {
+            print(&std::mem::take(&mut text))?;
+        }
+    }
+    print(&format!("{text}{}]\n", if separator.is_empty() { "" } else { "\n" }))
 }
 
 fn summary(path: &Path, loaded: &Loaded, settings: &Settings) -> String {
