@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use nix::unistd::{Gid, Group, Uid, User};
 
+use super::document::find_expansion;
 use super::problem::Problem;
 use super::raw_job::{JobTable, RawJob};
 
@@ -74,9 +75,12 @@ impl Accounts {
         let unknown = |what| format!("This {what} does not exist on this host.");
         const REMEDY: &str = "Create it before the job is due, or correct the name.";
         let user = keys.process.named_user().filter(|(name, _)| self.lookup(Kind::User, name) == Lookup::NotFound);
+        // A name with a variable has its own warning.
+        let user = user.filter(|(name, _)| find_expansion(name).is_none());
         let user = user.map(|(_, location)| location.problem(unknown("user"), REMEDY));
         let group =
             keys.process.group.located().filter(|group| self.lookup(Kind::Group, &group.value) == Lookup::NotFound);
+        let group = group.filter(|group| find_expansion(&group.value).is_none());
         let group = group.map(|group| group.location.problem(unknown("group"), REMEDY));
         missing.into_iter().chain(user).chain(group).collect()
     }

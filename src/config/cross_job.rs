@@ -6,7 +6,7 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
 use super::document::{Located, Location, closest_match};
-use super::problem::Problem;
+use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
 use crate::job::{JobName, RunOn};
 use crate::lock::Resource;
@@ -66,7 +66,8 @@ impl JobIndex {
     /// Returns all conflicts between jobs. Unknown names in `after` are reported only if `all_files_parsed`.
     pub fn problems(&self, all_files_parsed: bool) -> Vec<Problem> {
         let mut unknown = BTreeMap::new();
-        let mut problems = self.cycles();
+        let mut problems = Problems::default();
+        problems.extend(self.cycles());
         problems.extend(self.lock_conflicts());
         for (job, entry, upstream) in self.edges() {
             if upstream.value == *job {
@@ -85,7 +86,7 @@ impl JobIndex {
                 problems.push(upstream.location.problem("No job has this name.", remedy).cross_key());
             }
         }
-        problems
+        problems.into_vec()
     }
 
     /// Rejects a job that relies on the database lock but shares it with a job that runs without the database.
@@ -109,15 +110,14 @@ impl JobIndex {
     }
 
     /// Warns about enabled jobs that run after a disabled job.
-    pub fn warnings(&self) -> Vec<Problem> {
+    pub fn warnings(&self) -> impl Iterator<Item = Problem> {
         let disabled = |upstream: &Located<JobName>| self.jobs.get(&upstream.value).filter(|other| !other.enabled);
-        let warnings = self.edges().filter(|(_, entry, _)| entry.enabled).filter_map(|(job, _, upstream)| {
+        self.edges().filter(|(_, entry, _)| entry.enabled).filter_map(move |(job, _, upstream)| {
             let defined_at = disabled(upstream)?.location.relative_to(&upstream.location);
             let message =
                 format!("Job {} ({defined_at}) is disabled, so job {job} never runs automatically.", upstream.value);
             Some(upstream.location.problem(message, "Enable the upstream job, or disable this job too."))
-        });
-        warnings.collect()
+        })
     }
 
     /// Yields each job once for every entry in its `after`.

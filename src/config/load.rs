@@ -10,17 +10,19 @@ use chrono::{DateTime, Utc};
 use super::accounts::Accounts;
 use super::cross_job::JobIndex;
 use super::digest::Digest;
-use super::document::{JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
+use super::document::{Budget, JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
 use super::loaded::Loaded;
 use super::locate::{JOBS_DIR, list_job_files};
 use super::main_file::MainFile;
 use super::overrides::main_file_is_optional;
-use super::problem::{Problem, Scope};
+use super::problem::{Problem, Problems, Scope};
 use super::raw_job::JobTable;
 use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
 use super::validation::{Inherited, validate_job};
-use super::warnings::{EnvFileChecker, JobChecker, check_secret_files};
+use super::warnings::{
+    EnvFileChecker, JobChecker, check_job_values, check_main_values, check_secret_files, unread_files,
+};
 use crate::job::Job;
 
 /// Loads the main file and the job files next to it, collecting all problems.
@@ -59,13 +61,14 @@ struct Loader {
     now: DateTime<Utc>,
     /// In reading order, starting with the main file.
     files: Vec<LoadedFile>,
-    syntax_problems: Vec<Problem>,
+    budget: Rc<Budget>,
+    syntax_problems: Problems,
     /// All problems other than syntax errors. Some may be caused by a syntax error; `finish` drops those.
-    problems: Vec<Problem>,
+    problems: Problems,
     index: JobIndex,
     /// Each job with the index of its file in `files`.
     jobs: Vec<(usize, Arc<Job>, Digest)>,
-    warnings: Vec<Problem>,
+    warnings: Problems,
     /// Each summary with the index of its file in `files`.
     summaries: Vec<(usize, ScheduleSummary)>,
     checker: JobChecker,
@@ -104,6 +107,9 @@ impl Loader {
     fn load(mut self, path: &Path) -> Loaded {
         let main = self.read(path, Scope::Settings, &MAIN_FILE, |loader, top, jobs| {
             let main = MainFile::read(top);
+            if loader.purpose == Purpose::Check {
+                loader.warnings.extend(check_main_values(top));
+            }
             loader.add_jobs(top, jobs, &main.inherited);
             main
         });
@@ -128,7 +134,7 @@ impl Loader {
         let all_files_parsed = self.files.iter().all(LoadedFile::parsed_cleanly);
         self.problems.extend(self.index.problems(all_files_parsed));
         if self.purpose == Purpose::Check {
-            self.warnings.extend(self.index.warnings());
+            self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
         }
         if self.purpose != Purpose::Read || !main_file_is_optional(path) {
             self.require_a_job(path, &dir);
@@ -138,7 +144,7 @@ impl Loader {
 
     fn load_jobs(mut self, name: &Path, text: String) -> Loaded {
         let scope = Scope::JobFile(name.to_owned());
-        let source = Source::from_text(name, scope.clone(), text);
+        let source = Source::from_text(name, scope.clone(), text, &self.budget);
         self.files.push(LoadedFile { path: name.to_owned(), scope, syntax_errors: None });
         self.read_source(&source, &JOB_FILE, |loader, top, jobs| loader.add_jobs(top, jobs, &Inherited::default()));
         self.problems.extend(self.index.problems(true));
@@ -154,9 +160,9 @@ impl Loader {
         read: impl FnOnce(&mut Self, &mut Section<'_>, Option<TableEntry<'_>>) -> T,
     ) -> Option<T> {
         let (source, problems) = if main_file_is_optional(path) {
-            (Some(Source::from_text(path, scope.clone(), String::new())), Vec::new())
+            (Some(Source::from_text(path, scope.clone(), String::new(), &self.budget)), Vec::new())
         } else {
-            Source::read(path, scope.clone(), self.is_root)
+            Source::read(path, scope.clone(), self.is_root, &self.budget)
         };
         self.problems.extend(problems);
         self.files.push(LoadedFile { path: path.to_owned(), scope, syntax_errors: None });
@@ -186,6 +192,9 @@ impl Loader {
     fn add_jobs(&mut self, top: &mut Section<'_>, jobs: Option<TableEntry<'_>>, inherited: &Inherited) {
         let Some(jobs) = jobs else { return };
         top.each_section(jobs, &JOB, |name, section| {
+            if self.purpose == Purpose::Check {
+                self.warnings.extend(check_job_values(section));
+            }
             if let Some(job) = JobTable::read(name, section) {
                 self.add_job(&job, inherited);
             }
@@ -218,7 +227,10 @@ impl Loader {
         let concerns_jobs = |problem: &Problem| {
             problem.scope != Scope::Settings || problem.key.as_ref().is_some_and(|key| key.starts_with("jobs"))
         };
-        if self.index.is_empty() && self.syntax_problems.is_empty() && !self.problems.iter().any(concerns_jobs) {
+        if self.index.is_empty()
+            && self.syntax_problems.as_slice().is_empty()
+            && !self.problems.as_slice().iter().any(concerns_jobs)
+        {
             let remedy = format!(
                 "Add a [jobs.NAME] table with `schedule` and `command` to this file or to `{}`.",
                 dir.join("NAME.toml").display()
@@ -228,7 +240,7 @@ impl Loader {
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {
-        let Self { files, syntax_problems, problems, jobs, warnings, summaries, watch, .. } = self;
+        let Self { files, syntax_problems, problems: others, jobs, warnings, summaries, watch, .. } = self;
         let main_parsed = files.first().is_some_and(LoadedFile::parsed_cleanly);
         let indexes: HashMap<&Path, usize> =
             files.iter().enumerate().map(|(index, file)| (file.path.as_path(), index)).collect();
@@ -238,9 +250,10 @@ impl Loader {
             errors.is_none_or(|errors| errors.is_reliable(problem)) && (main_parsed || !problem.is_cross_key)
         };
         let sort = |found: &mut Vec<Problem>| found.sort_by_cached_key(|problem| (index_of(problem), problem.position));
-        let mut problems = deduplicate(syntax_problems.into_iter().chain(problems.into_iter().filter(is_reliable)));
+        let mut problems = syntax_problems.into_vec();
+        problems.extend(others.into_vec().into_iter().filter(is_reliable));
         sort(&mut problems);
-        let mut warnings = deduplicate(warnings);
+        let mut warnings = warnings.into_vec();
         sort(&mut warnings);
         let rejected = rejected_files(&files, &problems);
         let jobs = jobs.into_iter().filter(|(file, ..)| !rejected[*file]).map(|(_, job, digest)| (job, digest));
@@ -258,10 +271,4 @@ fn rejected_files(files: &[LoadedFile], problems: &[Problem]) -> Vec<bool> {
         scopes.remove(&file.scope);
     });
     files.iter().zip(own).map(|(file, own)| own || scopes.iter().any(|scope| scope.contains(&file.scope))).collect()
-}
-
-/// Removes duplicates. A problem in `[defaults]` is found once for every job.
-fn deduplicate(found: impl IntoIterator<Item = Problem>) -> Vec<Problem> {
-    let mut seen = HashSet::new();
-    found.into_iter().filter(|problem| seen.insert(problem.clone())).collect()
 }

@@ -17,6 +17,9 @@ pub const PATH_VARIABLE: &str = "CRONLATCH_CONFIG";
 
 pub const JOBS_DIR: &str = "jobs.d";
 
+/// The most entries of any kind that `jobs.d` may have.
+pub const MAX_DIR_ENTRIES: usize = 150_000;
+
 /// Returns the first of `cli`, `CRONLATCH_CONFIG` and [`DEFAULT_PATH`] that is set. The file might not exist.
 pub fn locate(cli: Option<PathBuf>) -> PathBuf {
     choose(cli, std::env::var_os(PATH_VARIABLE))
@@ -32,11 +35,16 @@ fn choose(cli: Option<PathBuf>, variable: Option<OsString>) -> PathBuf {
 /// empty.
 pub fn list_job_files(dir: &Path, is_root: bool) -> (Vec<PathBuf>, Vec<Problem>) {
     let scope = Scope::JobFile(dir.to_owned());
-    match read_dir(dir) {
+    match read_dir(dir, MAX_DIR_ENTRIES) {
         Ok((metadata, files)) => {
             (files, if is_root { check_root_ownership(dir, &scope, &metadata) } else { Vec::new() })
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => (Vec::new(), Vec::new()),
+        Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
+            let message = format!("The directory has more than {MAX_DIR_ENTRIES} entries.");
+            let remedy = "Remove unrelated files, or put several jobs in each file.";
+            (Vec::new(), vec![Problem::for_file(scope, dir.to_owned(), message, remedy)])
+        }
         Err(error) => {
             let remedy = "Make it readable by the user that runs cronlatch, or remove it.";
             let message = format!("Cannot read the directory: {error}.");
@@ -45,17 +53,20 @@ pub fn list_job_files(dir: &Path, is_root: bool) -> (Vec<PathBuf>, Vec<Problem>)
     }
 }
 
-fn read_dir(dir: &Path) -> io::Result<(Metadata, Vec<PathBuf>)> {
+fn read_dir(dir: &Path, max_entries: usize) -> io::Result<(Metadata, Vec<PathBuf>)> {
     let metadata = fs::metadata(dir)?;
     let names = fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.file_name()));
-    let mut names = names.collect::<io::Result<Vec<_>>>()?;
+    let mut names = names.take(max_entries + 1).collect::<io::Result<Vec<_>>>()?;
+    if names.len() > max_entries {
+        return Err(io::ErrorKind::QuotaExceeded.into());
+    }
     names.retain(|name| is_job_file(name));
     names.sort();
     Ok((metadata, names.into_iter().map(|name| dir.join(name)).collect()))
 }
 
 /// Hidden files are skipped because editors and package managers use them for incomplete copies.
-fn is_job_file(name: &OsStr) -> bool {
+pub fn is_job_file(name: &OsStr) -> bool {
     !name.as_bytes().starts_with(b".") && Path::new(name).extension() == Some(OsStr::new("toml"))
 }
 
@@ -79,6 +90,16 @@ mod tests {
         for other in [".a.toml", "a.toml~", "a.toml.dpkg-new", ".#a.toml", "toml"] {
             assert!(!is_job_file(OsStr::new(other)), "{other}");
         }
+    }
+
+    #[test]
+    fn the_number_of_entries_is_limited() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        for name in ["a.toml", "b.toml", "c.log"] {
+            fs::write(dir.path().join(name), "").expect("it is writable");
+        }
+        assert_eq!(read_dir(dir.path(), 3).expect("three entries").1.len(), 2);
+        assert_eq!(read_dir(dir.path(), 2).expect_err("too many").kind(), io::ErrorKind::QuotaExceeded);
     }
 
     #[test]

@@ -1,7 +1,12 @@
 //! Configuration errors and warnings, with their positions.
 
-use std::fmt;
+use std::collections::HashSet;
+use std::fmt::{self, Write};
 use std::path::PathBuf;
+
+/// The number of problems after which only the first one of each further file is reported. Code that can find very many
+/// stops when it has more than this.
+pub(super) const MAX_PROBLEMS: usize = 10_000;
 
 /// The part of the configuration that a problem disables.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,6 +86,7 @@ impl Problem {
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let f = &mut EscapeControls(f);
         write!(f, "{}:", self.file.display())?;
         if let Some(Position { line, column }) = self.position {
             write!(f, "{line}:{column}:")?;
@@ -97,5 +103,86 @@ impl fmt::Display for Problem {
             write!(f, " {remedy}")?;
         }
         Ok(())
+    }
+}
+
+/// Keeps file names and keys from breaking the line or controlling the terminal.
+struct EscapeControls<W>(W);
+
+impl<W: Write> Write for EscapeControls<W> {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        if !text.contains(char::is_control) {
+            return self.0.write_str(text);
+        }
+        text.chars().try_for_each(|c| {
+            if c.is_control() { write!(self.0, "{}", c.escape_default()) } else { self.0.write_char(c) }
+        })
+    }
+}
+
+/// A list of problems without duplicates and of bounded size. A problem in `[defaults]` is found once for every job.
+///
+/// The first problem of a scope is always kept, because it is what disables the jobs in that scope.
+#[derive(Debug, Default)]
+pub(super) struct Problems {
+    kept: Vec<Problem>,
+    /// The first `MAX_PROBLEMS` of `kept`.
+    seen: HashSet<Problem>,
+    scopes: HashSet<Scope>,
+    is_truncated: bool,
+}
+
+impl Problems {
+    pub(super) fn push(&mut self, problem: Problem) {
+        if self.seen.contains(&problem) {
+            return;
+        }
+        let is_first = !self.scopes.contains(&problem.scope) && self.scopes.insert(problem.scope.clone());
+        if self.seen.len() < MAX_PROBLEMS {
+            self.seen.insert(problem.clone());
+            self.kept.push(problem);
+        } else if is_first {
+            self.kept.push(problem);
+        } else if !std::mem::replace(&mut self.is_truncated, true) {
+            let message = format!("After {MAX_PROBLEMS} messages, only the first one for each file is shown.");
+            let remedy = "Fix those that are shown, and check again.";
+            self.kept.push(Problem::for_file(problem.scope, problem.file, message, remedy));
+        }
+    }
+
+    pub(super) fn extend(&mut self, problems: impl IntoIterator<Item = Problem>) {
+        problems.into_iter().for_each(|problem| self.push(problem));
+    }
+
+    pub(super) fn as_slice(&self) -> &[Problem] {
+        &self.kept
+    }
+
+    pub(super) fn into_vec(self) -> Vec<Problem> {
+        self.kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problem(file: &str, message: impl ToString) -> Problem {
+        Problem::for_file(Scope::JobFile(file.into()), file.into(), message.to_string(), "Fix it.")
+    }
+
+    #[test]
+    fn a_full_list_still_keeps_one_problem_for_each_file() {
+        let mut problems = Problems::default();
+        problems.extend((0..MAX_PROBLEMS + 5).flat_map(|n| [problem("a", n), problem("a", 0)]));
+        problems.extend([problem("b", 1), problem("b", 2)]);
+        let [note, other] = &problems.as_slice()[MAX_PROBLEMS..] else { panic!("two more problems") };
+        assert!(note.wrong.starts_with("After 10000 messages"), "{note}");
+        assert_eq!(*other, problem("b", 1));
+    }
+
+    #[test]
+    fn control_characters_are_escaped() {
+        assert_eq!(problem("a\n\x1b[2J", "Bad.").to_string(), "a\\n\\u{1b}[2J: Bad. Fix it.");
     }
 }

@@ -4,7 +4,8 @@ mod account;
 mod after;
 mod catch_up;
 mod digest;
-mod fixtures;
+pub(crate) mod fixtures;
+mod mistakes;
 mod notifications;
 mod outcome;
 mod output;
@@ -242,7 +243,7 @@ fn a_long_line_of_syntax_errors_is_reported_once_and_quickly() {
 #[test]
 fn non_utf8_and_non_regular_job_files_are_reported() {
     let folder = folder(&[("cronlatch.toml", VALID_CONFIG)]);
-    write(folder.path(), "jobs.d/b.toml", b"[jobs.b]\n# \xc3\xbc \xff\n");
+    write(folder.path(), "jobs.d/b.toml", b"[jobs.b]\nx=\"\xc3\xbc\xff\"\n");
     write(folder.path(), "jobs.d/c.toml", b"");
     fs::create_dir(folder.path().join("jobs.d/d.toml")).unwrap();
     let loaded = load(&folder);

@@ -65,15 +65,15 @@ fn invalid_process_keys_are_reported_with_location_and_fix() {
         ),
         (
             "umask = 22",
-            r#"6:1: jobs.a.umask = 22: TOML reads an unquoted number as decimal. Use three octal digits in quotes, as in `umask = "027"`."#,
+            r#"6:1: jobs.a.umask = 22: TOML reads a number as octal only if it starts with `0o`. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
         (
             "umask = 022",
             r#"6:9: Invalid TOML: a number cannot have a leading zero. Remove the zero, or quote an octal value, as in `umask = "022"`."#,
         ),
         (
-            "umask = 0o22",
-            r#"6:1: jobs.a.umask = 0o22: TOML reads an unquoted number as decimal. Use three octal digits in quotes, as in `umask = "027"`."#,
+            "umask = 0o1022",
+            r#"6:1: jobs.a.umask = 0o1022: A umask can be at most 0o777. Use three octal digits in quotes, as in `umask = "027"`."#,
         ),
         (
             r#"umask = "1022""#,

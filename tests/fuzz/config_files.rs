@@ -11,7 +11,7 @@ const SAMPLE: &str = include_str!("../../config/cronlatch.toml");
 const HEAD: &str = "[database]\nurl = \"sqlite:///tmp/a.db\"\n[jobs.a]\nschedule = \"@daily\"\nshell = \"true\"\n";
 
 /// TOML values and punctuation. The test adds the known keys.
-const WORDS: [&str; 36] = [
+const WORDS: [&str; 42] = [
     "\"\"",
     "\"30s\"",
     "\"0s\"",
@@ -48,6 +48,12 @@ const WORDS: [&str; 36] = [
     "\n[defaults]\n",
     "\n[[jobs.a]]\n",
     ".",
+    "\n[[jobs]]\n",
+    "\n[jobs.a.b]\n",
+    "\r\n",
+    "“\u{a0}",
+    "0o22",
+    "${A}",
 ];
 
 /// Puts each key of the sample in its own small file, because small inputs are faster to parse.

@@ -93,6 +93,19 @@ pub static ALL: &[(&str, &Keys)] = &[
     ("jobs.NAME.stdin", &STDIN),
 ];
 
+/// Names that other schedulers use, for which the most similar key is not the intended one.
+const SYNONYMS: [(&str, &str); 9] = [
+    ("retry", "retries"),
+    ("retry_count", "retries"),
+    ("cmd", "command"),
+    ("cron", "schedule"),
+    ("interval", "every"),
+    ("environment", "env"),
+    ("cwd", "directory"),
+    ("workdir", "directory"),
+    ("tz", "timezone"),
+];
+
 impl Keys {
     /// Returns a message and a remedy for an unknown key.
     pub fn explain_unknown(&self, key: &str) -> (String, String) {
@@ -107,9 +120,12 @@ impl Keys {
         (UNKNOWN.to_owned(), format!("Valid keys here: {}.", self.known.join(", ")))
     }
 
-    /// Returns the key that was probably intended: a similar one, or else one that contains or is contained in `key`
-    /// (`catch_up_max_age` for `max_age`).
+    /// Returns the key that was probably intended: a synonym, a similar one, or else one that contains or is contained
+    /// in `key` (`catch_up_max_age` for `max_age`).
     pub fn nearest(&self, key: &str) -> Option<&'static str> {
+        if let Some((_, known)) = SYNONYMS.iter().find(|(name, known)| *name == key && self.known.contains(known)) {
+            return Some(known);
+        }
         const MIN_SUBSTRING: usize = 5;
         // A very long key is not a typo, and would be slow to compare.
         const MAX_KEY_BYTES: usize = 64;
@@ -123,9 +139,12 @@ impl Keys {
 
 /// Returns the first candidate with the smallest edit distance, if at most a third of the characters of `name` differ.
 pub fn closest_match<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let length = name.chars().count();
+    let max_distance = length.div_ceil(3);
+    let candidates = candidates.filter(|candidate| candidate.chars().count().abs_diff(length) <= max_distance);
     let distances = candidates.map(|candidate| (strsim::osa_distance(candidate, name), candidate));
     let (distance, closest) = distances.min_by_key(|(distance, _)| *distance)?;
-    (distance <= name.chars().count().div_ceil(3)).then_some(closest)
+    (distance <= max_distance).then_some(closest)
 }
 
 #[cfg(test)]
@@ -138,6 +157,7 @@ mod tests {
         assert_eq!(JOB.nearest("time_zone"), Some("timezone"));
         assert_eq!(JOB.nearest("max_age"), Some("catch_up_max_age"));
         assert_eq!(DAEMON.nearest("max_running"), Some("max_running_jobs"));
+        assert_eq!(JOB.nearest("retry"), Some("retries"));
         assert_eq!(JOB.nearest("colour"), None);
         assert_eq!(JOB.nearest("rate_limit"), None, "`at` is too short to match as a substring");
     }

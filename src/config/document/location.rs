@@ -3,8 +3,10 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::Source;
+use super::headers::is_bare_key;
+use super::{Budget, Source};
 use crate::config::problem::Problem;
+use crate::job::JobName;
 
 /// The file, position, dotted path and source text of a key. Every parsed value has one, so it is cheap to clone.
 #[derive(Clone, Debug)]
@@ -63,6 +65,10 @@ impl Location {
         self
     }
 
+    pub(super) fn budget(&self) -> &Budget {
+        &self.0.source.budget
+    }
+
     pub fn path(&self) -> &str {
         &self.0.path
     }
@@ -113,8 +119,9 @@ impl Location {
     }
 
     fn path_of(&self, key: &str) -> String {
-        let bare = !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
-        let key = if bare { key.to_owned() } else { format!("{key:?}") };
+        // Every value in a table has a copy of its path. No valid job name is this long.
+        let key = &key[..key.floor_char_boundary(4 * JobName::MAX_CHARS)];
+        let key = if is_bare_key(key) { key.to_owned() } else { format!("{key:?}") };
         if self.0.path.is_empty() { key } else { format!("{}.{key}", self.0.path) }
     }
 

@@ -1,22 +1,29 @@
 //! A TOML reader that keeps the location of every value and collects all errors.
 //!
 //! A file is read into a [`Source`] and parsed into a table with spans. A [`Section`] then reads the keys of one table
-//! as [`Field`]s. This module knows which keys exist, but not what they mean.
+//! as [`Field`]s. This module knows which keys exist, but not what they mean. A [`Budget`] limits the size of
+//! all files together.
 
+mod budget;
 mod field;
+mod headers;
 mod keys;
+mod lexer;
 mod location;
+mod lookalikes;
 mod section;
 mod source;
 mod syntax;
 mod value;
 
+pub use budget::Budget;
 pub use field::{Field, Located};
 pub use keys::{
     ALL, BLACKOUT, DAEMON, DATABASE, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOG, MAIN_FILE, OUTPUT_KEEP,
     PARAMETER, STDIN, closest_match,
 };
 pub use location::Location;
+pub use lookalikes::{Expansion, describe_lookalike, find_expansion, is_job_variable};
 pub use section::Section;
 pub use source::{Source, check_root_ownership};
 pub use syntax::{SyntaxErrors, TableEntry, parse};

@@ -4,9 +4,10 @@ use std::rc::Rc;
 
 use toml::de::{DeTable, DeValue};
 
+use super::headers::{take_dotted_jobs, unnamed_jobs};
 use super::value::type_name;
 use super::{Field, InvalidValue, Keys, Located, Location, Source, TableEntry, Value};
-use crate::config::problem::Problem;
+use crate::config::problem::{MAX_PROBLEMS, Problem};
 
 pub struct Section<'a> {
     keys: &'static Keys,
@@ -27,11 +28,15 @@ impl<'a> Section<'a> {
     }
 
     fn new(keys: &'static Keys, table: Option<&'a DeTable<'a>>, location: Location) -> Self {
-        let (mut present, mut misspelled) = (Vec::new(), Vec::new());
+        let (mut present, mut misspelled, mut unknown) = (Vec::new(), Vec::new(), 0);
         for key in table.into_iter().flat_map(|table| table.keys()).map(|key| key.get_ref().as_ref()) {
             match keys.known.iter().find(|known| **known == key) {
                 Some(known) => present.push(*known),
-                None => misspelled.extend(keys.nearest(key)),
+                None if unknown > MAX_PROBLEMS => {}
+                None => {
+                    unknown += 1;
+                    misspelled.extend(keys.nearest(key));
+                }
             }
         }
         Self { keys, table, location, present, misspelled, problems: Vec::new() }
@@ -82,7 +87,8 @@ impl<'a> Section<'a> {
         };
         match read(&value) {
             Ok(read) => Field::Set(Located { value: read, location: value.location }),
-            Err(invalid) => {
+            Err(mut invalid) => {
+                value.explain_lookalikes(&mut invalid);
                 self.problems.extend(invalid.0);
                 Field::Invalid
             }
@@ -109,7 +115,16 @@ impl<'a> Section<'a> {
         Some(self.descend(keys, table, location, read))
     }
 
-    /// Parses each subtable of an entry that was removed from this table, in name order. There may be thousands, so
+    /// Returns the string at `path` in the subtable `table`, or the strings in the list or table there, whether or not
+    /// they are valid. An empty `table` is this one.
+    pub fn strings(&self, table: &[&'static str], path: &[&'static str]) -> Vec<Located<&'a str>> {
+        let mut keys = table.iter().chain(path).copied();
+        let first = keys.next().and_then(|key| self.value(key));
+        let value = first.and_then(|value| keys.try_fold(value, |value, key| value.get(key)));
+        value.map(|value| value.strings()).unwrap_or_default()
+    }
+
+    /// Parses each job in the `jobs` entry that was removed from this table, in name order. There may be thousands, so
     /// each is freed before the next is parsed.
     pub fn each_section(
         &mut self,
@@ -118,17 +133,29 @@ impl<'a> Section<'a> {
         mut read: impl FnMut(&str, &mut Section<'_>),
     ) {
         let outer = self.location.key(key.get_ref(), key.span().start, value.span());
+        let unnamed = unnamed_jobs(value.get_ref(), &outer);
+        if !unnamed.is_empty() {
+            return self.problems.extend(unnamed);
+        }
         let names = match value.into_inner() {
             DeValue::Table(names) => names,
             other => return self.expect_table(&other, outer),
         };
         for (name, value) in names {
             let location = outer.key(name.get_ref(), name.span().start, value.span());
-            match value.get_ref() {
-                DeValue::Table(table) => {
-                    self.descend(keys, Some(table), location.without_value(), |section| read(name.get_ref(), section));
+            match value.into_inner() {
+                DeValue::Table(mut table) => {
+                    let dotted = take_dotted_jobs(name.get_ref(), &mut table, &location);
+                    if dotted.is_empty() || !table.is_empty() {
+                        let location = location.without_value();
+                        self.descend(keys, Some(&table), location, |section| read(name.get_ref(), section));
+                    }
+                    self.problems.extend(dotted);
                 }
-                other => self.expect_table(other, location),
+                other => self.expect_table(&other, location),
+            }
+            if self.problems.len() > MAX_PROBLEMS {
+                break;
             }
         }
     }
@@ -149,6 +176,9 @@ impl<'a> Section<'a> {
     /// Returns all problems, including one for each unknown key.
     pub fn finish(mut self) -> Vec<Problem> {
         for (key, value) in self.table.into_iter().flatten() {
+            if self.problems.len() > MAX_PROBLEMS {
+                break;
+            }
             if !self.keys.known.contains(&key.get_ref().as_ref()) {
                 let (message, remedy) = self.keys.explain_unknown(key.get_ref());
                 // The value of an unknown key could be a secret.

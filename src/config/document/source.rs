@@ -1,83 +1,94 @@
 //! Reads a configuration file, checks its ownership, and maps byte offsets to lines and columns.
 
 use std::cell::OnceCell;
-use std::fs::{self, Metadata};
-use std::io::{self, Read};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::fs::{File, Metadata};
+use std::io::{self, BufReader};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use rustix::fs::OFlags;
-
+use super::budget::{Budget, MAX_FILE_BYTES, MAX_TOTAL_BYTES};
+use super::lexer::first_outside_comments;
 use crate::config::problem::{Position, Problem, Scope};
+use crate::text::{Text, describe_size, open_regular};
+
+/// The distance in bytes between the positions that a [`Source`] remembers.
+const CHECKPOINT_BYTES: usize = 256;
 
 #[derive(Debug)]
 pub struct Source {
     pub path: PathBuf,
     pub scope: Scope,
     pub text: String,
-    /// The byte offset of each line. Computed on first use and cached, because there may be thousands of problems.
-    lines: OnceCell<Vec<usize>>,
+    /// Shared by all files of a configuration.
+    pub(super) budget: Rc<Budget>,
+    /// Computed on first use. Unlike a list of lines, they bound both the memory for very many lines and the time to
+    /// find a column in a very long one.
+    checkpoints: OnceCell<Vec<Position>>,
 }
 
 impl Source {
-    /// Far more than any configuration needs. Keeps a file named by mistake, such as a log, from exhausting memory.
-    const MAX_BYTES: u64 = 16 * 1024 * 1024;
-
     /// Reads a whole file. A file with unsafe permissions is returned along with those problems, so that its other
     /// problems are reported too.
-    pub fn read(path: &Path, scope: Scope, is_root: bool) -> (Option<Rc<Self>>, Vec<Problem>) {
+    pub fn read(path: &Path, scope: Scope, is_root: bool, budget: &Rc<Budget>) -> (Option<Rc<Self>>, Vec<Problem>) {
         let problem =
-            |message: String, remedy: &str| Problem::for_file(scope.clone(), path.to_owned(), message, remedy);
-        let (metadata, bytes) = match read_bytes(path) {
-            Ok(read) => read,
-            Err(error) => {
-                let unreadable =
-                    problem(format!("Cannot read the file: {error}."), read_error_remedy(error.kind(), &scope));
-                return (None, vec![unreadable]);
-            }
+            |(message, remedy): (String, &str)| Problem::for_file(scope.clone(), path.to_owned(), message, remedy);
+        let (file, metadata) = match open_regular(path) {
+            Ok(opened) => opened,
+            Err(error) => return (None, vec![problem(describe_read_error(&error, &scope))]),
         };
         let mut problems = if is_root { check_root_ownership(path, &scope, &metadata) } else { Vec::new() };
-        if bytes.len() as u64 > Self::MAX_BYTES {
-            let remedy = "Check that it is a cronlatch configuration file.";
-            problems.push(problem("The file is larger than 16 MiB.".to_owned(), remedy));
-            return (None, problems);
-        }
-        match String::from_utf8(bytes) {
-            Ok(text) => (Some(Self::from_text(path, scope, text)), problems),
+        let text = match read_text(file, metadata.len(), budget) {
+            Ok(text) => text,
             Err(error) => {
-                let at = error.utf8_error().valid_up_to();
-                let readable = String::from_utf8_lossy(&error.as_bytes()[..at]).into_owned();
-                let position = Some(Self::from_text(path, scope.clone(), readable).position(at));
-                let not_utf8 = problem("Invalid UTF-8 at this position.".to_owned(), "Save the file as UTF-8.");
-                problems.push(Problem { position, ..not_utf8 });
-                (None, problems)
+                problems.push(problem(describe_read_error(&error, &scope)));
+                return (None, problems);
             }
-        }
+        };
+        let invalid = first_outside_comments(text.as_str(), text.invalid_offsets());
+        let source = Self::from_text(path, scope.clone(), text.into_string(), budget);
+        let Some(at) = invalid else { return (Some(source), problems) };
+        let not_utf8 = problem(("Invalid UTF-8 at this position.".to_owned(), "Save the file as UTF-8."));
+        problems.push(Problem { position: Some(source.position(at)), ..not_utf8 });
+        (None, problems)
     }
 
-    /// Wraps text that does not come from a file.
-    pub fn from_text(path: &Path, scope: Scope, text: String) -> Rc<Self> {
-        Rc::new(Self { path: path.to_owned(), scope, text, lines: OnceCell::new() })
+    /// Wraps text that is already decoded.
+    pub fn from_text(path: &Path, scope: Scope, mut text: String, budget: &Rc<Budget>) -> Rc<Self> {
+        text.shrink_to_fit();
+        Rc::new(Self { path: path.to_owned(), scope, text, budget: Rc::clone(budget), checkpoints: OnceCell::new() })
     }
 
     pub fn position(&self, at: usize) -> Position {
-        let line = self.line(at);
-        let before = &self.text[self.line_starts()[line - 1]..self.text.floor_char_boundary(at)];
-        Position { line, column: 1 + before.chars().count() }
+        let (bytes, at) = (self.text.as_bytes(), self.text.floor_char_boundary(at));
+        let checkpoints = self.checkpoints.get_or_init(|| {
+            let mut position = Position { line: 1, column: 1 };
+            let mut checkpoints = vec![position];
+            for chunk in bytes.chunks(CHECKPOINT_BYTES) {
+                position = advance(position, chunk);
+                checkpoints.push(position);
+            }
+            checkpoints
+        });
+        advance(checkpoints[at / CHECKPOINT_BYTES], &bytes[at - at % CHECKPOINT_BYTES..at])
     }
 
-    /// Returns the 1-based line of a byte offset. Unlike [`Self::position`], the cost does not depend on line length.
+    /// Returns the 1-based line of a byte offset.
     pub fn line(&self, at: usize) -> usize {
-        self.line_starts().partition_point(|start| *start <= at)
+        self.position(at).line
     }
+}
 
-    fn line_starts(&self) -> &[usize] {
-        self.lines.get_or_init(|| {
-            let newlines = self.text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
-            std::iter::once(0).chain(newlines.map(|(newline, _)| newline + 1)).collect()
-        })
+fn advance(mut position: Position, bytes: &[u8]) -> Position {
+    for byte in bytes {
+        match byte {
+            b'\n' => position = Position { line: position.line + 1, column: 1 },
+            // These continue a character.
+            0x80..=0xbf => {}
+            _ => position.column += 1,
+        }
     }
+    position
 }
 
 /// Rejects a path that a user other than root owns or can write, because that user could run commands as root.
@@ -105,20 +116,31 @@ fn writable_by_others(mode: u32) -> Option<String> {
     })
 }
 
-/// The metadata comes from the open descriptor, so it describes the file that was read even if the path is replaced.
-fn read_bytes(path: &Path) -> io::Result<(Metadata, Vec<u8>)> {
-    // Without O_NONBLOCK, opening a named pipe blocks until it has a writer. Regular files ignore the flag.
-    let nonblock = i32::try_from(OFlags::NONBLOCK.bits()).expect("open(2) flags fit in an int");
-    let file = fs::OpenOptions::new().read(true).custom_flags(nonblock).open(path)?;
-    let metadata = file.metadata()?;
-    if !metadata.is_file() {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"));
+/// Checks the size first, so that a file over a limit is not read at all.
+fn read_text(file: File, size: u64, budget: &Budget) -> io::Result<Text> {
+    if size > MAX_FILE_BYTES {
+        return Err(io::ErrorKind::FileTooLarge.into());
     }
-    // The extra byte lets `read_to_end` detect the end of the file without reallocating.
-    let capacity = usize::try_from(metadata.len().min(Source::MAX_BYTES)).unwrap_or_default() + 1;
-    let mut bytes = Vec::with_capacity(capacity);
-    file.take(Source::MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    Ok((metadata, bytes))
+    if !budget.admit_file(size) {
+        return Err(io::ErrorKind::QuotaExceeded.into());
+    }
+    // Without a buffer, a small file takes several system calls.
+    Text::read(BufReader::with_capacity(1024, file), MAX_FILE_BYTES)
+}
+
+/// Returns a message and a remedy.
+fn describe_read_error(error: &io::Error, scope: &Scope) -> (String, &'static str) {
+    match error.kind() {
+        io::ErrorKind::FileTooLarge => (
+            format!("The file is larger than {}.", describe_size(MAX_FILE_BYTES)),
+            "Check that it is a cronlatch configuration file.",
+        ),
+        io::ErrorKind::QuotaExceeded => (
+            format!("With this file, the configuration is larger than {}.", describe_size(MAX_TOTAL_BYTES)),
+            "Remove jobs, or move long scripts and input to separate files.",
+        ),
+        kind => (format!("Cannot read the file: {error}."), read_error_remedy(kind, scope)),
+    }
 }
 
 fn read_error_remedy(kind: io::ErrorKind, scope: &Scope) -> &'static str {
@@ -136,13 +158,18 @@ mod tests {
 
     #[test]
     fn columns_count_characters_and_lines_count_from_one() {
-        let position =
-            |text: &str, at| Source::from_text(Path::new("a"), Scope::Settings, text.to_owned()).position(at);
+        let position = |text: &str, at| {
+            Source::from_text(Path::new("a"), Scope::Settings, text.to_owned(), &Rc::default()).position(at)
+        };
         assert_eq!(position("", 0), Position { line: 1, column: 1 });
         assert_eq!(position("a\nüüx\n", 6), Position { line: 2, column: 3 });
         assert_eq!(position("a\nüüx\n", 7), Position { line: 2, column: 4 });
         assert_eq!(position("a\n", 2), Position { line: 2, column: 1 });
         assert_eq!(position("a\n\n", 99), Position { line: 3, column: 1 }, "past the end is the end");
+        let long = format!("{}{}", "a\n".repeat(200), "€".repeat(300));
+        for column in 1..=301 {
+            assert_eq!(position(&long, 400 + 3 * (column - 1)), Position { line: 201, column });
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Converts TOML values to Rust types, with an error message and a remedy for each mismatch.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -7,10 +8,11 @@ use std::time::Duration;
 
 use toml::de::DeValue;
 
-use super::{Keys, Located, Location, Section};
-use crate::config::problem::Problem;
+use super::budget::MAX_ENTRIES;
+use super::{Keys, Located, Location, Section, describe_lookalike, find_expansion};
+use crate::config::problem::{MAX_PROBLEMS, Problem};
 use crate::config::{duration, size};
-use crate::job::Moment;
+use crate::job::{Moment, Pattern};
 
 /// The problems that make a value invalid. Never empty.
 #[derive(Debug)]
@@ -59,6 +61,12 @@ impl<'a> Value<'a> {
         matches!(self.inner, DeValue::Integer(_))
     }
 
+    /// Returns the value of an integer that is written in octal, such as `0o22`.
+    pub fn octal(&self) -> Option<u64> {
+        let DeValue::Integer(number) = self.inner else { return None };
+        (number.radix() == 8).then(|| u64::from_str_radix(number.as_str(), 8).unwrap_or(u64::MAX))
+    }
+
     pub fn string(&self) -> Result<String, InvalidValue> {
         match self.inner {
             DeValue::String(text) => Ok(text.to_string()),
@@ -86,6 +94,18 @@ impl<'a> Value<'a> {
         check(text).map_err(|error| self.reject(error.to_string(), "Use a different value."))
     }
 
+    /// Compiles a regular expression.
+    pub fn pattern(&self) -> Result<Pattern, InvalidValue> {
+        let Some(compiled) = self.location.budget().pattern(self.string()?) else {
+            let message = "The regular expressions in the configuration need too much memory.";
+            return Err(self.reject(message, "Use fewer different patterns, or smaller repetition counts."));
+        };
+        compiled.map_err(|error| {
+            let cause = error.trim_start_matches("error: ").trim_end_matches('.');
+            self.reject(format!("Invalid regular expression: {cause}."), "Use a different value.")
+        })
+    }
+
     pub fn boolean(&self) -> Result<bool, InvalidValue> {
         match self.inner {
             DeValue::Boolean(value) => Ok(*value),
@@ -111,7 +131,7 @@ impl<'a> Value<'a> {
     where
         N: Copy + fmt::Display + PartialOrd + TryFrom<i64>,
     {
-        let remedy = format!("Use `{} = [{}, ...]`.", self.key, bounds.start());
+        let remedy = || format!("Use `{} = [{}, ...]`.", self.key, bounds.start());
         let elements = self.elements("a list of integers", remedy)?;
         all(elements.iter().map(|element| element.integer(bounds.clone())))
     }
@@ -170,11 +190,12 @@ impl<'a> Value<'a> {
     }
 
     pub fn list(&self) -> Result<Vec<Value<'a>>, InvalidValue> {
-        self.elements("a list of strings", format!("Use `{} = [\"...\", \"...\"]`.", self.key))
+        self.elements("a list of strings", || format!("Use `{} = [\"...\", \"...\"]`.", self.key))
     }
 
-    fn elements(&self, expected: &str, remedy: String) -> Result<Vec<Value<'a>>, InvalidValue> {
-        let DeValue::Array(array) = self.inner else { return Err(self.wrong_type(expected, remedy)) };
+    fn elements(&self, expected: &str, remedy: impl FnOnce() -> String) -> Result<Vec<Value<'a>>, InvalidValue> {
+        let DeValue::Array(array) = self.inner else { return Err(self.wrong_type(expected, remedy())) };
+        self.limit_entries(array.len())?;
         let elements = array
             .iter()
             .enumerate()
@@ -207,7 +228,7 @@ impl<'a> Value<'a> {
         remedy: &str,
         read: impl Fn(&mut Section<'a>) -> Option<T>,
     ) -> Result<Vec<Located<T>>, InvalidValue> {
-        all(self.elements("a list of tables", remedy.to_owned())?.into_iter().map(|element| {
+        all(self.elements("a list of tables", || remedy.to_owned())?.into_iter().map(|element| {
             let DeValue::Table(table) = element.inner else { return Err(element.wrong_type("a table", remedy)) };
             let location = element.location.clone();
             Section::read_inline(keys, table, element.location, &read).map(|value| Located { value, location })
@@ -243,11 +264,66 @@ impl<'a> Value<'a> {
         let DeValue::Table(table) = self.inner else {
             return Err(self.wrong_type("a table", format!("Use `{} = {{ NAME = \"...\" }}`.", self.key)));
         };
+        self.limit_entries(table.len())?;
         let entries = table.iter().map(|(name, value)| {
             let location = self.location.key(name.get_ref(), name.span().start, value.span());
             (name.get_ref().to_string(), Value::new(self.key, value.get_ref(), location))
         });
         Ok(entries.collect())
+    }
+
+    fn limit_entries(&self, count: usize) -> Result<(), InvalidValue> {
+        if count > MAX_ENTRIES {
+            let message = format!("There are {count} entries, but the limit is {MAX_ENTRIES}.");
+            return Err(self.secret().reject(message, "Remove some of them."));
+        }
+        Ok(())
+    }
+
+    /// Returns an entry of a table.
+    pub(super) fn get(&self, key: &'static str) -> Option<Self> {
+        let DeValue::Table(table) = self.inner else { return None };
+        let (name, value) = table.get_key_value(key)?;
+        Some(Self::new(key, value.get_ref(), self.location.key(key, name.span().start, value.span())))
+    }
+
+    /// Returns this string, or the strings that are directly in this list or table.
+    pub(super) fn strings(&self) -> Vec<Located<&'a str>> {
+        let located = |value: &Self| match value.inner {
+            DeValue::String(text) => Some(Located { value: text.as_ref(), location: value.location.clone() }),
+            _ => None,
+        };
+        match self.inner {
+            DeValue::Array(_) => self.list().iter().flatten().filter_map(located).collect(),
+            DeValue::Table(_) => self.table().iter().flatten().filter_map(|(_, value)| located(value)).collect(),
+            _ => located(self).into_iter().collect(),
+        }
+    }
+
+    /// Adds the likely cause to each problem with a string that contains a variable, `~` or a typographic character.
+    pub(super) fn explain_lookalikes(&self, invalid: &mut InvalidValue) {
+        // Any text is valid for these keys, so their problems have other causes.
+        if self.is_table() || matches!(self.key, "command" | "shell" | "on_failure" | "on_recovery") {
+            return;
+        }
+        let strings = self.strings();
+        let strings: HashMap<&str, &str> = strings.iter().map(|text| (text.location.path(), text.value)).collect();
+        for problem in &mut invalid.0 {
+            let Some(text) = problem.key.as_deref().and_then(|key| strings.get(key)) else { continue };
+            let cause = if find_expansion(text).is_some() {
+                "Variables are not expanded in configuration files.".to_owned()
+            } else if text.starts_with('~') {
+                "`~` is not expanded in configuration files.".to_owned()
+            } else if let Some((name, _)) = text.chars().find_map(describe_lookalike) {
+                format!("The value contains {name}.")
+            } else {
+                continue;
+            };
+            problem.wrong = format!("{cause} {}", problem.wrong);
+            if self.key == "url" && text.starts_with('$') {
+                problem.remedy = Some("Remove this key, and set CRONLATCH_DATABASE_URL instead.".to_owned());
+            }
+        }
     }
 }
 
@@ -271,6 +347,9 @@ pub fn all<T>(read: impl IntoIterator<Item = Result<T, InvalidValue>>) -> Result
         match result {
             Ok(value) => values.push(value),
             Err(invalid) => problems.extend(invalid.0),
+        }
+        if problems.len() > MAX_PROBLEMS {
+            break;
         }
     }
     if problems.is_empty() { Ok(values) } else { Err(InvalidValue(problems)) }

@@ -2,7 +2,7 @@
 
 use crate::config::document::{Field, InvalidValue, PARAMETER, Value, all};
 use crate::config::problem::Problem;
-use crate::job::{Accepts, Parameter, Pattern};
+use crate::job::{Accepts, Parameter};
 
 const REMEDY: &str = "Use a value such as `parameters = { day = { default = \"today\" } }`.";
 
@@ -24,7 +24,7 @@ fn read_parameter(name: String, value: &Value<'_>) -> Result<Parameter, InvalidV
         let description = section.field("description", Value::string).value();
         let default = section.field("default", Value::c_string).value();
         let values = section.field("values", |value| value.list_of(Value::c_string)).value();
-        let pattern = section.field("pattern", |value| value.checked(read_pattern)).value();
+        let pattern = section.field("pattern", Value::pattern).value();
         (description, default, values, pattern)
     })?;
     let reject = |message: &str, remedy: &str| value.location.clone().without_value().problem(message, remedy).into();
@@ -37,17 +37,11 @@ fn read_parameter(name: String, value: &Value<'_>) -> Result<Parameter, InvalidV
         (None, None) => Accepts::Anything,
     };
     let parameter = Parameter { name, description, default, accepts };
-    if let Some(Err(error)) = parameter.default.as_deref().map(|default| parameter.validate(default)) {
+    // Matching allocates a cache in the pattern, which the clone frees.
+    if let Some(Err(error)) = parameter.default.as_deref().map(|default| parameter.clone().validate(default)) {
         return Err(reject(&format!("Invalid default: {error}."), "Change the default or the accepted values."));
     }
     Ok(parameter)
-}
-
-fn read_pattern(text: String) -> Result<Pattern, String> {
-    Pattern::new(text).map_err(|error| {
-        let cause = error.trim_start_matches("error: ").trim_end_matches('.');
-        format!("Invalid regular expression: {cause}.")
-    })
 }
 
 /// Names are uppercased to form environment variables, so allowing uppercase letters could cause collisions.

@@ -83,7 +83,10 @@ fn values<T, C: FromIterator<T>>(items: Vec<Located<T>>) -> C {
 }
 
 fn read_pattern(value: &Value<'_>) -> Result<HostPattern, InvalidValue> {
-    HostPattern::new(value.string()?).map_err(|error| match error {
+    let text = value.string()?;
+    HostPattern::new(&text).map_err(|error| match error {
+        InvalidHostPattern::Forbidden(' ') if text.contains(',') => value
+            .reject("A string is one pattern, not a list.", "Use a value such as `hosts = [\"web-1\", \"web-2\"]`."),
         InvalidHostPattern::Length(_) => {
             value.reject(error.to_string(), "Use a value such as `hosts = [\"web-*\", \"db-1\"]`.")
         }

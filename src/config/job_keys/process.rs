@@ -168,11 +168,16 @@ fn read_name(value: &Value<'_>, key: &str, example: &str) -> Result<String, Inva
 
 fn read_umask(value: &Value<'_>) -> Result<Umask, InvalidValue> {
     const REMEDY: &str = "Use three octal digits in quotes, as in `umask = \"027\"`.";
+    if let Some(mask) = value.octal() {
+        let mask = u16::try_from(mask).ok().filter(|mask| *mask <= 0o777);
+        return mask.map(Umask).ok_or_else(|| value.reject("A umask can be at most 0o777.", REMEDY));
+    }
     if value.is_integer() {
-        return Err(value.reject("TOML reads an unquoted number as decimal.", REMEDY));
+        return Err(value.reject("TOML reads a number as octal only if it starts with `0o`.", REMEDY));
     }
     let text = value.string()?;
-    let digits = if text.len() == 4 { text.strip_prefix('0') } else { Some(text.as_str()) };
+    let text = text.strip_prefix("0o").unwrap_or(&text);
+    let digits = if text.len() == 4 { text.strip_prefix('0') } else { Some(text) };
     let digits = digits.filter(|digits| digits.len() == 3 && digits.bytes().all(|byte| (b'0'..=b'7').contains(&byte)));
     let mask = digits.and_then(|digits| u16::from_str_radix(digits, 8).ok());
     mask.map(Umask).ok_or_else(|| value.reject("Invalid umask.", REMEDY))

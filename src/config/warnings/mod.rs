@@ -1,16 +1,25 @@
 //! Finds configuration that is valid but probably a mistake. Only [`check`](super::check) runs this.
 
+mod commands;
 mod env_file;
 mod job;
 mod output;
 mod paths;
+mod programs;
 mod schedule;
+mod scripts;
+mod shell;
+mod unread_files;
+mod values;
 
 use chrono::{DateTime, Utc};
 pub use env_file::EnvFileChecker;
 pub use paths::check_secret_files;
+pub use unread_files::unread_files;
+pub use values::{check_job_values, check_main_values};
 
 use super::accounts::Accounts;
+use super::document::Field;
 use super::problem::Problem;
 use super::raw_job::{JobTable, RawJob};
 use crate::job::Job;
@@ -20,6 +29,7 @@ use crate::job::Job;
 pub struct JobChecker {
     locks: job::LockUsers,
     outputs: job::OutputUsers,
+    scripts: scripts::Scripts,
 }
 
 impl JobChecker {
@@ -33,6 +43,7 @@ impl JobChecker {
         now: DateTime<Utc>,
     ) -> Vec<Problem> {
         let mut warnings = paths::warnings(keys);
+        warnings.extend(self.check_commands(job, keys));
         warnings.extend(accounts.warnings(table, keys));
         warnings.extend(schedule::warnings(job, &table.location, keys, now));
         warnings.extend(job::warnings(job, keys));
@@ -43,5 +54,17 @@ impl JobChecker {
         let lock = keys.lock.located().map_or(&table.location, |lock| &lock.location);
         warnings.extend(self.locks.add(job, lock));
         warnings
+    }
+
+    /// Checks the form and the program of the job's command and of its notification commands.
+    fn check_commands(&mut self, job: &Job, keys: &RawJob) -> Vec<Problem> {
+        let notices = [&keys.notices.on_failure, &keys.notices.on_recovery].into_iter().filter_map(Field::located);
+        let notices = notices.filter_map(|notice| Some((notice.value.as_ref()?, &notice.location)));
+        let own = keys.command.located().map(|command| (&command.value, &command.location));
+        let warnings = own.into_iter().chain(notices).flat_map(|(command, location)| {
+            let program = self.scripts.warning(command, job.directory.as_deref(), location);
+            [commands::warning(command, location), program.or_else(|| paths::check_command(command, location))]
+        });
+        warnings.flatten().collect()
     }
 }

@@ -5,7 +5,8 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::config::document::{Field, Located, Location};
+use super::commands::is_command_line;
+use crate::config::document::{Field, Located, Location, find_expansion};
 use crate::config::http::HttpTokens;
 use crate::config::main_file::MainFile;
 use crate::config::password_file::read_password;
@@ -36,10 +37,6 @@ fn checkable(file: &Field<PathBuf>) -> Option<&Located<PathBuf>> {
 /// Warns about missing paths. A path that cannot be inspected may exist, so it is not reported.
 pub fn warnings(keys: &RawJob) -> Vec<Problem> {
     const REMEDY: &str = "Create it before the job is due, or correct the path.";
-    let notices = [&keys.notices.on_failure, &keys.notices.on_recovery];
-    let notices = notices.into_iter().filter_map(|notice| notice.located());
-    let notices = notices.filter_map(|notice| check_command(notice.value.as_ref()?, &notice.location));
-    let command = keys.command.located().and_then(|command| check_command(&command.value, &command.location));
     let directory =
         keys.directory.located().and_then(|dir| Some(dir.location.problem(check_directory(&dir.value)?, REMEDY)));
     let env_file = keys.process.env_file.located().map(|file| (&file.value, &file.location));
@@ -49,12 +46,13 @@ pub fn warnings(keys: &RawJob) -> Vec<Problem> {
     });
     let files = env_file.into_iter().chain(stdin);
     let files = files.filter_map(|(file, location)| Some(location.problem(check_file(file)?, REMEDY)));
-    command.into_iter().chain(directory).chain(files).chain(notices).collect()
+    directory.into_iter().chain(files).collect()
 }
 
-fn check_command(command: &Command, location: &Location) -> Option<Problem> {
+pub fn check_command(command: &Command, location: &Location) -> Option<Problem> {
     let Command::Argv(argv) = command else { return None };
-    let message = check_program(Path::new(argv.first()?))?;
+    let program = argv.first().filter(|program| !is_command_line(program))?;
+    let message = check_program(Path::new(program))?;
     Some(location.problem(message, "Install it before the job is due, or correct the path."))
 }
 
@@ -65,14 +63,14 @@ fn check_program(path: &Path) -> Option<String> {
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_file() && metadata.permissions().mode() & 0o111 != 0 => None,
         Ok(_) => Some(format!("On this host, {} is not executable.", path.display())),
-        Err(error) => is_not_found(&error).then(|| format!("On this host, {} does not exist.", path.display())),
+        Err(error) => is_not_found(path, &error).then(|| format!("On this host, {} does not exist.", path.display())),
     }
 }
 
 fn check_directory(path: &Path) -> Option<String> {
     match fs::metadata(path) {
         Ok(metadata) => (!metadata.is_dir()).then(|| "This is not a directory on this host.".to_owned()),
-        Err(error) => is_not_found(&error).then(|| "The directory does not exist on this host.".to_owned()),
+        Err(error) => is_not_found(path, &error).then(|| "The directory does not exist on this host.".to_owned()),
     }
 }
 
@@ -80,10 +78,12 @@ fn check_directory(path: &Path) -> Option<String> {
 fn check_file(path: &Path) -> Option<String> {
     match fs::metadata(path) {
         Ok(metadata) => metadata.is_dir().then(|| format!("On this host, {} is a directory.", path.display())),
-        Err(error) => is_not_found(&error).then(|| format!("On this host, {} does not exist.", path.display())),
+        Err(error) => is_not_found(path, &error).then(|| format!("On this host, {} does not exist.", path.display())),
     }
 }
 
-fn is_not_found(error: &io::Error) -> bool {
+/// A path with a variable has its own warning, which explains why it is missing.
+fn is_not_found(path: &Path, error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+        && find_expansion(&path.to_string_lossy()).is_none()
 }
