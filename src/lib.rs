@@ -83,6 +83,5 @@ pub mod selftest;
 pub mod shim;
 pub mod store;
 pub mod telemetry;
-#[allow(dead_code, reason = "the readers are being converted")]
 mod text;
 pub mod trigger;

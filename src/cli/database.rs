@@ -156,8 +156,8 @@ pub(super) fn open_options(
 }
 
 pub(super) fn postgres_options(settings: &Settings) -> PostgresOptions {
-    let DatabaseUrl::Postgres(url) = &settings.database.url else { return PostgresOptions::default() };
-    PostgresOptions { password_file: settings.database.password_file.clone(), schema: url.schema().cloned() }
+    let database = &settings.database;
+    PostgresOptions { password_file: database.password_file.clone(), schema: database.url.schema().cloned() }
 }
 
 /// Returns the database time at which `holder` was read.

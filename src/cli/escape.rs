@@ -86,7 +86,7 @@ pub(super) fn usage_error(error: &mut clap::Error) -> Option<String> {
 }
 
 /// Escapes every control, including line breaks.
-fn line(text: &str) -> String {
+pub(super) fn line(text: &str) -> String {
     replace_controls(text, |c| c.escape_default().to_string())
 }
 

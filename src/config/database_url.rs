@@ -104,6 +104,13 @@ impl DatabaseUrl {
         }
     }
 
+    pub(crate) fn schema(&self) -> Option<&SchemaName> {
+        match self {
+            Self::Postgres(url) => url.schema.as_ref(),
+            Self::Sqlite(_) => None,
+        }
+    }
+
     /// Returns the path of a SQLite database, or `None` for PostgreSQL.
     pub fn sqlite_path(&self) -> Option<&Path> {
         match self {
@@ -128,10 +135,6 @@ impl PostgresUrl {
     /// Returns the full URL, including the password. Use it only to open connections.
     pub fn reveal(&self) -> &str {
         &self.text
-    }
-
-    pub(crate) fn schema(&self) -> Option<&SchemaName> {
-        self.schema.as_ref()
     }
 
     pub(super) fn with_schema(self, schema: Option<SchemaName>) -> Self {

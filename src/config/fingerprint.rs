@@ -11,13 +11,15 @@ use serde::{Deserialize, Serialize};
 use super::database_url::DatabaseUrl;
 use super::digest::DigestBuilder;
 use super::loaded::Loaded;
+use super::overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 use super::settings::{Drain, Listen, LogFormat, Migrate, Settings};
 use crate::job::PingUrl;
 
 /// The keys that an environment variable overrides. Their values then say nothing about the files.
-const OVERRIDES: [(&str, &str); 3] = [
-    ("database.url", "CRONLATCH_DATABASE_URL"),
-    ("daemon.host", "CRONLATCH_HOST_NAME"),
+const OVERRIDES: [(&str, &str); 4] = [
+    ("database.url", URL_VARIABLE),
+    ("database.direct_url", URL_VARIABLE),
+    ("daemon.host", HOST_VARIABLE),
     ("log.format", "CRONLATCH_LOG_FORMAT"),
 ];
 
@@ -55,7 +57,7 @@ impl Fingerprint {
         };
         fingerprint.add("log.format", [format]);
         for (key, variable) in OVERRIDES {
-            if std::env::var_os(variable).is_some_and(|value| !value.is_empty()) {
+            if is_overriding(variable) {
                 fingerprint.0.remove(key);
             }
         }
@@ -74,6 +76,7 @@ impl Fingerprint {
             DatabaseUrl::Sqlite(path) => path.display().to_string(),
         };
         self.add("database.url", [reveal(&database.url)]);
+        self.add("database.schema", database.url.schema());
         self.add("database.direct_url", database.direct_url.as_ref().map(reveal));
         self.add("database.password_file", database.password_file.as_ref().map(|path| path.display()));
         self.add("database.pooler", [database.pooler]);

@@ -62,7 +62,7 @@ pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
 pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
-pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE};
+pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 pub use password_file::{InvalidPasswordFile, read_password};
 pub use problem::{Position, Problem, Scope};
 pub use schedule_keys::ScheduleSummary;

@@ -3,6 +3,7 @@
 use std::env::{self, VarError};
 use std::io::ErrorKind;
 use std::path::Path;
+use std::rc::Rc;
 
 use super::document::{Field, InvalidValue, Located, Location, Section, Source};
 use super::locate::DEFAULT_PATH;
@@ -23,7 +24,8 @@ pub(super) fn read<T>(
     parse: impl FnOnce(&str, &Location) -> Result<T, InvalidValue>,
 ) -> Option<Field<T>> {
     // Messages show the name of the variable in place of a file name.
-    let location = Location::file(&Source::from_text(Path::new(variable), Scope::Settings, String::new()));
+    let location =
+        Location::file(&Source::from_text(Path::new(variable), Scope::Settings, String::new(), &Rc::default()));
     let parsed = match value(variable)? {
         Ok(text) => parse(&text, &location),
         Err(_) => Err(location.problem("The value is not valid UTF-8.", "Correct it, or unset it.").into()),
@@ -46,11 +48,16 @@ fn value(variable: &str) -> Option<Result<String, VarError>> {
     }
 }
 
+/// Returns whether a variable overrides its key.
+pub(crate) fn is_overriding(variable: &str) -> bool {
+    value(variable).is_some()
+}
+
 /// Returns whether the environment names the database and there is no main file at the default path.
 ///
 /// A file that was named explicitly, or exists but is unreadable, is required: it may select another schema.
 pub(super) fn main_file_is_optional(path: &Path) -> bool {
     path == Path::new(DEFAULT_PATH)
-        && value(URL_VARIABLE).is_some()
+        && is_overriding(URL_VARIABLE)
         && path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }

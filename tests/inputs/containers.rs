@@ -191,3 +191,16 @@ fn lock_reaps_orphans_forwards_signals_and_returns_the_exit_code() {
         assert_eq!(container.exit_code(), Some(code));
     }
 }
+
+#[test]
+#[ignore = "needs root with namespaces"]
+fn lock_runs_on_a_terminal_whose_process_group_is_outside_the_namespace() {
+    let fleet = Fleet::new();
+    fleet.configure("a", &schedule(&fleet).on("a"));
+    assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
+    let line = format!("unshare --pid --fork --mount-proc {BINARY} lock deploy -- sh -c 'exit 7'");
+    let mut script = Command::new("script");
+    script.args(["-qec", &line, "/dev/null"]).env("CRONLATCH_CONFIG", fleet.config_path("a"));
+    let output = script.current_dir(fleet.folder()).output().unwrap();
+    assert_eq!(output.status.code(), Some(7), "{output:?}");
+}

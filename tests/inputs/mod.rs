@@ -1,5 +1,4 @@
 //! Files, URLs and environments as users really have them. The sample files are in `tests/data/inputs`.
-#![allow(dead_code, reason = "the suites are being added")]
 
 mod config_files;
 mod containers;

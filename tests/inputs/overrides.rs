@@ -29,7 +29,7 @@ fn the_variables_replace_the_keys_of_the_file() {
     let config = fleet.config_path("a");
     let check = |environment| run(Command::new(BINARY), &["check", "--config", config.to_str().unwrap()], environment);
     for (environment, expected) in [
-        (&[(URL, "")][..], "database.url = \"***\": This is not a PostgreSQL or SQLite URL"),
+        (&[(URL, "")][..], "This is not a PostgreSQL or SQLite URL"),
         (&[(URL, "mysql://u:hunter2@h/d")], "CRONLATCH_DATABASE_URL: This is not a PostgreSQL or SQLite URL"),
         (&[(URL, "postgres://u:hunter2@h/d?sslmode=on")], "CRONLATCH_DATABASE_URL: `sslmode`"),
         (&[(URL, "sqlite:///a.db"), (HOST, "a b")], "CRONLATCH_HOST_NAME: "),

@@ -7,6 +7,7 @@ use chrono::{SubsecRound, Utc};
 use clap::Args;
 use serde_json::json;
 
+use crate::cli::escape;
 use crate::cli::lookup::configured_job;
 use crate::cli::{Failure, print, print_json, print_notice};
 use crate::clock::counted;
@@ -87,8 +88,8 @@ impl Env {
             return print_json(&variables.iter().map(object).collect::<Vec<_>>());
         }
         let line = |variable: &Variable| {
-            let value = if is_masked(variable) { MASK.to_owned() } else { escape_controls(&variable.value) };
-            format!("{}={value}\n", escape_controls(&variable.name))
+            let value = if is_masked(variable) { MASK.to_owned() } else { escape::line(&variable.value) };
+            format!("{}={value}\n", escape::line(&variable.name))
         };
         print(&variables.iter().map(line).collect::<String>())?;
         let masked = variables.iter().filter(|variable| is_masked(variable)).count();
@@ -167,9 +168,4 @@ fn source(variable: &Variable, job: &Job) -> &'static str {
         VariableSource::Request if !is_run_variable(&variable.name) && job.env.contains_key(&variable.name) => "env",
         VariableSource::Request => "run",
     }
-}
-
-fn escape_controls(value: &str) -> String {
-    let escape = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
-    value.chars().map(escape).collect()
 }

@@ -85,10 +85,11 @@ impl Caller {
         Ok(Self { ignored, blocked, umask })
     }
 
-    /// Returns this process's group if it has a controlling terminal.
+    /// Returns this process's group if it has a controlling terminal. A group that was created outside this PID
+    /// namespace has the ID 0 and cannot be joined.
     fn terminal_group() -> Option<i32> {
         let has_terminal = std::fs::File::open("/dev/tty").is_ok();
-        has_terminal.then(|| rustix::process::getpgrp().as_raw_nonzero().get())
+        has_terminal.then(|| nix::unistd::getpgrp().as_raw()).filter(|group| *group > 0)
     }
 
     fn inherit(&self, argv: &[OsString], linger: Option<Duration>) -> CommandProgram {

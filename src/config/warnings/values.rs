@@ -6,6 +6,7 @@ use std::path::Path;
 
 use super::programs::names_code;
 use crate::config::document::{Expansion, Located, Section, find_expansion, is_job_variable};
+use crate::config::overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 use crate::config::problem::Problem;
 
 const WRITE_IT_OUT: &str = "Write the value in full.";
@@ -42,6 +43,9 @@ const JOB_KEYS: [(&[&str], &str); 9] = [
 /// Checks the settings and `[defaults]` in the top-level table of the main file.
 pub fn check_main_values(top: &Section<'_>) -> Vec<Problem> {
     let mut warnings = unexpanded(top, &[], &SETTINGS);
+    for (key, variable) in [("database.url", URL_VARIABLE), ("daemon.host", HOST_VARIABLE)] {
+        warnings.retain(|warning| warning.key.as_deref() != Some(key) || !is_overriding(variable));
+    }
     warnings.extend(check_job_keys(top, &["defaults"]));
     warnings
 }

@@ -9,6 +9,7 @@ use chrono::{DateTime, Utc};
 
 use super::input::{self, Format, Input, Line, Lines};
 use super::summary::{FileSummary, Selection, Span, extend};
+use crate::cli::escape;
 use crate::cli::{Failure, print_notice};
 use crate::contention::{Budget, Event, LogParser, Parsed, Skipped, Tally};
 use crate::shim::CommandReader;
@@ -113,7 +114,7 @@ impl LogEvents {
 
     fn read_file(&mut self, path: &Path) -> Result<(), Failure> {
         let is_stdin = path.as_os_str() == "-";
-        let name = if is_stdin { "standard input".to_owned() } else { escape_controls(&path.to_string_lossy()) };
+        let name = if is_stdin { "standard input".to_owned() } else { escape::line(&path.to_string_lossy()) };
         let unreadable = |error: io::Error| Failure::usage(format!("cannot read {name}: {error}"));
         let source: Box<dyn Read> =
             if is_stdin { Box::new(stdin()) } else { Box::new(File::open(path).map_err(unreadable)?) };
@@ -192,10 +193,6 @@ impl LogEvents {
 fn how_to_read(format: &Format, argument: &str) -> String {
     let Format { description, command, .. } = format;
     format!("it is {description}; use `{command} {argument} | cronlatch contention --from-log -`")
-}
-
-fn escape_controls(name: &str) -> String {
-    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 
 /// Quotes a file name for the shell, if necessary.

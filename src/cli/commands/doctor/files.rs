@@ -29,8 +29,13 @@ pub(super) fn findings(path: &Path, loaded: &Loaded) -> Vec<Finding> {
     found.extend(trusted_paths(path, settings).iter().flat_map(TrustedPath::findings));
     found.extend(check_exposure(path, settings));
     if found.is_empty() {
-        let mode = mode(path).unwrap_or_default();
-        found.push(Finding::ok("permissions", format!("File {} has mode {mode:04o}.", path.display())));
+        found.push(Finding::ok(
+            "permissions",
+            match mode(path) {
+                Some(mode) => format!("File {} has mode {mode:04o}.", path.display()),
+                None => format!("There is no file {}, so the default settings apply.", path.display()),
+            },
+        ));
     }
     found
 }
@@ -41,7 +46,7 @@ fn mode(path: &Path) -> Option<u32> {
 
 /// Checks that a configuration file with a password is not world-readable.
 fn check_password(path: &Path, settings: &Settings) -> Option<Finding> {
-    let url_is_in_file = std::env::var_os(crate::config::URL_VARIABLE).is_none_or(|url| url.is_empty());
+    let url_is_in_file = !config::is_overriding(config::URL_VARIABLE);
     let urls = [Some(&settings.database.url).filter(|_| url_is_in_file), settings.database.direct_url.as_ref()];
     let has_password = urls.into_iter().flatten().any(DatabaseUrl::has_password);
     let mode = mode(path).filter(|mode| has_password && mode & OTHERS_READ != 0)?;
