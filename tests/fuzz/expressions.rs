@@ -7,7 +7,9 @@ use cronlatch::job::schedule::{ParseOptions, Schedule, parse_zone};
 
 use crate::harness::FuzzTarget;
 
-const WORDS: [&str; 40] = [
+const WORDS: [&str; 42] = [
+    "Friday",
+    "april",
     "*",
     "?",
     "H",

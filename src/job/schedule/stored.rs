@@ -191,6 +191,28 @@ mod tests {
     }
 
     #[test]
+    fn full_names_are_stored_in_the_form_that_earlier_releases_parse() {
+        let name = name();
+        let options = ParseOptions { job: Some(&name), ..ParseOptions::in_zone(Tz::UTC) };
+        let schedule = |text: &str| {
+            let blackout = Blackout::recurring(text, Duration::from_secs(60), &options).expect(text);
+            let schedule = Schedule::parse_with([text, "30 * * * *"], &options).expect(text);
+            schedule.with_blackouts(vec![blackout]).expect(text)
+        };
+        for (full, short) in [
+            ("0 9 * * Monday-Friday", "0 9 * * MON-FRI"),
+            ("0 9 1 april,JULY,September-december/2 *", "0 9 1 APR,JUL,SEP-DEC/2 *"),
+            ("0 9 * May thursday#2,SaturdayL,sun", "0 9 * May THU#2,SATL,sun"),
+            ("0 9 * * H(Tuesday-Wednesday)", "0 9 * * H(TUE-WED)"),
+            ("@monthly", "@monthly"),
+        ] {
+            assert_eq!(schedule(full).to_stored(), schedule(short).to_stored());
+            assert_eq!(schedule(full).to_stored().matches(short).count(), 2, "{full}");
+            assert_round_trips(&schedule(full));
+        }
+    }
+
+    #[test]
     fn unknown_forms_return_none() {
         for stored in ["", "[]", r#"[["lunar","true"]]"#, r#"[["timezone","UTC"],["schedule","at full moon"]]"#] {
             assert_eq!(Schedule::from_stored(stored, &name()), None, "{stored}");

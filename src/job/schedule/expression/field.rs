@@ -23,8 +23,36 @@ pub enum Field {
     Year,
 }
 
-const MONTHS: [&str; 12] = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
-const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
+const MONTHS: [&str; 12] = [
+    "JANUARY",
+    "FEBRUARY",
+    "MARCH",
+    "APRIL",
+    "MAY",
+    "JUNE",
+    "JULY",
+    "AUGUST",
+    "SEPTEMBER",
+    "OCTOBER",
+    "NOVEMBER",
+    "DECEMBER",
+];
+const WEEKDAYS: [&str; 7] = ["SUNDAY", "MONDAY", "TUESDAY", "WEDNESDAY", "THURSDAY", "FRIDAY", "SATURDAY"];
+
+/// The length of an abbreviated name.
+const SHORT: usize = 3;
+
+/// Replaces each full day or month name with its abbreviation, which is the only form that release 238661b accepts.
+pub fn abbreviate_names(expression: &str) -> String {
+    let abbreviate = |word: &str| {
+        let is_prefix = |name: &str| word.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+        match MONTHS.iter().chain(&WEEKDAYS).find(|name| name.len() > SHORT && is_prefix(name)) {
+            Some(name) => format!("{}{}", &name[..SHORT], &word[name.len()..]),
+            None => word.to_owned(),
+        }
+    };
+    expression.split_inclusive(|c: char| !c.is_ascii_alphabetic()).map(abbreviate).collect()
+}
 
 /// A parsed number or name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,12 +125,12 @@ impl Field {
         }
     }
 
-    /// Formats a value, as a name if `named` is set and the field has names.
+    /// Formats a value, as an abbreviated name if `named` is set and the field has names.
     pub fn write(self, number: u16, named: bool) -> String {
         let index = usize::from(number);
         match self {
-            Self::Month if named => MONTHS[index - 1].to_owned(),
-            Self::DayOfWeek if named => WEEKDAYS[index % 7].to_owned(),
+            Self::Month if named => MONTHS[index - 1][..SHORT].to_owned(),
+            Self::DayOfWeek if named => WEEKDAYS[index % 7][..SHORT].to_owned(),
             _ => number.to_string(),
         }
     }
@@ -113,7 +141,8 @@ impl Field {
             Self::DayOfWeek => (&WEEKDAYS, 0),
             _ => return None,
         };
-        (first..).zip(names).find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|(number, _)| number)
+        let matches = |full: &str| full.eq_ignore_ascii_case(name) || full[..SHORT].eq_ignore_ascii_case(name);
+        (first..).zip(names).find(|(_, full)| matches(full)).map(|(number, _)| number)
     }
 }
 

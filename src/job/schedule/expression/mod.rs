@@ -53,9 +53,10 @@ impl Expression {
         Ok(Self { text, fields, matcher, weekday_matcher, dst_policy })
     }
 
-    /// Returns the expression with one space between fields.
+    /// Returns the expression with one space between fields and with abbreviated names. This form is stored in the
+    /// database, where daemons of earlier releases parse it.
     pub fn canonical(&self) -> String {
-        self.text.split_ascii_whitespace().collect::<Vec<_>>().join(" ")
+        field::abbreviate_names(&self.text.split_ascii_whitespace().collect::<Vec<_>>().join(" "))
     }
 
     /// Returns the first trigger after `after`, which must be a whole second within the supported years.
