@@ -6,7 +6,7 @@ use chrono_tz::Tz;
 use cronlatch::job::JobName;
 use cronlatch::job::schedule::{Blackout, FoldRule, GapRule, ParseOptions, Schedule};
 
-use super::{instant, utc};
+use super::{firings, instant, utc};
 
 const FROM: &str = "2027-01-01T00:00:00Z";
 
@@ -35,8 +35,8 @@ fn an_uneven_step_warns_with_its_last_interval() {
         ),
         (
             "3/11 9,10 * * *",
-            &["The minute step `3/11` is uneven: :58 is 5 minutes before the next :03. For a constant interval, \
-                 use `every = \"11m\"`."],
+            &["The minute step `3/11` is uneven: :58 is 5 minutes before the next :03. List the intended values \
+                 instead."],
         ),
         (
             "*/90 * * * *",
@@ -135,17 +135,20 @@ fn hashed_steps_warn_with_their_resolved_offset() {
 fn a_day_missing_from_some_months_causes_a_warning() {
     let remedy = "Use `L` for the last day of each month.";
     let short = "February, April, June, September and November have no day 31";
-    let leap = "February has a day 29 only in leap years. Use `L` for the last day of the month.";
+    let add =
+        |expression| format!("To run at the end of every February, add the expression `{expression}` to `schedule`.");
+    let leap = format!("February has a day 29 only in leap years. {}", add("0 0 L FEB *"));
     for (expression, expected) in [
         ("0 0 31 * *", format!("{short}. {remedy}")),
         ("0 0 1,31 * *", format!("{short}. {remedy}")),
-        ("0 0 31W * *", format!("{short}. {remedy}")),
-        ("0 0 30 * *", format!("February has no day 30. {remedy}")),
-        ("0 0 30,31 * *", format!("February has no day 30. {remedy}")),
+        ("0 0 31W * *", format!("{short}. Use `LW` for the last weekday of each month.")),
+        ("0 0 30 * *", format!("February has no day 30. {}", add("0 0 L FEB *"))),
+        ("0 0 30,31 * *", format!("February has no day 30. {}", add("0 0 L FEB *"))),
+        ("5 6 7 30W * ? 2030", format!("February has no day 30. {}", add("5 6 7 LW FEB ? 2030"))),
         ("0 0 31 MAR-JUN *", format!("April and June have no day 31. {remedy}")),
-        ("0 0 29 * *", leap.to_owned()),
-        ("0 0 29 2 *", leap.to_owned()),
-        ("0 0 29-31 * *", leap.to_owned()),
+        ("0 0 29 * *", leap.clone()),
+        ("0 0 29 2 *", leap.clone()),
+        ("0 0 29-31 * *", leap),
     ] {
         assert_eq!(warning_texts(&utc(expression)), [expected], "{expression}");
     }
@@ -188,12 +191,6 @@ fn a_seven_day_range_with_a_weekday_warns_that_either_can_match() {
                 "The job runs when either day of month `22-28` or day of week `0` {middle} `SUN#4` as the day of week."
             )],
         ),
-        (
-            "0 0 25-31 * FRI",
-            &[&format!(
-                "The job runs when either day of month `25-31` or day of week `FRI` {middle} `FRIL` as the day of week."
-            )],
-        ),
         // These are probably intentional and cause no warning.
         ("0 0 1-7 * *", &[]),
         ("0 0 1-7 * ?", &[]),
@@ -204,6 +201,72 @@ fn a_seven_day_range_with_a_weekday_warns_that_either_can_match() {
         ("0 0 1-7,L * MON", &[]),
         ("0 0 * * MON#1", &[]),
     ]);
+}
+
+#[test]
+fn the_end_of_the_month_with_a_weekday_warns_that_either_can_match() {
+    let last_friday =
+        "To run on the last such day of each month, use `*` as the day of month and `FRIL` as the day of week.";
+    for (day, weekday, remedy) in [
+        ("25-31", "FRI", last_friday),
+        ("L", "Friday", last_friday),
+        (
+            "L",
+            "1-5",
+            "To run on the last weekday of each month, use `LW` as the day of month and `*` as the day of week.",
+        ),
+        ("15W", "MON-FRI", "To require both, use `*` as the day of week."),
+    ] {
+        let problem = format!("The job runs when either day of month `{day}` or day of week `{weekday}` matches.");
+        check(&[(&format!("0 9 {day} * {weekday}"), &[&format!("{problem} {remedy}")])]);
+    }
+    check(&[("0 9 L * *", &[]), ("0 9 L * ?", &[]), ("0 9 1,L * FRI", &[])]);
+}
+
+#[test]
+fn the_suggested_expression_for_february_ends_the_warning() {
+    assert_eq!(warning_texts(&Schedule::parse_all(["0 0 30 * *", "0 0 L FEB *"], Tz::UTC).expect("valid")), [""; 0]);
+}
+
+#[test]
+fn a_suggested_interval_keeps_the_other_fields() {
+    let list = "List the intended values instead.";
+    for (expressions, zone, remedy) in [
+        (&["30 */5 * * *"][..], Tz::UTC, "`every = \"5h\"` with `offset = \"30m\"`, which counts in UTC."),
+        (&["15 3 */2 * *"], Tz::UTC, "`every = \"48h\"` with `offset = \"195m\"`, which counts in UTC."),
+        (&["0 3 */2 * *"], Tz::Asia__Tokyo, "`every = \"48h\"` with `offset = \"18h\"`, which counts in UTC."),
+        (&["20 */7 * * * *"], Tz::UTC, "`every = \"7m\"` with `offset = \"20s\"`."),
+        (&["*/7 9-17 * * *"], Tz::UTC, list),
+        (&["*/7 * * * MON-FRI"], Tz::UTC, list),
+        (&["0,30 */5 * * *"], Tz::UTC, list),
+        (&["*/7 * * * *", "30 12 * * *"], Tz::UTC, list),
+    ] {
+        let texts = warning_texts(&Schedule::parse_all(expressions, zone).expect("valid"));
+        assert!(matches!(&texts[..], [text] if text.ends_with(remedy)), "{expressions:?}: {texts:?}");
+    }
+}
+
+#[test]
+fn weekday_numbers_next_to_a_question_mark_warn_with_both_readings() {
+    for (expression, numbers, here, quartz) in [
+        ("0 0 9 ? * 2-6", "2-6", "TUE-SAT", "MON-FRI"),
+        ("0 9 ? * 1,7", "1,7", "SUN,MON", "SAT,SUN"),
+        ("0 15 10 ? * 6#3 2030", "6#3", "SAT#3", "FRI#3"),
+        ("0 15 10 ? * 6L", "6L", "SATL", "FRIL"),
+    ] {
+        let expected = format!(
+            "The day of week `{numbers}` counts from 0 for Sunday, but Quartz and AWS, which also use `?`, count from \
+             1. Use `{quartz}` for their meaning, or `{here}` to keep the current days."
+        );
+        check(&[(expression, &[&expected]), (&expression.replace(numbers, quartz), &[])]);
+        let times = |text: &str| firings(&utc(text), instant(FROM)).take(10).collect::<Vec<_>>();
+        assert_eq!(times(expression), times(&expression.replace(numbers, here)));
+    }
+    // Quartz has no day 0, and agrees on the other fields.
+    for weekday in ["0-4", "1-7", "*", "MON#2", "Monday-Friday"] {
+        check(&[(&format!("0 0 9 ? * {weekday}"), &[])]);
+    }
+    check(&[("0 0 9 * * 2-6", &[]), ("0 0 9 2-6 * ?", &[])]);
 }
 
 fn in_berlin(expression: &str, gap: Option<GapRule>, fold: Option<FoldRule>) -> Vec<String> {

@@ -17,7 +17,7 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Failure, print, print_json, timestamp};
 use crate::config;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
-use crate::job::schedule::{FieldProblem, InvalidSchedule, ParseOptions, Schedule, parse_zone};
+use crate::job::schedule::{FieldProblem, InvalidSchedule, ParseOptions, Schedule, Usage, parse_zone};
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
 
@@ -98,11 +98,12 @@ impl Next {
     fn parse_expressions(&self) -> Result<NamedSchedule, Failure> {
         let zone = self.timezone.unwrap_or(Tz::UTC);
         let reading = ParseOptions { job: self.name.as_ref(), ..ParseOptions::in_zone(zone) };
-        let schedule = Schedule::parse_with(&self.expr, &reading).map_err(|error| match &error {
-            InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. } => Failure::usage(format!(
-                "cannot parse `--expr`: {error} To use `H` here, pass the job name with `--name NAME`."
-            )),
-            _ => Failure::usage(format!("cannot parse `--expr`: {error}")),
+        let schedule = Schedule::parse_with(&self.expr, &reading).map_err(|error| {
+            let invalid = self.expr.iter().find(|text| Schedule::parse_with([text], &reading).as_ref() == Err(&error));
+            let message = error.explain(invalid.map_or("", String::as_str), &reading, Usage::Schedule);
+            let needs_name = matches!(error, InvalidSchedule::Field { problem: FieldProblem::HashedWithoutJob, .. });
+            let hint = if needs_name { " To use `H` here, pass the job name with `--name NAME`." } else { "" };
+            Failure::usage(format!("cannot parse `--expr`: {message}{hint}"))
         })?;
         let name = self.name.as_ref().map(ToString::to_string);
         Ok(NamedSchedule { name, schedule, start_delay: Duration::ZERO })

@@ -6,7 +6,7 @@ use super::raw::read_moment;
 use super::validation::{Validated, both, locate_error};
 use crate::config::document::{BLACKOUT, Field, InvalidValue, Located, Section, Value};
 use crate::job::Moment;
-use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, ParseOptions};
+use crate::job::schedule::{Blackout, InvalidBlackout, LocalBounds, ParseOptions, Usage};
 
 const REMEDY: &str = "Use list entries such as `{ from = \"2027-12-24\", until = \"2027-12-26\" }` or \
                       `{ schedule = \"0 22 * * FRI\", lasts = \"58h\" }`.";
@@ -31,11 +31,12 @@ impl RawBlackout {
         match self {
             Self::Recurring(expression, lasts) => {
                 Blackout::recurring(&expression.value, lasts.value, reading).map_err(|error| {
-                    let location = match error {
-                        InvalidBlackout::Start(_) => &expression.location,
-                        InvalidBlackout::Lasts => &lasts.location,
-                    };
-                    vec![location.problem_from(error)]
+                    vec![match &error {
+                        InvalidBlackout::Start(error) => {
+                            expression.location.problem_from(error.explain(&expression.value, reading, Usage::Blackout))
+                        }
+                        InvalidBlackout::Lasts => lasts.location.problem_from(&error),
+                    }]
                 })
             }
             Self::Between(raw_from, raw_until) => {

@@ -10,7 +10,7 @@ use super::raw::{RawSchedule, TriggerKey};
 use crate::config::document::{InvalidValue, Located, all};
 use crate::config::problem::Problem;
 use crate::job::JobName;
-use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule};
+use crate::job::schedule::{Blackout, InvalidEvery, LocalTimes, ParseOptions, Schedule, Usage};
 
 /// How many periods are sampled. With just one, hosts that load an uneven schedule (`0 9,10 * * *`) at different times
 /// of day would disagree about its shortest period.
@@ -104,7 +104,7 @@ impl ScheduleBuilder<'_> {
         };
         let each = expressions.iter().filter_map(|expression| {
             let error = Schedule::parse_with([expression.value.as_str()], &reading).err()?;
-            Some(expression.location.problem_from(error))
+            Some(expression.location.problem_from(error.explain(&expression.value, &reading, Usage::Schedule)))
         });
         let mut problems: Vec<Problem> = each.collect();
         if problems.is_empty() {

@@ -144,11 +144,15 @@ pub enum FieldProblem {
         rewrite: String,
     },
     /// `?` outside the day fields, or combined with anything else.
-    #[error("A `?` is allowed only as the entire day of month or day of week field. Use `*`.")]
+    #[error(
+        "A `?` is allowed only as the entire day of month or day of week field. Check the order of the fields, \
+         or use `*` for every value."
+    )]
     Question,
     /// `1~10`.
     #[error(
-        "Random values (`~`) are not supported because they would differ between hosts. Use a fixed value or a list."
+        "Random values (`~`) are not supported because they would differ between hosts. Use `H`, which derives a \
+         value from the job name, or a fixed value."
     )]
     Random,
     /// `L-31`.
@@ -158,10 +162,10 @@ pub enum FieldProblem {
     #[error("A `W` needs a day before it, as in `15W` or `LW`.")]
     LoneW,
     /// `1-15W`.
-    #[error("A `W` applies to a single day. Use a list such as `1W,15W`.")]
+    #[error("A `W` applies to a single day. List every day of the range, each with its own `W`.")]
     WorkdayRange,
     /// `L-3W`.
-    #[error("A `W` must follow `L` or a day from 1 to 31. Use a value such as `L-3`, `LW` or `28W`.")]
+    #[error("A `W` must follow `L` or a day from 1 to 31. Remove the `W` if the job may run on weekends.")]
     WorkdayBeforeLast,
     /// `L` as a weekday: Saturday in Quartz, the month's last day elsewhere.
     #[error("An `L` by itself is ambiguous. Use `SAT` for every Saturday, or `FRIL` for the last Friday of the month.")]
@@ -176,7 +180,9 @@ pub enum FieldProblem {
         weekday: String,
     },
     /// `MON-FRI#2`, `1-5L`.
-    #[error("An `L` or `#` applies to a single day of the week. Use a list such as `MON#2,FRI#2`.")]
+    #[error(
+        "An `L` or `#` applies to a single day of the week. List every day of the range, each with its own suffix."
+    )]
     RelativeRange,
     /// `L/2`.
     #[error("A step cannot be combined with `L`, `W` or `#`. Remove the step.")]

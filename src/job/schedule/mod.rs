@@ -19,17 +19,18 @@
 //!   stays within its month, and `31W` skips months without a 31st.
 //! - `H` is derived from the job name and the field. As in Jenkins, it is 1 to 28 for the day of month.
 //! - Syntax on which dialects disagree is rejected with a suggested rewrite: descending ranges, a step after a name,
-//!   `~`, partial names, and a lone `L` as a weekday.
+//!   `~`, names that are neither complete nor three letters long, and a lone `L` as a weekday.
 //!
 //! # Structure
 //! `expression` parses text and finds matching local times, `dst` converts them to UTC, and `source` combines them.
 //! This module then applies the active period and the blackouts. `count`, `describe` and `warnings` work directly on
-//! the parsed fields.
+//! the parsed fields. `advice` translates the syntax of other schedulers for error messages.
 //!
 //! # Limits
 //! Years end at 2100, and holidays are not supported. A schedule keeps the time zone rules that were current when it
 //! was created: the host's tzdata or the bundled copy, whichever is newer.
 
+mod advice;
 mod blackout;
 mod count;
 mod describe;
@@ -65,6 +66,7 @@ pub use ScheduleWarning as Caution;
 pub use TriggerCounts as Passed;
 #[doc(hidden)]
 pub use TriggerSpan as Span;
+pub(crate) use advice::{Usage, interval_setting, quartz_weekday_warning, quartz_weekdays};
 pub use blackout::{Blackout, InvalidBlackout};
 pub use count::{TriggerCounts, TriggerSpan};
 pub(super) use describe::join_list;

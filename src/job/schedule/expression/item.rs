@@ -199,13 +199,13 @@ mod tests {
             (
                 Field::DayOfMonth,
                 "1-15W",
-                "Invalid day of month \"1-15W\". A `W` applies to a single day. Use a list such as `1W,15W`.",
+                "Invalid day of month \"1-15W\". A `W` applies to a single day. List every day of the range, each with its own `W`.",
             ),
             (
                 Field::DayOfMonth,
                 "L-3W",
-                "Invalid day of month \"L-3W\". A `W` must follow `L` or a day from 1 to 31. Use a value such as \
-                 `L-3`, `LW` or `28W`.",
+                "Invalid day of month \"L-3W\". A `W` must follow `L` or a day from 1 to 31. Remove the `W` if \
+                 the job may run on weekends.",
             ),
             (Field::DayOfMonth, "W", "Invalid day of month \"W\". A `W` needs a day before it, as in `15W` or `LW`."),
             (
@@ -239,21 +239,22 @@ mod tests {
             (
                 Field::DayOfWeek,
                 "MON-FRI#2",
-                "Invalid day of week \"MON-FRI#2\". An `L` or `#` applies to a single day of the week. Use a list \
-                 such as `MON#2,FRI#2`.",
+                "Invalid day of week \"MON-FRI#2\". An `L` or `#` applies to a single day of the week. List every \
+                 day of the range, each with its own suffix.",
             ),
             (
                 Field::DayOfWeek,
                 "1-5L",
-                "Invalid day of week \"1-5L\". An `L` or `#` applies to a single day of the week. Use a list such \
-                 as `MON#2,FRI#2`.",
+                "Invalid day of week \"1-5L\". An `L` or `#` applies to a single day of the week. List every day \
+                 of the range, each with its own suffix.",
             ),
             (Field::DayOfWeek, "8L", "Invalid day of week \"8L\". The value 8 is out of range. Use 0-7 or SUN-SAT."),
             (Field::Hour, "L", "Invalid hour \"L\". The value \"L\" is not recognized. Use 0-23."),
             (
                 Field::Hour,
                 "?",
-                "Invalid hour \"?\". A `?` is allowed only as the entire day of month or day of week field. Use `*`.",
+                "Invalid hour \"?\". A `?` is allowed only as the entire day of month or day of week field. \
+                 Check the order of the fields, or use `*` for every value.",
             ),
         ] {
             assert_eq!(error_message(field, token), text);

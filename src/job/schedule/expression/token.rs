@@ -62,7 +62,7 @@ fn expand(shorthand: &str) -> Result<Tokens<'static>, InvalidSchedule> {
         return Ok(Tokens { second: None, crontab: *crontab, year: None });
     }
     let remedy = if shorthand.eq_ignore_ascii_case("@every") {
-        "It is not crontab syntax. Use an expression such as \"*/5 * * * *\", or the `every` key."
+        "It is not crontab syntax. Use the `every` key instead of `schedule`."
     } else if shorthand.eq_ignore_ascii_case("@reboot") {
         "Hosts do not share a boot time. Start the command from the host's init system instead."
     } else {
@@ -113,7 +113,7 @@ mod tests {
     fn shorthands_ignore_case_and_must_stand_alone() {
         assert_eq!(tokenize("@Daily").unwrap().crontab, ["0", "0", "*", "*", "*"]);
         assert!(error_message("@daily * * * *").contains("must be the entire expression"));
-        assert!(error_message("@every 5m").contains("such as \"*/5 * * * *\""));
+        assert!(error_message("@every 5m").contains("`every` key"));
         assert!(error_message("@reboot").contains("init system"));
         assert!(error_message("@fortnightly").contains("@annually"));
     }

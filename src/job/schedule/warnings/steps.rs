@@ -1,10 +1,16 @@
 //! Warns about steps that do not divide a field's range evenly.
 
+use std::time::Duration;
+
 use crate::clock::counted;
+use crate::job::schedule::advice::format_interval;
 use crate::job::schedule::expression::{Field, FieldValues, Fields, Tokens};
 
+const LIST_REMEDY: &str = "List the intended values instead.";
+
 /// Warns about steps that do not divide the field's range, which shortens the interval where the field wraps around.
-pub(super) fn uneven(fields: &Fields, tokens: &Tokens<'_>) -> Vec<String> {
+/// `utc_offset` is that of the zone, in seconds. Without it, `every` is not suggested.
+pub(super) fn uneven(fields: &Fields, tokens: &Tokens<'_>, utc_offset: Option<i64>) -> Vec<String> {
     let [minute, hour, day, month, weekday] = tokens.crontab;
     let steps = [
         tokens.second.map(|token| (Field::Second, token, &fields.second, has_consecutive(&fields.minute, 60))),
@@ -17,7 +23,8 @@ pub(super) fn uneven(fields: &Fields, tokens: &Tokens<'_>) -> Vec<String> {
     let uneven = steps.into_iter().flatten().filter_map(|(field, token, values, wraps_around)| {
         let step = whole_range_step(field, token)?;
         let text = step_text(field, step, values, wraps_around)?;
-        Some(format!("The {field} step `{token}` {text}"))
+        let remedy = utc_offset.and_then(|utc_offset| interval_remedy(fields, field, step, utc_offset));
+        Some(format!("The {field} step `{token}` {text} {}", remedy.as_deref().unwrap_or(LIST_REMEDY)))
     });
     uneven.collect()
 }
@@ -50,8 +57,7 @@ fn step_text(field: Field, step: u16, values: &FieldValues, wraps_around: bool) 
     let numbers = values.to_vec();
     if let [one] = numbers[..] {
         let one = format_value(field, one);
-        return (step > length)
-            .then(|| format!("is larger than the field's range, so it matches only {one}. {}", remedy(field, step)));
+        return (step > length).then(|| format!("is larger than the field's range, so it matches only {one}."));
     }
     let after_last = numbers.first()? + length - numbers.last()?;
     let pairs = numbers.windows(2).map(|pair| (pair[0], pair[1], pair[1] - pair[0]));
@@ -62,10 +68,9 @@ fn step_text(field: Field, step: u16, values: &FieldValues, wraps_around: bool) 
     let in_long_months = if field == Field::DayOfMonth { " in a 31-day month" } else { "" };
     wraps_around.then(|| {
         format!(
-            "is uneven: {} is {distance} before the next {}{in_long_months}. {}",
+            "is uneven: {} is {distance} before the next {}{in_long_months}.",
             format_value(field, last),
-            format_value(field, first),
-            remedy(field, step)
+            format_value(field, first)
         )
     })
 }
@@ -103,14 +108,24 @@ fn format_value(field: Field, number: u16) -> String {
     }
 }
 
-fn remedy(field: Field, step: u16) -> String {
-    match field {
-        Field::Second => format!("For a constant interval, use `every = \"{step}s\"`."),
-        Field::Minute => format!("For a constant interval, use `every = \"{step}m\"`."),
-        Field::Hour => format!("For a constant interval, use `every = \"{step}h\"`, which counts in UTC."),
-        Field::DayOfMonth => {
-            format!("For a constant interval, use `every = \"{}h\"`, which counts in UTC.", 24 * u32::from(step))
-        }
-        Field::Month | Field::DayOfWeek | Field::Year => "List the intended values instead.".to_owned(),
+/// Suggests `every`, unless that would drop a restriction in a larger field or several values in a smaller one. `offset`
+/// keeps the position within the minute, hour or day.
+fn interval_remedy(fields: &Fields, field: Field, step: u16, utc_offset: i64) -> Option<String> {
+    const DAY: i64 = 24 * 3_600;
+    let ascending =
+        [&fields.second, &fields.minute, &fields.hour, &fields.day, &fields.month, &fields.weekday, &fields.year];
+    let units = [1, 60, 3_600, DAY];
+    let index = [Field::Second, Field::Minute, Field::Hour, Field::DayOfMonth].iter().position(|it| *it == field)?;
+    let (smaller, larger) = (&ascending[..index], &ascending[index + 1..]);
+    if smaller.iter().any(|values| values.numbers.len() > 1) || !larger.iter().all(|values| values.is_any()) {
+        return None;
     }
+    let period = i64::from(step) * units[index];
+    let first = |values: &FieldValues| i64::from(values.numbers.iter().next().unwrap_or_default());
+    let time_of_day: i64 = ascending[..3].iter().zip(units).map(|(values, unit)| first(values) * unit).sum();
+    let offset = (time_of_day - utc_offset).rem_euclid(if period % DAY == 0 { DAY } else { units[index] });
+    let format = |seconds: i64| format_interval(Duration::from_secs(seconds.unsigned_abs()));
+    let offset = if offset == 0 { String::new() } else { format!(" with `offset = \"{}\"`", format(offset)) };
+    let in_utc = if units[index] >= 3_600 { ", which counts in UTC" } else { "" };
+    Some(format!("For a constant interval, use `every = \"{}\"`{offset}{in_utc}.", format(period)))
 }
