@@ -1,8 +1,9 @@
-//! Compares the run times of an entry in Debian cron ("old") with those of its job in cronlatch ("new").
+//! Compares the run times of an entry in Debian cron or supercronic ("old") with those of its job in cronlatch ("new").
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
+use std::rc::Rc;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 
 use super::generate::GeneratedJob;
@@ -54,45 +55,99 @@ pub(super) struct Comparator {
     /// Debian cron schedules every entry in the host's time zone.
     host: Tz,
     span: Span,
-    /// Created on first use.
-    simulator: Option<CronSimulator>,
+    simulators: HashMap<Tz, CronSimulator>,
     /// Results by time fields and zone. Jobs that run every minute are common and are the slowest to compare.
-    cache: BTreeMap<(String, &'static str), Comparison>,
+    cache: HashMap<(String, Tz), Rc<Comparison>>,
 }
 
 impl Comparator {
     pub(super) fn new(host: Tz, span: Span) -> Self {
-        Self { host, span, simulator: None, cache: BTreeMap::new() }
+        Self { host, span, simulators: HashMap::new(), cache: HashMap::new() }
     }
 
-    /// Compares the times at which Debian cron runs the job's entry with the times of `schedule`.
-    pub(super) fn compare(&mut self, job: &GeneratedJob, schedule: &Schedule) -> Comparison {
-        let key = (job.spec.original.clone(), job.zone.name());
-        if let Some(cached) = self.cache.get(&key) {
-            return cached.clone();
-        }
-        let (host, span) = (self.host, self.span);
-        let simulator = self.simulator.get_or_insert_with(|| CronSimulator::run(host, span.from, span.until));
-        let mut old = simulator.starts(job.spec.cron_times()).peekable();
-        let mut after = span.from;
-        let new = std::iter::from_fn(|| {
-            after = schedule.next_after(after).filter(|at| *at <= span.until)?;
-            Some(after)
-        });
-        let mut new = new.peekable();
-        let mut comparison = Comparison::default();
-        while let Some(at) = old.peek().into_iter().chain(new.peek()).min().copied() {
-            let old_runs = std::iter::from_fn(|| old.next_if_eq(&at)).count();
-            let new_runs = std::iter::from_fn(|| new.next_if_eq(&at)).count();
-            comparison.old.add(at, old_runs);
-            comparison.new.add(at, new_runs);
-            if old_runs != new_runs {
-                comparison.add_difference(at, old_runs, new_runs, cause(job, host, old_runs, new_runs));
+    /// Compares the times at which cron runs the job's entry with the times of `schedule`.
+    pub(super) fn compare(&mut self, job: &GeneratedJob, schedule: &Schedule) -> Rc<Comparison> {
+        let Self { host, span, .. } = *self;
+        let comparison = self.cache.entry((job.spec.original.clone(), job.zone)).or_insert_with(|| {
+            // Unlike Debian cron, supercronic supports `CRON_TZ`.
+            let zone = if job.spec.is_supercronic { job.zone } else { host };
+            // The minute that contains the start of the span can have later seconds.
+            let simulate = || CronSimulator::run(zone, span.from - TimeDelta::minutes(1), span.until);
+            let simulator = self.simulators.entry(zone).or_insert_with(simulate);
+            let times = job.spec.cron_times();
+            let seconds = times.seconds();
+            if seconds.len() > 1
+                && let Some(starts) = equal_starts(simulator.starts(times), &seconds, schedule, span)
+            {
+                return Rc::new(Comparison { old: starts.clone(), new: starts, differences: Vec::new() });
             }
-        }
-        self.cache.insert(key, comparison.clone());
-        comparison
+            let old = simulator.starts(times).flat_map(|minute| span.seconds_of(minute, &seconds));
+            Rc::new(compare_each(old, schedule, span, |old_runs, new_runs| cause(job, host, old_runs, new_runs)))
+        });
+        Rc::clone(comparison)
     }
+}
+
+impl Span {
+    /// Returns the given seconds of a minute that are within the span.
+    fn seconds_of(self, minute: DateTime<Utc>, seconds: &[i64]) -> impl Iterator<Item = DateTime<Utc>> {
+        let times = seconds.iter().map(move |second| minute + TimeDelta::seconds(*second));
+        times.filter(move |at| self.from < *at && *at <= self.until)
+    }
+
+    fn next_start(self, schedule: &Schedule, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        schedule.next_after(after).filter(|at| *at <= self.until)
+    }
+}
+
+/// Compares every start time. `cause` receives the old and new number of runs at a time where they differ.
+fn compare_each(
+    old: impl Iterator<Item = DateTime<Utc>>,
+    schedule: &Schedule,
+    span: Span,
+    cause: impl Fn(usize, usize) -> String,
+) -> Comparison {
+    let new = std::iter::successors(span.next_start(schedule, span.from), |at| span.next_start(schedule, *at));
+    let (mut old, mut new) = (old.peekable(), new.peekable());
+    let mut comparison = Comparison::default();
+    while let Some(at) = old.peek().into_iter().chain(new.peek()).min().copied() {
+        let old_runs = std::iter::from_fn(|| old.next_if_eq(&at)).count();
+        let new_runs = std::iter::from_fn(|| new.next_if_eq(&at)).count();
+        comparison.old.add(at, old_runs);
+        comparison.new.add(at, new_runs);
+        if old_runs != new_runs {
+            comparison.add_difference(at, old_runs, new_runs, cause(old_runs, new_runs));
+        }
+    }
+    comparison
+}
+
+/// Returns the start times if `schedule` has exactly the given `seconds` of the given `minutes`.
+///
+/// A month has up to 2.7 million such times. A cron expression matches the same seconds in each of its minutes, so it
+/// is enough to compare every time in the first minutes, the first time of every other minute, and the totals.
+fn equal_starts(
+    minutes: impl Iterator<Item = DateTime<Utc>>,
+    seconds: &[i64],
+    schedule: &Schedule,
+    span: Span,
+) -> Option<Starts> {
+    let (first, last) = (TimeDelta::seconds(*seconds.first()?), TimeDelta::seconds(*seconds.last()?));
+    let (mut starts, mut after) = (Starts::default(), span.from);
+    for (index, minute) in minutes.enumerate() {
+        if index >= MAX_LISTED_STARTS && minute + last <= span.until {
+            span.next_start(schedule, after).filter(|next| *next == minute + first)?;
+            starts.count += seconds.len();
+            after = minute + last;
+            continue;
+        }
+        for at in span.seconds_of(minute, seconds) {
+            after = span.next_start(schedule, after).filter(|next| *next == at)?;
+            starts.add(at, 1);
+        }
+    }
+    let total = schedule.count_between(span.from, span.until).live.map_or(0, |live| live.count);
+    (span.next_start(schedule, after).is_none() && usize::try_from(total) == Ok(starts.count)).then_some(starts)
 }
 
 impl Starts {
@@ -129,14 +184,19 @@ impl Scheduler {
     }
 }
 
-/// Explains a difference. Time zones and backward ranges are checked first because they affect any date. The only other
+/// Explains a difference. Time zones and misread fields are checked first because they affect any date. The only other
 /// cause is a clock change.
 fn cause(job: &GeneratedJob, host: Tz, old_runs: usize, new_runs: usize) -> String {
+    if job.spec.is_supercronic {
+        return "The clocks skip or repeat this time. The old times are those that the local clock shows; cronlatch runs \
+                the job once. Set `dst_gap` and `dst_fold` to change this."
+            .to_owned();
+    }
     if job.zone != host {
         return format!("Debian's cron ignores `CRON_TZ` and uses the host's time zone ({host}).");
     }
-    if job.spec.is_misinterpreted() {
-        return format!("The backward range in {:?} matches nothing in Debian's cron.", job.spec.original);
+    if let Some(explanation) = job.spec.misinterpretation() {
+        return explanation;
     }
     if old_runs > 0 && new_runs > 0 {
         "When the clocks go forward, cron runs the job once for each skipped time. cronlatch runs it only once.".into()
@@ -147,7 +207,6 @@ fn cause(job: &GeneratedJob, host: Tz, old_runs: usize, new_runs: usize) -> Stri
 
 #[cfg(test)]
 mod tests {
-    use chrono::TimeDelta;
     use proptest::prelude::*;
     use proptest::sample::select;
 
@@ -158,11 +217,13 @@ mod tests {
         text.parse().unwrap_or_else(|error| panic!("{text:?}: {error}"))
     }
 
-    fn compare(line: &str, zone: Tz, host: Tz, from: DateTime<Utc>, days: i64) -> Comparison {
-        let tokens: Vec<&str> = line.split(' ').collect();
-        let spec = TimeSpec::parse(tokens.try_into().unwrap()).unwrap();
+    fn compare(line: &str, zone: Tz, host: Tz, from: DateTime<Utc>, days: i64) -> Rc<Comparison> {
+        let spec = match line.split(' ').collect::<Vec<_>>()[..] {
+            [second, a, b, c, d, e, year] => TimeSpec::parse_supercronic(Some(second), [a, b, c, d, e], year).unwrap(),
+            ref tokens => TimeSpec::parse(tokens.try_into().unwrap()).unwrap(),
+        };
         let schedule = Schedule::parse(&spec.normalized, zone).unwrap();
-        let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), zone, spec };
+        let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), values: 0, zone, spec };
         Comparator::new(host, Span { from, until: from + TimeDelta::days(days) }).compare(&job, &schedule)
     }
 
@@ -218,9 +279,59 @@ mod tests {
         for (zone, differences) in [(BERLIN, 0), (Tz::Asia__Tokyo, 2), (BERLIN, 0)] {
             let spec = TimeSpec::parse(["0", "9", "*", "*", "*"]).unwrap();
             let schedule = Schedule::parse(&spec.normalized, zone).unwrap();
-            let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), zone, spec };
+            let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), values: 0, zone, spec };
             assert_eq!(comparator.compare(&job, &schedule).differences.len(), differences, "{zone}");
         }
+    }
+
+    #[test]
+    fn relative_days_years_and_seconds_agree_with_the_schedule() {
+        let from = at("2026-12-31T08:00:15Z");
+        let mut comparator = Comparator::new(Tz::UTC, Span { from, until: from + TimeDelta::days(400) });
+        for (second, day, weekday, year, count) in [
+            ("0", "L", "*", "*", 13),
+            ("30", "L-3,LW", "*", "2027", 24),
+            ("10,20", "1W,15W,28W,31W", "*", "2027", 86),
+            ("0", "*", "Friday#2,0L", "2028/2", 2),
+            ("*/20", "*/16", "MON#1", "2020-2027", 99),
+        ] {
+            let spec = TimeSpec::parse_supercronic(Some(second), ["0", "8", day, "*", weekday], year).unwrap();
+            let schedule = Schedule::parse(&spec.normalized, BERLIN).unwrap();
+            let job = GeneratedJob { name: "a".to_owned(), toml: String::new(), values: 0, zone: BERLIN, spec };
+            let found = comparator.compare(&job, &schedule);
+            assert_eq!((&found.differences[..], found.old.count), (&[][..], count), "{}", job.spec.original);
+        }
+    }
+
+    #[test]
+    fn comparing_by_minute_agrees_with_comparing_every_second() {
+        let span = Span { from: at("2027-01-01T00:00:25Z"), until: at("2027-01-01T00:20:25Z") };
+        let minutes = || (0..=20).map(|minute| at("2027-01-01T00:00:00Z") + TimeDelta::minutes(minute));
+        let seconds = [0, 20, 40];
+        for (expression, is_equal) in [
+            ("*/20 * * * * *", true),
+            ("*/10 * * * * *", false),
+            ("0,21,40 * * * * *", false),
+            ("*/20 0-10,12-59 * * * *", false),
+        ] {
+            let schedule = Schedule::parse(expression, Tz::UTC).unwrap();
+            let old = minutes().flat_map(|minute| span.seconds_of(minute, &seconds));
+            let each = compare_each(old, &schedule, span, |_, _| String::new());
+            assert_eq!(each.differences.is_empty(), is_equal, "{expression}");
+            assert_eq!(
+                equal_starts(minutes(), &seconds, &schedule, span),
+                is_equal.then_some(each.new),
+                "{expression}"
+            );
+        }
+    }
+
+    #[test]
+    fn supercronic_times_in_a_gap_are_reported() {
+        let from = at("2027-03-27T12:00:00Z");
+        assert_eq!(compare("*/20 0 * * * * *", BERLIN, BERLIN, from, 1).differences, []);
+        let found = compare("10,20 30 2 * * * *", BERLIN, BERLIN, from, 2);
+        assert!(matches!(only_difference(&found), (Scheduler::Cronlatch, 1, cause) if cause.contains("dst_gap")));
     }
 
     fn field(min: u32, max: u32) -> impl Strategy<Value = String> {

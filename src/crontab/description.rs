@@ -6,7 +6,7 @@ use super::variable;
 
 /// The comment lines collected for the next entry.
 #[derive(Debug, Default)]
-pub(super) struct Description(Vec<String>);
+pub(super) struct Description(String);
 
 impl Description {
     /// Adds a comment, given without its `#`. Separator lines are ignored. An empty comment, boilerplate or a
@@ -20,7 +20,7 @@ impl Description {
         if text.is_empty() || is_commented_out(text, format) || is_boilerplate(text) {
             self.clear();
         } else {
-            self.0.push(text.to_owned());
+            self.0.extend([if self.0.is_empty() { "" } else { " " }, text]);
         }
     }
 
@@ -29,13 +29,13 @@ impl Description {
     }
 
     pub(super) fn take(&mut self) -> Option<String> {
-        let lines = std::mem::take(&mut self.0);
-        (!lines.is_empty()).then(|| lines.join(" "))
+        Some(std::mem::take(&mut self.0)).filter(|text| !text.is_empty())
     }
 }
 
 fn is_commented_out(text: &str, format: Format) -> bool {
-    entry::parse(text, format).is_ok() || entry::parse(text, Format::User).is_ok() || variable::parse(text).is_some()
+    [format, Format::User].into_iter().any(|format| entry::parse(text, format, true).is_ok())
+        || variable::parse(text).is_some()
 }
 
 /// Detects column headings, the diagram in `/etc/crontab` and the headers that `crontab` writes.

@@ -1,19 +1,24 @@
 //! Parses one time field into both its intended values and the values that Debian cron matches.
 
-/// A set of field values in which bit `n` represents the value `n`.
-pub(super) type Bits = u64;
+use std::collections::BTreeSet;
+
+use super::relative_days;
+
+/// A set of field values in which bit `n` represents the value `n`. The day fields use higher bits for
+/// [`relative_days`].
+pub(super) type Bits = u128;
 
 struct Field {
     name: &'static str,
     low: u32,
     high: u32,
-    /// The names of the values, starting at `low`.
+    /// The full names of the values, starting at `low`. Their first three letters are also accepted.
     names: &'static [&'static str],
     /// The valid values, for error messages.
     allowed: &'static str,
 }
 
-const FIELDS: [Field; 5] = [
+const FIELDS: [Field; 6] = [
     Field { name: "minute", low: 0, high: 59, names: &[], allowed: "0-59" },
     Field { name: "hour", low: 0, high: 23, names: &[], allowed: "0-23" },
     Field { name: "day of month", low: 1, high: 31, names: &[], allowed: "1-31" },
@@ -21,21 +26,38 @@ const FIELDS: [Field; 5] = [
         name: "month",
         low: 1,
         high: 12,
-        names: &["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"],
+        names: &[
+            "january",
+            "february",
+            "march",
+            "april",
+            "may",
+            "june",
+            "july",
+            "august",
+            "september",
+            "october",
+            "november",
+            "december",
+        ],
         allowed: "1-12 or JAN-DEC",
     },
     Field {
         name: "day of week",
         low: 0,
         high: 7,
-        names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"],
+        names: &["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"],
         allowed: "0-7 or SUN-SAT",
     },
+    Field { name: "second", low: 0, high: 59, names: &[], allowed: "0-59" },
 ];
+const YEAR: Field = Field { name: "year", low: 1970, high: 2099, names: &[], allowed: "1970-2099" };
 pub(super) const MINUTE: usize = 0;
 pub(super) const HOUR: usize = 1;
 pub(super) const DAY_OF_MONTH: usize = 2;
+pub(super) const MONTH: usize = 3;
 pub(super) const DAY_OF_WEEK: usize = 4;
+pub(super) const SECOND: usize = 5;
 
 /// A parsed field, or one item of its comma-separated list.
 #[derive(Debug)]
@@ -68,14 +90,70 @@ pub(super) fn parse(index: usize, token: &str) -> Result<FieldValues, String> {
         return Ok(FieldValues { intended, debian: None, text: "*".to_owned() });
     }
     let (mut intended, mut debian, mut texts) = (0, Some(0), Vec::new());
+    // Debian cron ignores everything after a `#`.
+    let mut is_ignored = false;
     for text in token.split(',') {
         let shown = if text.is_empty() { token } else { text };
-        let item = parse_item(field, text).map_err(|error| format!("Invalid {} {shown:?}: {error}", field.name))?;
+        let item = parse_relative(index, text)
+            .map_or_else(|| parse_item(field, text), Ok)
+            .map_err(|error| format!("Invalid {} {shown:?}: {error}", field.name))?;
         intended |= normalize_sunday(index, item.intended);
-        debian = debian.zip(item.debian).map(|(bits, more)| bits | normalize_sunday(index, more));
+        if !is_ignored {
+            let has_full_name = text.split(|c: char| !c.is_ascii_alphabetic()).any(|word| word.len() > 3);
+            let more = item.debian.filter(|_| !has_full_name);
+            debian = debian.zip(more).map(|(bits, more)| bits | normalize_sunday(index, more));
+        }
+        is_ignored |= text.contains('#');
         texts.push(item.text);
     }
     Ok(FieldValues { intended, debian, text: texts.join(",") })
+}
+
+/// Parses the `L`, `W` and `#` forms. Returns `None` for anything else, including invalid uses of these characters.
+fn parse_relative(index: usize, text: &str) -> Option<FieldValues> {
+    let value = |text: &str| parse_value(&FIELDS[index], text).ok().map(|(value, _)| value);
+    let upper = text.to_ascii_uppercase();
+    let (intended, debian) = match (index, upper.as_str()) {
+        (DAY_OF_MONTH, "L") => (relative_days::before_last(0), None),
+        (DAY_OF_MONTH, "LW") => (relative_days::LAST_WORKDAY, None),
+        (DAY_OF_MONTH, item) => match item.strip_prefix("L-") {
+            Some(days) => (relative_days::before_last(value(days).filter(|days| *days <= 30)?), None),
+            None => (relative_days::nearest_workday(value(item.strip_suffix('W')?)?), None),
+        },
+        (DAY_OF_WEEK, item) => match item.split_once('#') {
+            Some((day, nth @ ("1" | "2" | "3" | "4" | "5"))) => {
+                (relative_days::nth(value(day)?, nth.parse().ok()?), Some(1 << value(day)?))
+            }
+            _ => (relative_days::last(value(item.strip_suffix('L')?)?), None),
+        },
+        _ => return None,
+    };
+    Some(FieldValues { intended, debian, text: text.to_owned() })
+}
+
+/// Parses supercronic's year field, which has too many values for [`Bits`].
+pub(super) fn parse_years(token: &str) -> Result<Vec<u32>, String> {
+    let parse_item = |text: &str| -> Result<_, String> {
+        let (range, step) = match text.split_once('/') {
+            None => (text, None),
+            Some((range, step)) => (range, Some(parse_step(step)?)),
+        };
+        let year = |text: &str| parse_value(&YEAR, text).map(|(year, _)| year);
+        let (first, last) = match range.split_once('-') {
+            _ if range == "*" => (YEAR.low, YEAR.high),
+            Some((first, last)) => (year(first)?, year(last)?),
+            None => (year(range)?, if step.is_some() { YEAR.high } else { year(range)? }),
+        };
+        if first > last {
+            return Err(format!("a range must be in ascending order. Use `{last}-{first}`."));
+        }
+        Ok((first..=last).step_by(usize::try_from(step.unwrap_or(1)).unwrap_or(usize::MAX)))
+    };
+    let mut years = BTreeSet::new();
+    for text in token.split(',') {
+        years.extend(parse_item(text).map_err(|error| format!("Invalid {} {text:?}: {error}", YEAR.name))?);
+    }
+    Ok(years.into_iter().collect())
 }
 
 fn normalize_sunday(index: usize, bits: Bits) -> Bits {
@@ -177,7 +255,8 @@ fn parse_value(field: &Field, text: &str) -> Result<(u32, bool), String> {
     // Debian cron reads letters and digits and ignores whatever follows them.
     let (value, rest) = text.split_at(text.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(text.len()));
     let allowed = field.allowed;
-    let name = field.names.iter().position(|name| name.eq_ignore_ascii_case(value));
+    let name =
+        field.names.iter().position(|name| name.eq_ignore_ascii_case(value) || name[..3].eq_ignore_ascii_case(value));
     let is_number = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
     let number = match name {
         Some(position) => field.low + u32::try_from(position).expect("a field has at most 12 names"),
@@ -204,8 +283,6 @@ fn debian_hint(interpretation: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const MONTH: usize = 3;
 
     fn bits(values: &[u32]) -> Bits {
         values.iter().fold(0, |bits, value| bits | 1 << value)
@@ -256,6 +333,19 @@ mod tests {
         assert_eq!(values(DAY_OF_WEEK, "?").0, bits(&[0, 1, 2, 3, 4, 5, 6]));
     }
 
+    /// The results match `crontab -n` of Debian cron 3.0pl1-162.
+    #[test]
+    fn debian_cron_rejects_full_names_and_most_relative_days() {
+        assert_eq!(values(DAY_OF_WEEK, "Monday-FRIDAY"), (bits(&[1, 2, 3, 4, 5]), None, "Monday-FRIDAY".to_owned()));
+        assert_eq!(values(MONTH, "january,May"), (bits(&[1, 5]), None, "january,May".to_owned()));
+        for (index, token) in
+            [(DAY_OF_MONTH, "L"), (DAY_OF_MONTH, "15W"), (DAY_OF_WEEK, "5L"), (DAY_OF_WEEK, "Friday#2")]
+        {
+            assert_eq!(values(index, token).1, None, "{token}");
+        }
+        assert_eq!(values(DAY_OF_WEEK, "1#1,3L").1, Some(bits(&[1])));
+    }
+
     #[test]
     fn explains_invalid_and_ambiguous_syntax() {
         for (index, token, part) in [
@@ -264,7 +354,7 @@ mod tests {
             (MINUTE, "*/5/2", "Debian's cron reads it as a step of 5"),
             (MINUTE, "1~10", "a different random value on each host. Debian's cron reads it as `1`"),
             (MINUTE, "1.5", "Debian's cron reads it as `1`"),
-            (DAY_OF_WEEK, "5#2", "Debian's cron reads it as `5`"),
+            (DAY_OF_WEEK, "5#6", "Debian's cron reads it as `5`"),
             (MONTH, "feb.5", "Debian's cron reads it as `feb`"),
             (DAY_OF_WEEK, "MON/2", "Use `1-7/2`"),
             (MINUTE, "60", "minute \"60\": 60 is out of range. Use 0-59."),
@@ -273,8 +363,9 @@ mod tests {
             (MINUTE, "*/0", "Use a positive number"),
             (MINUTE, "H", "\"H\" is not a valid value"),
             (HOUR, "?", "\"?\" is not a valid value"),
-            (DAY_OF_MONTH, "L", "\"L\" is not a valid value"),
-            (DAY_OF_MONTH, "15W", "\"15W\" is not a valid value"),
+            (DAY_OF_WEEK, "L", "\"L\" is not a valid value"),
+            (DAY_OF_WEEK, "Mond", "\"Mond\" is not a valid value"),
+            (DAY_OF_MONTH, "32W", "\"32W\" is not a valid value"),
             (DAY_OF_MONTH, "0", "Use 1-31"),
             (MINUTE, "-5", "\"\" is not a valid value"),
             (MINUTE, "5-", "\"\" is not a valid value"),

@@ -1,32 +1,47 @@
-//! Generates the TOML for each entry and assembles it into one validated document.
+//! Generates the TOML for each entry.
 
 use std::path::Path;
 
 use chrono_tz::Tz;
 
+use super::document;
 use super::job_names::JobNames;
+use super::lints;
 use super::note::{Note, NoteKind};
 use super::parser::Entry;
 use super::times::{TimeSpec, When};
 use super::toml_text::{array, comment, inline_table, key, string};
-use super::{ImportedFile, lints};
-use crate::config::{self, Loaded};
+use super::variable::Variables;
 use crate::job::schedule::Schedule;
 
 /// The values that cron uses unless the crontab sets `PATH` or `SHELL`.
 const DEFAULT_PATH: &str = "/usr/bin:/bin";
 const DEFAULT_SHELL: &str = "/bin/sh";
 
+/// The most entries that the loader accepts in `env`.
+const MAX_VARIABLES: usize = 100_000;
+
+/// The most TOML values that a job has besides its variables.
+const MAX_FIXED_VALUES: usize = 12;
+
 #[derive(Debug)]
 pub(super) struct GeneratedJob {
     pub name: String,
     pub toml: String,
+    /// An upper bound for the number of TOML values.
+    pub values: usize,
     pub zone: Tz,
     pub spec: TimeSpec,
 }
 
 /// Converts an entry of `file` to a job, or returns a note that explains why it is skipped.
-pub(super) fn job(file: &str, entry: &Entry, default_zone: Tz, names: &mut JobNames) -> Result<GeneratedJob, Note> {
+pub(super) fn job(
+    file: &str,
+    entry: &Entry,
+    variables: &Variables,
+    default_zone: Tz,
+    names: &mut JobNames,
+) -> Result<GeneratedJob, Note> {
     let zone = entry.zone.unwrap_or(default_zone);
     let skipped = |problem: &str, remedy: &str| Note::new(entry.line, NoteKind::Skipped, problem, remedy);
     let When::Times(spec) = &entry.when else {
@@ -40,12 +55,25 @@ pub(super) fn job(file: &str, entry: &Entry, default_zone: Tz, names: &mut JobNa
     Schedule::parse(&spec.normalized, zone).map_err(|error| skipped(&error.to_string(), ""))?;
     let name = names.assign(&entry.parts.command);
     let origin = comment(&format!("{file}:{}: {}", entry.line, lints::truncate(&entry.original)));
-    let toml = origin + &job_table(&name, entry, spec, zone);
-    Ok(GeneratedJob { name, toml, zone, spec: spec.clone() })
+    let env = environment(entry, variables, spec);
+    let toml = [origin, job_table(&name, entry, variables, &env, spec, zone)].concat();
+    let values = MAX_FIXED_VALUES + env.len();
+    if env.len() > MAX_VARIABLES || !document::fits_in_file(toml.len(), values) {
+        let problem = "The job is too large for a configuration file.";
+        return Err(skipped(problem, "Shorten the comments above it, or move its variables to an `env_file`."));
+    }
+    Ok(GeneratedJob { name, toml, values, zone, spec: TimeSpec::clone(spec) })
 }
 
-fn job_table(name: &str, entry: &Entry, spec: &TimeSpec, zone: Tz) -> String {
-    let variable = |name| entry.variables.iter().find(|variable| variable.name == name).map(|found| &*found.value);
+fn job_table(
+    name: &str,
+    entry: &Entry,
+    variables: &Variables,
+    env: &[(&str, &str)],
+    spec: &TimeSpec,
+    zone: Tz,
+) -> String {
+    let variable = |name| variables.get(name);
     let optional = |key, value: Option<&str>| value.map(|v| format!("{key} = {}\n", string(v))).unwrap_or_default();
     let mut toml = format!("[jobs.{}]\n", key(name));
     toml += &optional("description", entry.description.as_deref());
@@ -56,7 +84,9 @@ fn job_table(name: &str, entry: &Entry, spec: &TimeSpec, zone: Tz) -> String {
     }
     toml += &optional("stdin", entry.parts.input.as_deref());
     toml += &optional("user", entry.user.as_deref());
-    toml += &format!("env = {}\n", inline_table(&environment(entry)));
+    if !env.is_empty() {
+        toml += &format!("env = {}\n", inline_table(env));
+    }
     toml += &optional("directory", variable("HOME").filter(|home| Path::new(home).is_absolute()));
     if let Some(address) = variable("MAILTO").filter(|address| !address.is_empty()) {
         let mail = array(&["mail", "-s", &format!("{name} failed"), address]);
@@ -73,44 +103,14 @@ fn command_setting(shell: Option<&str>, command: &str) -> String {
     }
 }
 
-fn environment(entry: &Entry) -> Vec<(&str, &str)> {
-    let exported = entry.variables.iter().filter(|variable| lints::is_exported(variable, &entry.parts.command));
+fn environment<'a>(entry: &Entry, variables: &'a Variables, spec: &TimeSpec) -> Vec<(&'a str, &'a str)> {
+    let exported = variables.iter().filter(|variable| lints::is_exported(variable, &entry.parts.command));
     let mut env: Vec<_> = exported.map(|variable| (variable.name.as_str(), variable.value.as_str())).collect();
-    if !env.iter().any(|(name, _)| *name == "PATH") {
+    // Supercronic passes on its own `PATH`, which is closer to the default of cronlatch than to that of cron.
+    if variables.get("PATH").is_none() && !spec.is_supercronic {
         env.insert(0, ("PATH", DEFAULT_PATH));
     }
     env
-}
-
-/// Returns the jobs of all files in line order, with a comment for each line that was not imported.
-pub(super) fn document(files: &[ImportedFile]) -> String {
-    let names: Vec<&str> = files.iter().map(|file| file.source.name.as_str()).collect();
-    let mut text = comment(&format!("Generated by `cronlatch import` from {}", names.join(", ")));
-    for file in files {
-        let to_comment = |note: &Note| {
-            let line = note.line.map(|line| format!(":{line}")).unwrap_or_default();
-            comment(&format!("{}{line}: Not imported. {}", file.source.name, note.text()))
-        };
-        let not_imported = file.notes.iter().filter(|note| matches!(note.kind, NoteKind::Invalid | NoteKind::Skipped));
-        let mut blocks: Vec<_> = not_imported.map(|note| (note.line, to_comment(note))).collect();
-        blocks.extend(file.entries.iter().map(|entry| match &entry.job {
-            Some(job) => (Some(entry.line), job.toml.clone()),
-            None => (Some(entry.line), entry.notes.iter().map(to_comment).collect()),
-        }));
-        blocks.sort_by_key(|(line, _)| *line);
-        text.extend(blocks.iter().map(|(_, block)| format!("\n{block}")));
-    }
-    text
-}
-
-/// Loads the generated document as the daemon would.
-pub(super) fn validate(toml: &str) -> Result<Loaded, String> {
-    let loaded = config::load_jobs(Path::new("jobs.d/crontab.toml"), toml.to_owned());
-    if loaded.problems.is_empty() {
-        return Ok(loaded);
-    }
-    let problems: Vec<String> = loaded.problems.iter().map(ToString::to_string).collect();
-    Err(format!("the generated jobs are invalid, which is a bug in cronlatch:\n{}", problems.join("\n")))
 }
 
 #[cfg(test)]
@@ -124,13 +124,5 @@ mod tests {
         }
         let bash = command_setting(Some("/bin/bash"), "shopt -s nullglob");
         assert_eq!(bash, "command = [\"/bin/bash\", \"-c\", \"shopt -s nullglob\"]\n");
-    }
-
-    #[test]
-    fn invalid_output_is_reported_as_a_bug_with_its_position() {
-        let valid = "[jobs.a]\nschedule = \"@daily\"\nshell = \"true\"\n";
-        assert_eq!(validate(valid).unwrap().jobs.len(), 1);
-        let error = validate("[jobs.a]\nschedule = \"@dayly\"\nshell = \"true\"\n").unwrap_err();
-        assert!(error.contains("a bug in cronlatch") && error.contains("jobs.d/crontab.toml:2:1"), "{error}");
     }
 }

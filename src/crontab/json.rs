@@ -4,21 +4,18 @@ use serde_json::{Value, json};
 
 use super::compare::{Difference, Starts};
 use super::note::Note;
-use super::{Conversion, ImportedEntry};
+use super::{Conversion, ImportedEntry, Item};
 use crate::operator::timestamp;
 
 impl Conversion {
     /// Returns one object for each entry and one for each note that belongs to no entry, in line order.
-    pub(crate) fn to_json(&self) -> Vec<Value> {
-        let mut all = Vec::new();
-        for file in &self.files {
-            let notes = file.notes.iter().map(|note| (note.line, line_json(&file.source.name, note)));
-            let entries = file.entries.iter().map(|entry| (Some(entry.line), entry_json(&file.source.name, entry)));
-            let mut objects: Vec<_> = notes.chain(entries).collect();
-            objects.sort_by_key(|(line, _)| *line);
-            all.extend(objects.into_iter().map(|(_, object)| object));
-        }
-        all
+    pub(crate) fn json_objects(&self) -> impl Iterator<Item = Value> {
+        self.files.iter().flat_map(|file| {
+            file.items().map(move |item| match item {
+                Item::Note(note) => line_json(&file.source.name, note),
+                Item::Entry(entry) => entry_json(&file.source.name, entry),
+            })
+        })
     }
 }
 

@@ -2,18 +2,14 @@
 
 use std::path::Path;
 
-use super::entry::{RawEntry, looks_like_time_field};
+use super::entry::RawEntry;
 use super::note::{Note, NoteKind};
-use super::parser::{Crontab, Entry};
 use super::percent::CommandParts;
 use super::source::{Format, Source};
-use super::times::When;
+use super::times::{TimeSpec, When};
 use super::variable::Variable;
-use super::{shell_words, toml_text};
-
-/// A command that starts with one of these names suggests that the file has a user column.
-const COMMON_USERS: [&str; 9] =
-    ["root", "daemon", "nobody", "www-data", "apache", "nginx", "postgres", "mysql", "ubuntu"];
+use super::{extra_fields, shell_words, toml_text, user_column};
+use crate::job::schedule::quartz_weekday_warning;
 
 const MAIL_VARIABLES: [&str; 4] = ["MAILTO", "MAILFROM", "CONTENT_TYPE", "CONTENT_TRANSFER_ENCODING"];
 
@@ -84,7 +80,8 @@ fn check_mail_variable(name: &str, value: &str) -> (NoteKind, String, &'static s
     }
 }
 
-pub(super) fn check_entry(line: usize, format: Format, entry: &RawEntry<'_>, parts: &CommandParts) -> Vec<Note> {
+/// `path` is the value of `PATH`, if the crontab sets it.
+pub(super) fn check_entry(line: usize, entry: &RawEntry<'_>, parts: &CommandParts, path: Option<&str>) -> Vec<Note> {
     let mut notes = Vec::new();
     let mut note = |kind, problem: &str, remedy: &str| notes.push(Note::new(line, kind, problem, remedy));
     if entry.is_quiet {
@@ -92,26 +89,65 @@ pub(super) fn check_entry(line: usize, format: Format, entry: &RawEntry<'_>, par
         note(NoteKind::Differs, problem, "It was ignored because cronlatch logs every run.");
     }
     if let When::Times(spec) = &entry.when {
-        if spec.debian.is_none() {
-            let problem = &format!("Debian's cron rejects {:?} and ignores the whole file.", spec.original);
-            note(NoteKind::Differs, problem, &format!("It was imported as {:?}.", spec.normalized));
-        } else if spec.is_misinterpreted() {
-            let problem = &format!("The backward range in {:?} matches nothing in Debian's cron.", spec.original);
-            let remedy = &format!("It was imported as {:?}. Remove the job if it should not run.", spec.normalized);
-            note(NoteKind::Differs, problem, remedy);
-        }
+        check_times(spec, &mut note);
     }
-    let first = parts.command.split_whitespace().next().unwrap_or_default();
-    if format == Format::User && COMMON_USERS.contains(&first) {
+    if let Some(remedy) = &entry.sixth_field_remedy {
+        let (place, word) = match entry.user {
+            Some(user) => ("The user column contains", user),
+            None => ("The command starts with", entry.command.split_whitespace().next().unwrap_or_default()),
+        };
+        let problem = &format!("{place} {word:?}, which looks like a sixth time field. {}", extra_fields::AMBIGUOUS);
+        note(NoteKind::Suspicious, problem, remedy);
+    } else if let Some(user) = entry.user {
+        if user_column::is_command(user, entry.command) {
+            let problem = &format!("The user column contains {user:?}, which looks like the start of the command.");
+            note(
+                NoteKind::Suspicious,
+                problem,
+                "Add a user, or import the file without `--system` if it has no user column.",
+            );
+        }
+    } else if let Some(first) = user_column::user_in_command(entry.command, path) {
         let problem = &format!("The command starts with {first:?}, which looks like a user name.");
         note(NoteKind::Suspicious, problem, "If the file has a user column, import it with `--system`.");
     }
-    if looks_like_time_field(first) {
-        let problem =
-            &format!("The command starts with {first:?}, which looks like a sixth time field. A crontab has five.");
-        note(NoteKind::Suspicious, problem, "If it is a time field, remove it from the job's command.");
-    }
     check_command(parts, entry.command, &mut note);
+    notes
+}
+
+fn check_times(spec: &TimeSpec, note: &mut impl FnMut(NoteKind, &str, &str)) {
+    if spec.debian.is_none() && !spec.is_supercronic {
+        let problem = &format!("Debian's cron rejects {:?} and ignores the whole file.", spec.original);
+        note(NoteKind::Differs, problem, &format!("It was imported as {:?}.", spec.normalized));
+    } else if let Some(problem) = spec.misinterpretation() {
+        let remedy = &format!("It was imported as {:?}. Remove the job if it should not run.", spec.normalized);
+        note(NoteKind::Differs, &problem, remedy);
+    }
+    if let [_, _, _, day, _, weekday, _] | [_, _, day, _, weekday, ..] =
+        spec.original.split(' ').collect::<Vec<_>>()[..]
+        && let Some(warning) = quartz_weekday_warning(day, weekday)
+    {
+        note(NoteKind::Suspicious, &warning, "");
+    }
+}
+
+/// Checks an entry of a file that was written for supercronic.
+pub(super) fn check_supercronic(line: usize, entry: &RawEntry<'_>, parts: &CommandParts) -> Vec<Note> {
+    let When::Times(spec) = &entry.when else { return Vec::new() };
+    let mut notes = Vec::new();
+    let mut note = |kind, problem: &str, remedy: &str| notes.push(Note::new(line, kind, problem, remedy));
+    if spec.is_supercronic {
+        let problem = "The entry was read as in supercronic, which passes its own environment to commands.";
+        note(NoteKind::Differs, problem, "Add the variables that the job needs to `env` or `pass_env`.");
+    } else if parts.command != entry.command || spec.differs_in_supercronic() {
+        let problem =
+            "The entry was read as in cron, but supercronic treats `%`, `\\` and steps in day fields differently.";
+        note(NoteKind::Differs, problem, "For its meaning there, use seven time fields, with `0` first and `*` last.");
+    }
+    if spec.original.split(' ').count() == 6 {
+        let problem = "The last of the six time fields was read as the year, as in supercronic.";
+        note(NoteKind::Suspicious, problem, "If the first is meant to be the second, add `*` as a seventh field.");
+    }
     notes
 }
 
@@ -153,27 +189,11 @@ pub(super) fn is_truncated(parts: &CommandParts) -> bool {
     parts.input.is_some() && (parts.command.ends_with('+') || shell_words::split(&parts.command).is_unterminated)
 }
 
-pub(super) fn check_owner(source: &Source, crontab: &mut Crontab) {
-    let is_unknown = source.format == Format::User && source.owner.is_none();
-    if is_unknown && !crontab.entries.is_empty() {
-        let problem = "The jobs have no `user`. Cron ran them as the crontab's owner, which the file does not name.";
-        let remedy = "Import it with `--user NAME`, or set `user` on each job.";
-        crontab.notes.push(Note::new(None, NoteKind::Differs, problem, remedy));
-    }
-}
-
-pub(super) fn check_duplicates(entries: &mut [Entry]) {
-    for later in 1..entries.len() {
-        let (before, rest) = entries.split_at_mut(later);
-        let entry = &mut rest[0];
-        let is_same = |first: &&Entry| {
-            (&first.when, &first.user, &first.parts, first.zone) == (&entry.when, &entry.user, &entry.parts, entry.zone)
-        };
-        if let Some(line) = before.iter().find(is_same).map(|first| first.line) {
-            let problem = format!("This entry duplicates line {line}, so cron runs the command twice.");
-            entry.notes.push(Note::new(entry.line, NoteKind::Suspicious, problem, "Remove one of the two jobs."));
-        }
-    }
+pub(super) fn check_owner(source: &Source) -> Option<Note> {
+    let problem = "The jobs have no `user`. Cron ran them as the crontab's owner, which the file does not name.";
+    let remedy = "Import it with `--user NAME`, or set `user` on each job.";
+    (source.format == Format::User && source.owner.is_none())
+        .then(|| Note::new(None, NoteKind::Differs, problem, remedy))
 }
 
 /// Shortens `text` for use in a message.
@@ -191,8 +211,8 @@ mod tests {
     use super::*;
 
     fn lint(line: &str, format: Format) -> String {
-        let entry = entry::parse(line, format).unwrap_or_else(|error| panic!("{line}: {error}"));
-        let notes = check_entry(1, format, &entry, &percent::split(entry.command));
+        let entry = entry::parse(line, format, false).unwrap_or_else(|error| panic!("{line}: {error}"));
+        let notes = check_entry(1, &entry, &percent::split(entry.command), None);
         notes.iter().map(Note::text).collect::<Vec<_>>().join("\n")
     }
 
@@ -211,6 +231,8 @@ mod tests {
             ("@Daily x", "Debian's cron rejects \"@Daily\""),
             ("0 22-2 * * * x", "imported as \"0 22-23,0-2 * * *\""),
             ("-0 5 * * * x", "disables logging"),
+            ("0 5 ? * 2-6 x", "Use `MON-FRI` for their meaning"),
+            ("0 0 5 ? * 2-6 * x", "Use `MON-FRI` for their meaning"),
         ] {
             let text = lint(line, Format::User);
             assert!(text.contains(part), "{line}: {text}");
@@ -229,6 +251,7 @@ mod tests {
             assert_eq!(lint(line, Format::User), "", "{line}");
         }
         assert_eq!(lint("*/5 * * * * root /usr/bin/x", Format::System), "");
+        assert!(lint("*/5 * * * * php /srv/x.php", Format::System).contains("without `--system`"));
     }
 
     #[test]

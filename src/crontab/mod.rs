@@ -1,7 +1,7 @@
 //! Converts crontabs to job definitions and reports every difference in behavior.
 //!
 //! 1. [`parser`] turns the lines of a [`Source`] into entries, and [`lints`] attaches notes to them.
-//! 2. [`generate`] writes a TOML table for each entry and validates the result as `cronlatch check` does.
+//! 2. [`generate`] writes a TOML table for each entry, and [`document`] validates them as `cronlatch check` does.
 //! 3. [`compare`] compares each job's run times with those of a [`simulator`] of Debian cron.
 //! 4. [`report`] and [`json`] format the notes and the comparison.
 //!
@@ -10,34 +10,41 @@
 //!
 //! An invalid line does not stop the conversion, and every line that is skipped is reported. Ambiguous syntax that
 //! Debian cron happens to accept, such as `*5`, is rejected with an explanation. This module runs no commands, does not
-//! use the database and does not check that users exist.
+//! use the database and does not check that users exist. Time and memory are linear in the size of the input and
+//! output, within the [`limits`].
 
 mod compare;
 mod description;
+mod document;
 mod entry;
+mod extra_fields;
 mod field;
 mod generate;
 mod job_names;
 mod json;
+mod limits;
 mod lints;
 mod note;
 mod parser;
 mod percent;
 mod program;
+mod relative_days;
 mod report;
 mod shell_words;
 mod simulator;
 mod source;
 mod times;
 mod toml_text;
+mod user_column;
 mod variable;
 
-use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use chrono_tz::Tz;
 
 pub(crate) use compare::Span;
 pub(crate) use entry::parse_user;
+pub(crate) use limits::{MAX_BYTES, check_limits};
 pub(crate) use source::Source;
 
 use self::compare::{Comparator, Comparison};
@@ -47,9 +54,9 @@ use self::note::{Note, NoteKind};
 
 /// The result of converting one or more crontabs.
 pub(crate) struct Conversion {
-    /// The job definitions, as the contents of a file in `jobs.d`.
-    pub toml: String,
     files: Vec<ImportedFile>,
+    /// The number of configuration files that the jobs need.
+    parts: usize,
     zone: Tz,
     span: Span,
 }
@@ -66,7 +73,24 @@ struct ImportedEntry {
     /// `None` if the entry could not be converted. The only note then gives the reason.
     job: Option<GeneratedJob>,
     notes: Vec<Note>,
-    comparison: Comparison,
+    comparison: Rc<Comparison>,
+}
+
+#[derive(Clone, Copy)]
+enum Item<'a> {
+    Entry(&'a ImportedEntry),
+    Note(&'a Note),
+}
+
+impl ImportedFile {
+    /// Returns the entries and the notes that do not belong to one, in line order.
+    fn items(&self) -> impl Iterator<Item = Item<'_>> {
+        let notes = self.notes.iter().map(|note| (note.line, Item::Note(note)));
+        let entries = self.entries.iter().map(|entry| (Some(entry.line), Item::Entry(entry)));
+        let mut items: Vec<_> = notes.chain(entries).collect();
+        items.sort_by_key(|(line, _)| *line);
+        items.into_iter().map(|(_, item)| item)
+    }
 }
 
 /// Converts `sources` and compares the run times within `span`. `zone` is the time zone of the host that ran cron.
@@ -76,31 +100,33 @@ struct ImportedEntry {
 pub(crate) fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conversion, String> {
     let mut names = JobNames::default();
     let mut files: Vec<_> = sources.into_iter().map(|source| import_file(source, zone, &mut names)).collect();
-    let toml = generate::document(&files);
-    let loaded = generate::validate(&toml)?;
-    let schedules: BTreeMap<_, _> = loaded.jobs.iter().map(|job| (job.name.as_str(), &job.schedule)).collect();
-    let mut comparator = Comparator::new(zone, span);
-    for entry in files.iter_mut().flat_map(|file| &mut file.entries) {
-        if let Some(job) = &entry.job {
-            entry.comparison = comparator.compare(job, schedules[job.name.as_str()]);
-        }
+    let (mut comparator, mut comparisons) = (Comparator::new(zone, span), Vec::new());
+    let parts = document::validate(&files, |job, schedule| comparisons.push(comparator.compare(job, schedule)))?;
+    let with_jobs = files.iter_mut().flat_map(|file| &mut file.entries).filter(|entry| entry.job.is_some());
+    for (entry, comparison) in with_jobs.zip(comparisons) {
+        entry.comparison = comparison;
     }
-    Ok(Conversion { toml, files, zone, span })
+    Ok(Conversion { files, parts, zone, span })
 }
 
 fn import_file(source: Source, zone: Tz, names: &mut JobNames) -> ImportedFile {
-    let crontab = parser::parse(&source);
-    let entries = crontab.entries.into_iter().map(|entry| {
-        let (job, notes) = match generate::job(&source.name, &entry, zone, names) {
+    let (mut entries, not_compared) = (Vec::new(), Rc::new(Comparison::default()));
+    let notes = parser::parse(&source, |entry, variables| {
+        let (job, notes) = match generate::job(&source.name, &entry, variables, zone, names) {
             Ok(job) => (Some(job), entry.notes),
             Err(reason) => (None, vec![reason]),
         };
-        ImportedEntry { line: entry.line, job, notes, comparison: Comparison::default() }
+        entries.push(ImportedEntry { line: entry.line, job, notes, comparison: Rc::clone(&not_compared) });
     });
-    ImportedFile { entries: entries.collect(), notes: crontab.notes, source }
+    ImportedFile { entries, notes, source }
 }
 
 impl Conversion {
+    /// Returns the job definitions for `jobs.d`, in consecutive pieces.
+    pub(crate) fn toml(&self) -> impl Iterator<Item = String> {
+        document::blocks(&self.files).map(|block| block.text)
+    }
+
     /// Returns the number of lines that could not be parsed.
     pub(crate) fn invalid_lines(&self) -> usize {
         self.files.iter().flat_map(|file| &file.notes).filter(|note| note.kind == NoteKind::Invalid).count()

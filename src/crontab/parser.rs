@@ -1,5 +1,7 @@
 //! Parses a crontab line by line, tracking the variables and comments that apply to each entry.
 
+use std::collections::HashMap;
+
 use chrono_tz::Tz;
 
 use super::description::Description;
@@ -7,15 +9,15 @@ use super::entry::{self, RawEntry};
 use super::lints;
 use super::note::{Note, NoteKind};
 use super::percent::{self, CommandParts};
-use super::source::Source;
+use super::source::{Line, Source};
 use super::times::When;
-use super::variable::{self, Variable};
+use super::variable::{Variable, Variables};
 use crate::job::schedule::parse_zone;
 
 /// The longest command or variable line that Debian cron accepts, in bytes.
 const DEBIAN_MAX_BYTES: usize = 998;
 
-/// An entry together with the settings of the lines above it.
+/// An entry together with the settings of the lines above it, except for the variables.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub line: usize,
@@ -26,93 +28,112 @@ pub(super) struct Entry {
     pub parts: CommandParts,
     /// The command with literal percent signs, if one of them appears to have truncated it by accident.
     pub intended_command: Option<String>,
-    /// The latest value of each variable that is set above the entry.
-    pub variables: Vec<Variable>,
     /// The value of `CRON_TZ`.
     pub zone: Option<Tz>,
     pub notes: Vec<Note>,
 }
 
-#[derive(Debug)]
-pub(super) struct Crontab {
-    pub entries: Vec<Entry>,
-    /// Notes about invalid lines, variables and the file as a whole.
-    pub notes: Vec<Note>,
+/// Passes each entry to `visit` with the variables in effect. Returns the notes about invalid lines, variables and the
+/// file as a whole.
+pub(super) fn parse(source: &Source, mut visit: impl FnMut(Entry, &Variables)) -> Vec<Note> {
+    let has_seconds =
+        |(_, line): (usize, Line<'_>)| matches!(line, Line::Entry(text) if entry::has_seconds(text, source.format));
+    let mut parser = Parser {
+        source,
+        is_supercronic: source.lines().any(has_seconds),
+        description: Description::default(),
+        variables: Variables::default(),
+        zone: None,
+        seen: HashMap::new(),
+        notes: source.notes(),
+    };
+    for (number, line) in source.lines() {
+        if let Some(entry) = parser.parse_line(number, line) {
+            visit(entry, &parser.variables);
+        }
+    }
+    let mut notes = parser.notes;
+    notes.extend(lints::check_owner(source).filter(|_| !parser.seen.is_empty()));
+    notes.sort_by_key(|note| note.line);
+    notes
 }
 
-pub(super) fn parse(source: &Source) -> Crontab {
-    let crontab = Crontab { entries: Vec::new(), notes: source.notes() };
-    let mut parser = Parser { source, description: Description::default(), variables: Vec::new(), zone: None, crontab };
-    for (number, line) in source.lines() {
-        parser.parse_line(number, line);
-    }
-    let mut crontab = parser.crontab;
-    lints::check_duplicates(&mut crontab.entries);
-    lints::check_owner(source, &mut crontab);
-    crontab.notes.sort_by_key(|note| note.line);
-    crontab
-}
+/// What makes two entries duplicates: the time fields, the user, the command and the fingerprint of the variables.
+type Identity<'a> = (Option<String>, Option<&'a str>, &'a str, u64);
 
 struct Parser<'a> {
     source: &'a Source,
+    /// Whether any entry has seven time fields.
+    is_supercronic: bool,
     description: Description,
-    variables: Vec<Variable>,
+    variables: Variables,
     zone: Option<Tz>,
-    crontab: Crontab,
+    /// The first line of each distinct entry.
+    seen: HashMap<Identity<'a>, usize>,
+    notes: Vec<Note>,
 }
 
-impl Parser<'_> {
-    fn parse_line(&mut self, number: usize, line: Result<&str, &'static str>) {
-        let line = match line {
-            Ok(line) => line,
-            Err(error) => return self.reject_line(number, error),
-        };
-        let text = line.trim_start_matches([' ', '\t']);
-        if text.is_empty() {
-            self.description.clear();
-        } else if let Some(comment) = text.strip_prefix('#') {
-            self.description.add_comment(comment, self.source.format);
-        } else if let Some(variable) = variable::parse(text) {
-            self.description.clear();
-            self.set_variable(number, text, variable);
-        } else {
-            match entry::parse(text, self.source.format) {
-                Ok(entry) => self.add_entry(number, text, &entry),
-                Err(error) => self.reject_line(number, &error),
+impl<'a> Parser<'a> {
+    fn parse_line(&mut self, number: usize, line: Line<'a>) -> Option<Entry> {
+        match line {
+            Line::Blank => {}
+            Line::Comment(comment) => {
+                self.description.add_comment(comment, self.source.format);
+                return None;
             }
+            Line::Variable(text, variable) => self.set_variable(number, text, variable),
+            Line::Entry(text) => match entry::parse(text, self.source.format, self.is_supercronic) {
+                Ok(entry) => return Some(self.complete_entry(number, text, entry)),
+                Err(error) => self.add_note(number, NoteKind::Invalid, error, ""),
+            },
+            Line::Invalid(error) => self.add_note(number, NoteKind::Invalid, error, ""),
         }
-    }
-
-    fn reject_line(&mut self, number: usize, error: &str) {
         self.description.clear();
-        self.add_note(number, NoteKind::Invalid, error, "");
+        None
     }
 
     fn add_note(&mut self, number: usize, kind: NoteKind, problem: impl Into<String>, remedy: impl Into<String>) {
-        self.crontab.notes.push(Note::new(number, kind, problem, remedy));
+        self.notes.push(Note::new(number, kind, problem, remedy));
     }
 
-    fn add_entry(&mut self, number: usize, text: &str, entry: &RawEntry<'_>) {
-        let parts = percent::split(entry.command);
-        let mut notes = lints::check_entry(number, self.source.format, entry, &parts);
-        if entry.command.len() > DEBIAN_MAX_BYTES {
+    fn complete_entry(&mut self, number: usize, text: &str, entry: RawEntry<'a>) -> Entry {
+        let parts =
+            if entry.is_supercronic() { percent::verbatim(entry.command) } else { percent::split(entry.command) };
+        let mut notes = lints::check_entry(number, &entry, &parts, self.variables.get("PATH"));
+        if self.is_supercronic {
+            notes.extend(lints::check_supercronic(number, &entry, &parts));
+        } else if entry.command.len() > DEBIAN_MAX_BYTES {
             let problem = format!(
                 "Debian's cron rejects commands longer than {DEBIAN_MAX_BYTES} bytes and ignores the whole file."
             );
             notes.push(Note::new(number, NoteKind::Differs, problem, "The command was imported in full."));
         }
-        self.crontab.entries.push(Entry {
+        notes.extend(self.check_duplicate(number, &entry));
+        notes.shrink_to_fit();
+        Entry {
             line: number,
             original: text.to_owned(),
             description: self.description.take(),
-            when: entry.when.clone(),
+            when: entry.when,
             user: entry.user.map(str::to_owned).or_else(|| self.source.owner.clone()),
             intended_command: lints::is_truncated(&parts).then(|| entry.command.replace("\\%", "%")),
             parts,
-            variables: self.variables.clone(),
             zone: self.zone,
             notes,
-        });
+        }
+    }
+
+    fn check_duplicate(&mut self, number: usize, entry: &RawEntry<'a>) -> Option<Note> {
+        let times = match &entry.when {
+            When::Times(spec) => Some(spec.original.clone()),
+            When::Reboot => None,
+        };
+        let first =
+            *self.seen.entry((times, entry.user, entry.command, self.variables.fingerprint())).or_insert(number);
+        (first != number).then(|| {
+            let problem = format!("This entry duplicates line {first}, so cron runs the command twice.");
+            Note::new(number, NoteKind::Suspicious, problem, "Remove one of the two jobs.")
+        })
     }
 
     fn set_variable(&mut self, number: usize, text: &str, variable: Variable) {
@@ -127,10 +148,14 @@ impl Parser<'_> {
         if variable.name == "CRON_TZ" {
             self.set_zone(number, &variable.value);
         } else if let Some(note) = lints::check_variable(number, &variable) {
-            self.crontab.notes.push(note);
+            self.notes.push(note);
         }
-        self.variables.retain(|earlier| earlier.name != variable.name);
-        self.variables.push(variable);
+        if self.is_supercronic && !self.seen.is_empty() {
+            let problem =
+                "Supercronic also applies this variable to the entries above it, but cron and the import do not.";
+            self.add_note(number, NoteKind::Differs, problem, "If those jobs need it, move it to the top of the file.");
+        }
+        self.variables.set(number, variable);
     }
 
     fn set_zone(&mut self, number: usize, value: &str) {
@@ -160,19 +185,36 @@ mod tests {
 
     use super::*;
 
+    struct Crontab {
+        entries: Vec<Entry>,
+        /// The variables of each entry, other than `CRON_TZ`.
+        variables: Vec<String>,
+        notes: Vec<Note>,
+    }
+
     fn parse_text(text: &str, name: &str) -> Crontab {
-        parse(&Source::new(Path::new(name), false).with_bytes(text.into()))
+        let (mut entries, mut variables) = (Vec::new(), Vec::new());
+        let notes = parse(&Source::new(Path::new(name), false).with_bytes(text.into()), |entry, all| {
+            let all = all.iter().filter(|variable| variable.name != "CRON_TZ");
+            variables.push(all.map(|it| format!("{}={}", it.name, it.value)).collect::<Vec<_>>().join(" "));
+            entries.push(entry);
+        });
+        Crontab { entries, variables, notes }
+    }
+
+    #[test]
+    fn entries_are_duplicates_only_with_the_same_variables() {
+        let crontab = parse_text("A=1\nB=1\n@daily a\nA=2\n@daily a\nA=1\n@daily a\nC=1\n@daily a\n", "x");
+        let notes: Vec<_> = crontab.entries.iter().flat_map(|entry| &entry.notes).collect();
+        assert!(matches!(notes[..], [note] if note.line == Some(7) && note.problem.contains("line 3")), "{notes:?}");
     }
 
     #[test]
     fn variables_apply_to_the_entries_below() {
         let crontab =
             parse_text("@daily a\nA=1\nB=2\n@daily b\nA=3\nCRON_TZ=Asia/Tokyo\n@daily c\nCRON_TZ=\n@daily d\n", "x");
-        let values = |entry: &Entry| {
-            let all = entry.variables.iter().filter(|variable| variable.name != "CRON_TZ");
-            all.map(|variable| format!("{}={}", variable.name, variable.value)).collect::<Vec<_>>().join(" ")
-        };
-        let actual: Vec<_> = crontab.entries.iter().map(|entry| (values(entry), entry.zone)).collect();
+        let actual: Vec<_> =
+            crontab.variables.into_iter().zip(crontab.entries.iter().map(|entry| entry.zone)).collect();
         let expected = [("", None), ("A=1 B=2", None), ("B=2 A=3", Some(Tz::Asia__Tokyo)), ("B=2 A=3", None)];
         assert_eq!(actual, expected.map(|(values, zone)| (values.to_owned(), zone)));
     }

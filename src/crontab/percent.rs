@@ -9,6 +9,11 @@ pub(super) struct CommandParts {
     pub collapsed_backslash: bool,
 }
 
+/// Returns the command as supercronic runs it, without interpreting `%` or backslashes.
+pub(super) fn verbatim(text: &str) -> CommandParts {
+    CommandParts { command: text.to_owned(), input: None, collapsed_backslash: false }
+}
+
 pub(super) fn split(text: &str) -> CommandParts {
     let mut parts = CommandParts { command: String::new(), input: None, collapsed_backslash: false };
     let mut rest = text.chars();

@@ -66,6 +66,20 @@ pub(super) fn find(line: &str) -> Option<String> {
     find_in_line(line, MAX_DEPTH)
 }
 
+/// Returns whether `name` is a wrapper, shell or interpreter, whose arguments name another program.
+pub(super) fn runs_another(name: &str) -> bool {
+    WRAPPERS.iter().any(|wrapper| wrapper.names.contains(&name))
+        || LAUNCHERS.iter().any(|(launcher, _)| *launcher == name)
+        || SHELLS.contains(&name)
+        || interpreter(name).is_some()
+        || matches!(name, "java" | "run-parts")
+}
+
+/// Returns whether `name` is a shell keyword or a setup command such as `cd`.
+pub(super) fn is_shell_word(name: &str) -> bool {
+    KEYWORDS.contains(&name) || SETUP_COMMANDS.contains(&name)
+}
+
 fn find_in_line(line: &str, depth: u32) -> Option<String> {
     let commands = shell_words::split(line).commands;
     let commands: Vec<&[String]> = commands.iter().map(|words| skip_prefix(words)).filter(|c| !c.is_empty()).collect();
@@ -144,10 +158,15 @@ fn unwrap_launcher(name: &str, rest: &[String], depth: u32) -> Option<String> {
     (rest.first()? == subcommand).then(|| find_in_command(&rest[1..], depth - 1)).flatten()
 }
 
-/// Returns the script or Python module that an interpreter runs. A version suffix, as in `python3.11`, is ignored.
+/// Looks up an entry of [`INTERPRETERS`]. A version suffix, as in `python3.11`, is ignored.
+fn interpreter(name: &str) -> Option<(&'static str, &'static [&'static str])> {
+    let unversioned = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    INTERPRETERS.into_iter().find(|(interpreter, _)| interpreter.eq_ignore_ascii_case(unversioned))
+}
+
+/// Returns the script or Python module that an interpreter runs.
 fn unwrap_interpreter(name: &str, rest: &[String]) -> Option<String> {
-    let unversioned = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.').to_ascii_lowercase();
-    let (_, with_value) = INTERPRETERS.iter().find(|(interpreter, _)| *interpreter == unversioned)?;
+    let (unversioned, with_value) = interpreter(name)?;
     let module = || rest.iter().position(|word| word == "-m").and_then(|at| rest.get(at + 1));
     if unversioned.starts_with("py")
         && let Some(module) = module()

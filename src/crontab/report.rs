@@ -1,9 +1,12 @@
 //! Formats the report that `cronlatch import` prints on standard error.
 
+use std::collections::HashMap;
+
 use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use super::compare::{Comparison, Difference, Starts};
+use super::document::SPLIT_MARK;
 use super::generate::GeneratedJob;
 use super::note::NoteKind;
 use super::{Conversion, ImportedFile};
@@ -23,6 +26,9 @@ const GENERAL_NOTES: [&str; 7] = [
     "Remove these entries from the crontabs on all hosts before you activate the jobs, or they will run twice.",
 ];
 
+/// Longer tables are divided, because laying one out takes much more memory than its text.
+const MAX_TABLE_ROWS: usize = 10_000;
+
 /// The data that the report shows for one job.
 struct JobRow<'a> {
     file: &'a str,
@@ -34,7 +40,7 @@ struct JobRow<'a> {
 impl Conversion {
     /// Returns the report. `format_table` lays out the table of run times, whose columns are the job, its line, the old
     /// and new number of runs, and the first old and new run times.
-    pub(crate) fn report(&self, format_table: impl FnOnce(&[Vec<String>]) -> String) -> String {
+    pub(crate) fn report(&self, format_table: impl Fn(&[Vec<String>]) -> String) -> String {
         let Self { files, zone, span, .. } = self;
         let mut text: String = files.iter().map(|file| file.source.describe() + "\n").collect();
         for kind in [NoteKind::Invalid, NoteKind::Skipped, NoteKind::Differs, NoteKind::Suspicious] {
@@ -46,10 +52,22 @@ impl Conversion {
         }
         let local = |at| tzdata::local_time(at, *zone).format("%Y-%m-%d %H:%M %:z");
         text += &format!("\nRun times from {} to {} ({zone}):\n", local(span.from), local(span.until));
-        text += &format_table(&rows.iter().map(|row| table_cells(row, files.len() > 1, *zone)).collect::<Vec<_>>());
+        for rows in rows.chunks(MAX_TABLE_ROWS) {
+            text += &format_table(&rows.iter().map(|row| table_cells(row, files.len() > 1, *zone)).collect::<Vec<_>>());
+        }
         text += &differences_section(&rows);
         text += "\nNotes for all jobs:\n";
-        text + &GENERAL_NOTES.map(|line| format!("- {line}\n")).concat()
+        text += &GENERAL_NOTES.map(|line| format!("- {line}\n")).concat();
+        if self.parts > 1 {
+            text += &format!(
+                "\nThe output may be too large for one configuration file. Split it into {} files for jobs.d with:\n    \
+                 csplit -f crontab- -b '%03d.toml' FILE '/^{SPLIT_MARK}$/' '{{*}}'\n\
+                 If `cronlatch check` then finds the whole configuration too large, move the variables to an \
+                 `env_file`.\n",
+                self.parts
+            );
+        }
+        text
     }
 }
 
@@ -71,14 +89,15 @@ fn notes_section(files: &[ImportedFile], kind: NoteKind) -> String {
         let notes = file.notes.iter().chain(file.entries.iter().flat_map(|entry| &entry.notes));
         let mut notes: Vec<_> = notes.filter(|note| note.kind == kind).collect();
         notes.sort_by_key(|note| note.line);
-        let mut merged: Vec<(String, Vec<usize>)> = Vec::new();
+        let (mut merged, mut indexes) = (Vec::new(), HashMap::new());
         for note in notes {
-            match merged.iter_mut().find(|(text, _)| *text == note.text()) {
-                Some((_, lines)) => lines.extend(note.line),
-                None => merged.push((note.text(), note.line.into_iter().collect())),
-            }
+            let index = *indexes.entry((&note.problem, &note.remedy)).or_insert_with(|| {
+                merged.push((note, Vec::new()));
+                merged.len() - 1
+            });
+            merged[index].1.extend(note.line);
         }
-        section.extend(merged.iter().map(|(text, lines)| format_note(&file.source.name, text, lines)));
+        section.extend(merged.iter().map(|(note, lines)| format_note(&file.source.name, &note.text(), lines)));
     }
     if section.is_empty() { section } else { format!("\n{}:\n{section}", kind.report_heading()) }
 }
@@ -100,18 +119,19 @@ fn format_note(file: &str, text: &str, lines: &[usize]) -> String {
 fn table_cells(&JobRow { file, line, job, comparison }: &JobRow<'_>, show_file: bool, zone: Tz) -> Vec<String> {
     let location = if show_file { format!("{file}:{line}") } else { line.to_string() };
     let zone_suffix = if job.zone == zone { String::new() } else { format!(" ({})", job.zone) };
+    let format = if job.spec.intended.seconds() == [0] { "%a %m-%d %H:%M" } else { "%a %m-%d %H:%M:%S" };
     let times = |starts: &Starts| match starts.count {
         0 => "none".to_owned(),
-        _ => format_starts(starts, job.zone) + &zone_suffix,
+        _ => format_starts(starts, job.zone, format) + &zone_suffix,
     };
     let Comparison { old, new, differences } = comparison;
     let new_times = if differences.is_empty() { "same".to_owned() } else { times(new) };
     vec![job.name.clone(), location, old.count.to_string(), new.count.to_string(), times(old), new_times]
 }
 
-fn format_starts(starts: &Starts, zone: Tz) -> String {
+fn format_starts(starts: &Starts, zone: Tz, format: &str) -> String {
     let listed: Vec<String> =
-        starts.first.iter().map(|at| tzdata::local_time(*at, zone).format("%a %m-%d %H:%M").to_string()).collect();
+        starts.first.iter().map(|at| tzdata::local_time(*at, zone).format(format).to_string()).collect();
     let more = if starts.count > starts.first.len() { ", ..." } else { "" };
     listed.join(", ") + more
 }
@@ -137,7 +157,8 @@ fn differences_section(rows: &[JobRow<'_>]) -> String {
 
 fn format_difference(difference: &Difference, zone: Tz) -> String {
     let format_time = |(at, times): &(DateTime<Utc>, usize)| {
-        let at = tzdata::local_time(*at, zone).format("%a %Y-%m-%d %H:%M %:z");
+        let format = if at.timestamp() % 60 == 0 { "%a %Y-%m-%d %H:%M %:z" } else { "%a %Y-%m-%d %H:%M:%S %:z" };
+        let at = tzdata::local_time(*at, zone).format(format);
         if *times == 1 { at.to_string() } else { format!("{at} ({times} extra runs)") }
     };
     let listed: Vec<String> = difference.first.iter().map(format_time).collect();

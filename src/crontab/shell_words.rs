@@ -6,6 +6,7 @@ pub(super) struct ShellLine {
     pub commands: Vec<Vec<String>>,
     /// Whether the line ends inside quotes or a command substitution.
     pub is_unterminated: bool,
+    pub has_comment: bool,
 }
 
 pub(super) fn split(text: &str) -> ShellLine {
@@ -27,7 +28,10 @@ impl<'a> Lexer<'a> {
         while let Some(c) = self.rest.chars().next() {
             match c {
                 ' ' | '\t' => self.skip(1),
-                '#' => break,
+                '#' => {
+                    self.line.has_comment = true;
+                    break;
+                }
                 '&' if self.rest.starts_with("&>") => self.skip_redirection(),
                 ';' | '|' | '&' | '(' | ')' | '\n' => {
                     self.skip(1);

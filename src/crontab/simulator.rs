@@ -13,18 +13,26 @@
 //! The simulation ignores that cron starts jobs one second after the minute and waits 10 seconds between the minutes
 //! that it catches up on.
 
-use chrono::{DateTime, TimeDelta, Utc};
+use std::ops::Range;
+
+use chrono::{DateTime, TimeDelta, Timelike, Utc};
 use chrono_tz::Tz;
 
-use super::times::{DateBits, MinuteBits, Times};
+use super::times::{DateBits, Times};
 use crate::job::tzdata;
 
-/// One pass over the crontab at time `at`, which starts the jobs of `class` that match `local_time`.
-#[derive(Clone, Copy, Debug)]
-struct Scan {
-    at: DateTime<Utc>,
-    local_time: MinuteBits,
+/// Consecutive passes over the crontab, one minute apart and within one local hour. Each starts the jobs of `class`
+/// that match its local time. Grouping them lets an entry skip the hours that it does not match.
+#[derive(Clone, Debug)]
+struct Scans {
+    /// The time of the first pass, in minutes since 1970.
+    at: i64,
+    date: DateBits,
+    hour: u32,
+    minutes: Range<u32>,
     class: JobClass,
+    /// The time and the local time of a pass that would continue this group, in minutes since 1970.
+    next: (i64, i64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +45,7 @@ enum JobClass {
 /// The scans that cron makes during a period in one time zone.
 #[derive(Debug)]
 pub(super) struct CronSimulator {
-    scans: Vec<Scan>,
+    scans: Vec<Scans>,
 }
 
 /// The limits from the table above, in minutes.
@@ -51,14 +59,12 @@ impl CronSimulator {
         let begin = (from - TimeDelta::days(1)).timestamp().div_euclid(60);
         let end = until.timestamp().div_euclid(60);
         let mut scans = Vec::new();
-        let mut local_clock = LocalClock::default();
         let offsets = tzdata::newest(zone).offsets;
         let mut virtual_minute = local_minute(&offsets, begin);
         for minute in begin + 1..=end {
-            let at = minute_to_utc(minute);
             let mut scan = |local: i64, class| {
-                if at > from {
-                    scans.push(Scan { at, local_time: local_clock.at(local), class });
+                if minute * 60 > from.timestamp() {
+                    add_scan(&mut scans, minute, local, class);
                 }
             };
             let now = local_minute(&offsets, minute);
@@ -87,23 +93,29 @@ impl CronSimulator {
             JobClass::Wildcards => times.wildcard,
             JobClass::FixedTime => !times.wildcard,
         };
-        let starts = self.scans.iter().filter(move |scan| is_included(scan.class) && times.matches(&scan.local_time));
-        starts.map(|scan| scan.at)
+        let hours = self.scans.iter().filter(move |scans| {
+            times.matches_hour(scans.hour) && is_included(scans.class) && times.matches_date(scans.date)
+        });
+        hours.flat_map(move |scans| {
+            let minutes = scans.minutes.clone().filter(move |minute| times.matches_minute(*minute));
+            minutes.map(move |minute| minute_to_utc(scans.at + i64::from(minute - scans.minutes.start)))
+        })
     }
 }
 
-/// Converts local minutes since 1970 to [`MinuteBits`], caching the date.
-#[derive(Default)]
-struct LocalClock(Option<(i64, DateBits)>);
-
-impl LocalClock {
-    fn at(&mut self, minute: i64) -> MinuteBits {
-        const DAY: i64 = 24 * 60;
-        let (day, minute_of_day) = (minute.div_euclid(DAY), minute.rem_euclid(DAY));
-        let cached = self.0.filter(|(cached, _)| *cached == day);
-        let (_, date) =
-            *self.0.insert(cached.unwrap_or_else(|| (day, DateBits::new(minute_to_utc(day * DAY).date_naive()))));
-        date.at(u32::try_from(minute_of_day).expect("the minute of the day is less than 1,440"))
+/// Records a pass. `at` and `local` are in minutes since 1970.
+fn add_scan(all: &mut Vec<Scans>, at: i64, local: i64, class: JobClass) {
+    let next = (at + 1, local + 1);
+    match all.last_mut() {
+        Some(last) if last.next == (at, local) && last.class == class && last.minutes.end < 60 => {
+            last.minutes.end += 1;
+            last.next = next;
+        }
+        _ => {
+            let time = minute_to_utc(local);
+            let (date, minutes) = (DateBits::new(time.date_naive()), time.minute()..time.minute() + 1);
+            all.push(Scans { at, date, hour: time.hour(), minutes, class, next });
+        }
     }
 }
 
@@ -130,8 +142,8 @@ mod tests {
         let tokens: Vec<&str> = expression.split(' ').collect();
         match <[&str; 5]>::try_from(tokens) {
             Ok(tokens) => TimeSpec::parse(tokens).expect(expression),
-            Err(_) => match When::parse_shorthand(expression) {
-                Ok(When::Times(spec)) => spec,
+            Err(_) => match When::parse_shorthand(expression, "") {
+                Ok(When::Times(spec)) => *spec,
                 _ => panic!("{expression} is not a crontab schedule"),
             },
         }
@@ -171,7 +183,7 @@ mod tests {
         }
     }
 
-    /// Checks all rows except those with seconds or years, which crontabs do not support.
+    /// Checks all rows except those with seconds or years, which Debian cron does not support.
     fn check_recording(rows: &str, expected_skipped: usize) {
         let (mut groups, mut skipped) = (BTreeMap::<(&str, &str), Vec<Row<'_>>>::new(), 0);
         for text in rows.lines() {

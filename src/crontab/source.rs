@@ -1,11 +1,27 @@
-//! A crontab's raw contents, with the format and owner that its path or the command line implies.
+//! A crontab's lines, with the format and owner that its path or the command line implies.
 
 use std::path::Path;
 
 use super::entry::parse_user;
+use super::limits::MAX_LINE_BYTES;
 use super::note::{Note, NoteKind};
+use super::shell_words;
+use super::variable::{self, Variable};
+use crate::text::Text;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// One line, without leading blanks.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Line<'a> {
+    Blank,
+    /// The text after the `#`.
+    Comment(&'a str),
+    Variable(&'a str, Variable),
+    Entry(&'a str),
+    /// Holds the error message.
+    Invalid(&'static str),
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
@@ -16,7 +32,6 @@ pub(super) enum Format {
 }
 
 /// One crontab to convert.
-#[derive(Debug)]
 pub(crate) struct Source {
     /// The path as given, for messages.
     pub(super) name: String,
@@ -25,7 +40,9 @@ pub(crate) struct Source {
     pub(super) owner: Option<String>,
     /// Explains in the report how the format was chosen.
     format_reason: &'static str,
-    bytes: Vec<u8>,
+    text: Text,
+    has_byte_order_mark: bool,
+    has_crlf: bool,
 }
 
 impl Source {
@@ -41,11 +58,14 @@ impl Source {
         };
         let is_spool = format == Format::User && (is_in("cron/crontabs") || is_in("spool/cron"));
         let owner = path.file_name().filter(|_| is_spool).and_then(|name| parse_user(name.to_str()?).ok());
-        Self { name: path.display().to_string(), format, owner, format_reason, bytes: Vec::new() }
+        let (name, text) = (path.display().to_string(), Text::decode(Vec::new()));
+        Self { name, format, owner, format_reason, text, has_byte_order_mark: false, has_crlf: false }
     }
 
     pub(crate) fn with_bytes(self, bytes: Vec<u8>) -> Self {
-        Self { bytes, ..self }
+        let has_byte_order_mark = bytes.starts_with(BYTE_ORDER_MARK);
+        let has_crlf = bytes.windows(2).any(|pair| pair == b"\r\n");
+        Self { text: Text::decode(bytes), has_byte_order_mark, has_crlf, ..self }
     }
 
     /// Applies `--user`, which system crontabs ignore. Fails if the path implies a different owner.
@@ -72,12 +92,16 @@ impl Source {
         format!("Read {} as {kind} ({}).", self.name, self.format_reason)
     }
 
-    /// Returns the numbered lines without their line endings. A line that is not text yields an error message.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (usize, Result<&str, &'static str>)> {
-        let bytes = self.bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&self.bytes);
-        let bytes = bytes.strip_suffix(b"\n").unwrap_or(bytes);
-        let lines = bytes.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line));
-        lines.map(decode_line).enumerate().map(|(index, line)| (index + 1, line))
+    /// Returns the numbered lines.
+    pub(super) fn lines(&self) -> impl Iterator<Item = (usize, Line<'_>)> {
+        let mut invalid = self.text.invalid_offsets().iter().copied().peekable();
+        let mut end = 0;
+        (1..).zip(self.text.as_str().split_terminator('\n')).map(move |(number, line)| {
+            let start = end;
+            end += line.len() + 1;
+            let valid_prefix = invalid.next_if(|offset| *offset < end).map(|offset| &line[..offset - start]);
+            (number, classify(line.strip_suffix('\r').unwrap_or(line), valid_prefix))
+        })
     }
 
     /// Returns notes about the encoding, line endings and name of the file.
@@ -86,18 +110,19 @@ impl Source {
         let mut note = |line: Option<usize>, problem: &str, remedy: &str| {
             notes.push(Note::new(line, NoteKind::Differs, problem, remedy));
         };
-        if self.bytes.starts_with(BYTE_ORDER_MARK) {
+        if self.has_byte_order_mark {
             let problem = "The file starts with a byte order mark, which cron treats as part of the line.";
             note(Some(1), problem, "The mark was ignored.");
         }
-        if self.bytes.windows(2).any(|pair| pair == b"\r\n") {
+        if self.has_crlf {
             let problem =
                 "Lines end with CR LF. Cron passes the CR to the command and rejects blank lines that contain one.";
             note(None, problem, "The CR characters were ignored.");
         }
-        if !self.bytes.is_empty() && !self.bytes.ends_with(b"\n") {
+        let text = self.text.as_str();
+        if !text.is_empty() && !text.ends_with('\n') {
             let problem = "The last line does not end with a newline, so Debian's cron never read it.";
-            note(Some(self.lines().count()), problem, "Remove its job if it should not run.");
+            note(Some(text.lines().count()), problem, "Remove its job if it should not run.");
         }
         if self.is_ignored_by_debian() {
             let problem =
@@ -116,13 +141,26 @@ impl Source {
     }
 }
 
-fn decode_line(line: &[u8]) -> Result<&str, &'static str> {
-    match std::str::from_utf8(line) {
-        Err(_) => Err("The line is not valid UTF-8. Save the file as UTF-8."),
-        Ok(text) if text.contains('\0') => {
-            Err("The line contains a NUL character, where cron stops reading. Remove it.")
-        }
-        Ok(text) => Ok(text),
+/// `valid_prefix` is the text before the first byte that was not valid UTF-8, if there is one.
+fn classify<'a>(line: &'a str, valid_prefix: Option<&str>) -> Line<'a> {
+    const NOT_UTF8: &str = "The line is not valid UTF-8. Save the file as UTF-8.";
+    let text = line.trim_start_matches([' ', '\t']);
+    let is_too_long = text.len() > MAX_LINE_BYTES;
+    if text.contains('\0') {
+        Line::Invalid("The line contains a NUL character, where cron stops reading. Remove it.")
+    } else if text.is_empty() {
+        Line::Blank
+    } else if let Some(comment) = text.strip_prefix('#') {
+        if is_too_long { Line::Blank } else { Line::Comment(comment) }
+    } else if is_too_long {
+        Line::Invalid("The line is longer than 128 KiB, the most that Linux passes to a program. Move it to a script.")
+    } else if let Some(variable) = variable::parse(text) {
+        if valid_prefix.is_some() { Line::Invalid(NOT_UTF8) } else { Line::Variable(text, variable) }
+    } else if valid_prefix.is_none_or(|prefix| shell_words::split(prefix).has_comment && !text.contains('%')) {
+        // The shell ignores a trailing comment, unless a `%` turns part of it into input.
+        Line::Entry(text)
+    } else {
+        Line::Invalid(NOT_UTF8)
     }
 }
 
@@ -154,15 +192,31 @@ mod tests {
     #[test]
     fn numbers_lines_and_strips_line_endings() {
         let source = source("x", b"\xef\xbb\xbfa\r\n\nb\xff\nc\0d\ne");
-        let lines: Vec<_> = source.lines().map(|(number, line)| (number, line.ok())).collect();
-        assert_eq!(lines, [(1, Some("a")), (2, Some("")), (3, None), (4, None), (5, Some("e"))]);
+        let lines: Vec<_> = source
+            .lines()
+            .map(|(number, line)| (number, Some(line).filter(|line| !matches!(line, Line::Invalid(_)))))
+            .collect();
+        assert_eq!(
+            lines,
+            [(1, Some(Line::Entry("a"))), (2, Some(Line::Blank)), (3, None), (4, None), (5, Some(Line::Entry("e")))]
+        );
         assert_eq!(source.notes().iter().map(|note| note.line).collect::<Vec<_>>(), [Some(1), None, Some(5)]);
+    }
+
+    #[test]
+    fn invalid_bytes_are_accepted_only_in_comments() {
+        let source = source(
+            "x",
+            b" # \xf6\n@daily a # \xf6\n@daily a '# \xf6'\n@daily a # %\xf6\nA=1 # \xf6\n@daily \xef\xbf\xbd\n",
+        );
+        let invalid = source.lines().filter(|(_, line)| matches!(line, Line::Invalid(_)));
+        assert_eq!(invalid.map(|(number, _)| number).collect::<Vec<_>>(), [3, 4, 5]);
     }
 
     #[test]
     fn notes_file_names_that_debian_ignores() {
         assert_eq!(source("/etc/cron.d/php", b"# x\n").notes().len(), 0);
         assert_eq!(source("/etc/cron.d/php.bak", b"# x\n").notes().len(), 1);
-        assert_eq!(source("x", b"").lines().count(), 1);
+        assert_eq!(source("x", b"").lines().count(), 0);
     }
 }

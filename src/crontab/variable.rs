@@ -1,9 +1,63 @@
-//! Parses environment settings of the form `NAME = value`, as described in crontab(5).
+//! Parses environment settings of the form `NAME = value`, as described in crontab(5), and tracks those in effect.
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher, RandomState};
+
+use super::toml_text;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Variable {
     pub name: String,
     pub value: String,
+}
+
+/// The latest value of each variable that has been set so far.
+#[derive(Debug, Default)]
+pub(super) struct Variables {
+    by_line: BTreeMap<usize, Variable>,
+    lines: HashMap<String, usize>,
+    hasher: RandomState,
+    fingerprint: u64,
+    toml_bytes: u64,
+}
+
+impl Variables {
+    pub(super) fn set(&mut self, line: usize, variable: Variable) {
+        self.fingerprint ^= self.hasher.hash_one(&variable);
+        self.toml_bytes += variable.toml_bytes();
+        if let Some(earlier) = self.lines.insert(variable.name.clone(), line).and_then(|it| self.by_line.remove(&it)) {
+            self.fingerprint ^= self.hasher.hash_one(&earlier);
+            self.toml_bytes -= earlier.toml_bytes();
+        }
+        self.by_line.insert(line, variable);
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        Some(&self.by_line.get(self.lines.get(name)?)?.value)
+    }
+
+    /// Iterates in the order of the latest assignments.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Variable> {
+        self.by_line.values()
+    }
+
+    /// Returns a hash of the names and values that does not depend on their order.
+    pub(super) fn fingerprint(&self) -> u64 {
+        self.fingerprint
+    }
+
+    /// Returns about how many bytes the variables add to each job.
+    pub(super) fn toml_bytes(&self) -> u64 {
+        self.toml_bytes
+    }
+}
+
+impl Variable {
+    fn toml_bytes(&self) -> u64 {
+        // These values also appear outside `env`.
+        let copies = if matches!(self.name.as_str(), "HOME" | "SHELL" | "MAILTO") { 2 } else { 1 };
+        copies * toml_text::inline_table(&[(&self.name, &self.value)]).len() as u64
+    }
 }
 
 /// Parses an assignment. Returns `None` for any other line, which cron then treats as an entry.

@@ -7,7 +7,13 @@ use cronlatch::cli::import;
 
 use crate::harness::FuzzTarget;
 
-const WORDS: [&str; 36] = [
+const WORDS: [&str; 42] = [
+    "Friday#2",
+    "L",
+    "15W",
+    "?",
+    "2027",
+    "\n*/20 * * * * * * a\n",
     "*",
     "*/5",
     "0-23/2",

@@ -11,15 +11,13 @@ use clap::Args;
 
 use crate::cli::output::print_stderr;
 use crate::cli::table::{Column, Overflow, table, width_of};
-use crate::cli::{Failure, print, print_json};
-use crate::crontab::{self, Source, Span};
+use crate::cli::{Failure, print};
+use crate::crontab::{self, Conversion, MAX_BYTES, Source, Span};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::job::schedule::parse_zone;
+use crate::text::describe_size;
 
 const COMPARED_DAYS: i64 = 31;
-
-/// Keeps a device or log file that is passed by mistake from exhausting memory.
-const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 const RUN_TIME_COLUMNS: [Column<'_>; 6] = [
     ("JOB", Overflow::Keep),
@@ -66,12 +64,13 @@ impl Import {
         if self.files.iter().filter(|name| *name == "-").count() > 1 {
             return Err(Failure::usage("cannot read standard input twice; pass `-` only once"));
         }
-        let sources = self.files.iter().map(|name| self.read_source(name)).collect::<Result<_, _>>()?;
-        let conversion = crontab::convert(sources, zone, self.span(zone)?).map_err(Failure::bug)?;
+        let mut remaining = MAX_BYTES;
+        let sources = self.files.iter().map(|name| self.read_source(name, &mut remaining)).collect::<Result<_, _>>()?;
+        let conversion = convert(sources, zone, self.span(zone)?)?;
         if self.json {
-            print_json(&conversion.to_json())?;
+            print_pieces(json_array(conversion.json_objects()))?;
         } else {
-            print(&conversion.toml)?;
+            print_pieces(conversion.toml())?;
             print_stderr(&conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, width_of(&io::stderr()))));
         }
         match conversion.invalid_lines() {
@@ -102,32 +101,54 @@ impl Import {
         })
     }
 
-    /// Reads a file, which may be a pipe, or standard input if `name` is `-`.
-    fn read_source(&self, name: &str) -> Result<Source, Failure> {
+    /// Reads a file, which may be a pipe, or standard input if `name` is `-`. Subtracts its size from `remaining`.
+    fn read_source(&self, name: &str, remaining: &mut u64) -> Result<Source, Failure> {
         let path = Path::new(name);
         let mut source = Source::new(path, self.system);
         if let Some(user) = &self.user {
             source.set_owner(user).map_err(Failure::usage)?;
         }
         let bytes = if name == "-" {
-            read_limited(io::stdin().lock())
+            read_limited(io::stdin().lock(), remaining)
         } else if path.is_dir() {
             let remedy = format!("pass the files in it, as in `{}/*`", name.trim_end_matches('/'));
             return Err(Failure::usage(format!("cannot import {name}: it is a directory; {remedy}")));
         } else {
-            File::open(path).and_then(read_limited)
+            File::open(path).and_then(|file| read_limited(file, remaining))
         };
         Ok(source.with_bytes(bytes.map_err(|error| Failure::io(format!("cannot read {name}: {error}")))?))
     }
 }
 
-fn read_limited(reader: impl Read) -> io::Result<Vec<u8>> {
+fn read_limited(reader: impl Read, remaining: &mut u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    reader.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file exceeds the 16 MiB limit for a crontab"));
-    }
+    reader.take(*remaining + 1).read_to_end(&mut bytes)?;
+    *remaining = remaining.checked_sub(bytes.len() as u64).ok_or_else(|| {
+        let message =
+            format!("the input exceeds the {} limit for one import; import it in parts", describe_size(MAX_BYTES));
+        io::Error::new(io::ErrorKind::FileTooLarge, message)
+    })?;
     Ok(bytes)
+}
+
+fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conversion, Failure> {
+    crontab::check_limits(&sources).map_err(Failure::io)?;
+    crontab::convert(sources, zone, span).map_err(Failure::bug)
+}
+
+/// Prints the output without holding all of it in memory.
+fn print_pieces(mut pieces: impl Iterator<Item = String>) -> Result<(), Failure> {
+    pieces.try_for_each(|piece| print(&piece))
+}
+
+/// Formats a JSON array like the other commands, one object at a time.
+fn json_array(objects: impl Iterator<Item = serde_json::Value>) -> impl Iterator<Item = String> {
+    let mut objects = objects.peekable();
+    let end = if objects.peek().is_some() { "\n]\n" } else { "[]\n" };
+    let indented = objects
+        .enumerate()
+        .map(|(index, object)| format!("{}\n{object:#}", if index == 0 { '[' } else { ',' }).replace('\n', "\n  "));
+    indented.chain([end.to_owned()])
 }
 
 /// Converts the crontab in `bytes` and returns the TOML and the report that `cronlatch import` would print.
@@ -136,11 +157,11 @@ fn read_limited(reader: impl Read) -> io::Result<Vec<u8>> {
 /// within `span`.
 ///
 /// # Errors
-/// Fails only if the generated TOML is not a valid configuration, which is a bug.
+/// Fails if the crontab has too many lines or variables, or if the generated TOML is not a valid configuration, which is
+/// a bug.
 pub fn import(path: &Path, bytes: Vec<u8>, zone: Tz, span: Range<DateTime<Utc>>) -> Result<(String, String), Failure> {
     let sources = vec![Source::new(path, false).with_bytes(bytes)];
-    let conversion =
-        crontab::convert(sources, zone, Span { from: span.start, until: span.end }).map_err(Failure::bug)?;
+    let conversion = convert(sources, zone, Span { from: span.start, until: span.end })?;
     let report = conversion.report(|rows| table(&RUN_TIME_COLUMNS, rows, None));
-    Ok((conversion.toml, report))
+    Ok((conversion.toml().collect(), report))
 }
