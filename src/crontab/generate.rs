@@ -1,5 +1,6 @@
 //! Generates the TOML for each entry.
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use chrono_tz::Tz;
@@ -34,13 +35,20 @@ pub(super) struct GeneratedJob {
     pub spec: TimeSpec,
 }
 
+/// What the entries converted so far have used.
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    names: JobNames,
+    valid_schedules: HashSet<(String, Tz)>,
+}
+
 /// Converts an entry of `file` to a job, or returns a note that explains why it is skipped.
 pub(super) fn job(
     file: &str,
     entry: &Entry,
     variables: &Variables,
     default_zone: Tz,
-    names: &mut JobNames,
+    seen: &mut Seen,
 ) -> Result<GeneratedJob, Note> {
     let zone = entry.zone.unwrap_or(default_zone);
     let skipped = |problem: &str, remedy: &str| Note::new(entry.line, NoteKind::Skipped, problem, remedy);
@@ -52,8 +60,12 @@ pub(super) fn job(
         let problem = "The command starts with an unescaped `%`, which ends it, so cron ran nothing.";
         return Err(skipped(problem, "Use `\\%` for a literal percent sign."));
     }
-    Schedule::parse(&spec.normalized, zone).map_err(|error| skipped(&error.to_string(), ""))?;
-    let name = names.assign(&entry.parts.command);
+    let schedule = (spec.normalized.clone(), zone);
+    if !seen.valid_schedules.contains(&schedule) {
+        Schedule::parse(&spec.normalized, zone).map_err(|error| skipped(&error.to_string(), ""))?;
+        seen.valid_schedules.insert(schedule);
+    }
+    let name = seen.names.assign(&entry.parts.command);
     let origin = comment(&format!("{file}:{}: {}", entry.line, lints::truncate(&entry.original)));
     let env = environment(entry, variables, spec);
     let toml = [origin, job_table(&name, entry, variables, &env, spec, zone)].concat();

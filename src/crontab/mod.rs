@@ -48,8 +48,7 @@ pub(crate) use limits::{MAX_BYTES, check_limits};
 pub(crate) use source::Source;
 
 use self::compare::{Comparator, Comparison};
-use self::generate::GeneratedJob;
-use self::job_names::JobNames;
+use self::generate::{GeneratedJob, Seen};
 use self::note::{Note, NoteKind};
 
 /// The result of converting one or more crontabs.
@@ -98,8 +97,8 @@ impl ImportedFile {
 /// # Errors
 /// Returns a message if the generated TOML is not a valid configuration, which is a bug.
 pub(crate) fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conversion, String> {
-    let mut names = JobNames::default();
-    let mut files: Vec<_> = sources.into_iter().map(|source| import_file(source, zone, &mut names)).collect();
+    let mut seen = Seen::default();
+    let mut files: Vec<_> = sources.into_iter().map(|source| import_file(source, zone, &mut seen)).collect();
     let (mut comparator, mut comparisons) = (Comparator::new(zone, span), Vec::new());
     let parts = document::validate(&files, |job, schedule| comparisons.push(comparator.compare(job, schedule)))?;
     let with_jobs = files.iter_mut().flat_map(|file| &mut file.entries).filter(|entry| entry.job.is_some());
@@ -109,10 +108,10 @@ pub(crate) fn convert(sources: Vec<Source>, zone: Tz, span: Span) -> Result<Conv
     Ok(Conversion { files, parts, zone, span })
 }
 
-fn import_file(source: Source, zone: Tz, names: &mut JobNames) -> ImportedFile {
+fn import_file(source: Source, zone: Tz, seen: &mut Seen) -> ImportedFile {
     let (mut entries, not_compared) = (Vec::new(), Rc::new(Comparison::default()));
     let notes = parser::parse(&source, |entry, variables| {
-        let (job, notes) = match generate::job(&source.name, &entry, variables, zone, names) {
+        let (job, notes) = match generate::job(&source.name, &entry, variables, zone, seen) {
             Ok(job) => (Some(job), entry.notes),
             Err(reason) => (None, vec![reason]),
         };

@@ -12,6 +12,7 @@ mod oracle;
 mod other_sources;
 mod properties;
 mod relative_days;
+mod systemd;
 mod warnings;
 
 use chrono::{DateTime, Utc};

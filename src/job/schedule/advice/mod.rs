@@ -47,7 +47,8 @@ impl InvalidSchedule {
             return self.to_string();
         }
         let translation = quartz::translate(text, self).or_else(|| interval::translate(text));
-        let Some(Translation { origin, replacement }) = translation.or_else(|| systemd::translate(text)) else {
+        let translation = translation.or_else(|| systemd::translate(text)).or_else(|| close_spaces(text, options));
+        let Some(Translation { origin, replacement }) = translation else {
             return format!("{self}{}", command_hint(text, self, options).unwrap_or_default());
         };
         let remedy = match (replacement, usage) {
@@ -91,6 +92,16 @@ fn unwrap_ranges(mut text: String, options: &ParseOptions<'_>) -> Result<String,
         }
         text = rewritten;
     }
+}
+
+/// Recognizes `Mon, Tue` and `Monday - Friday`, whose spaces shift the fields.
+fn close_spaces(text: &str, options: &ParseOptions<'_>) -> Option<Translation> {
+    let spaced = text.split_ascii_whitespace().collect::<Vec<_>>().join(" ");
+    let text = spaced.replace(" - ", "-").replace(" ,", ",").replace(", ", ",");
+    // A comma before a `*` is more likely to be a stray one.
+    let is_valid = text != spaced && !spaced.contains(", *") && Schedule::parse_with([&text], options).is_ok();
+    let replacement = Replacement::Expression { text, zone: None };
+    is_valid.then_some(Translation { origin: "A list or range cannot contain spaces.", replacement })
 }
 
 /// Recognizes a crontab line with its command, as in `0 3 * * * backup`. Correcting the supposed day of week would

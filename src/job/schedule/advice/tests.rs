@@ -1,6 +1,4 @@
-use std::process::Command;
-
-use chrono::{DateTime, NaiveDateTime, Utc};
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 
 use super::*;
@@ -21,12 +19,9 @@ fn suggestion(text: &str) -> String {
     rest.split('`').next().unwrap().to_owned()
 }
 
-/// Returns the first times after the start of 2027, which is a Friday.
-fn first_times(expression: &str, count: usize) -> Vec<NaiveDateTime> {
-    let schedule = Schedule::parse(expression, Tz::UTC).expect(expression);
-    let start: DateTime<Utc> = "2027-01-01T00:00:00Z".parse().unwrap();
-    let times = std::iter::successors(schedule.next_after(start), |at| schedule.next_after(*at));
-    times.take(count).map(|at| at.naive_utc()).collect()
+/// Returns the first time after the start of 2027.
+fn first_time(expression: &str) -> DateTime<Utc> {
+    Schedule::parse(expression, Tz::UTC).expect(expression).next_after("2027-01-01T00:00:00Z".parse().unwrap()).unwrap()
 }
 
 #[test]
@@ -50,7 +45,7 @@ fn aws_quartz_and_supercronic_expressions_keep_their_times() {
         ("0 7 * * MON-THU *", "0 7 * * MON-THU", "Mon 2027-01-04 07:00"),
     ] {
         assert_eq!(suggestion(original), expected, "{original}");
-        assert_eq!(first_times(expected, 1)[0].format("%a %F %R").to_string(), first, "{original}");
+        assert_eq!(first_time(expected).format("%a %F %R").to_string(), first, "{original}");
     }
 }
 
@@ -74,34 +69,6 @@ fn intervals_and_single_times_become_their_keys() {
     }
 }
 
-/// `systemd-analyze` comes with systemd, which `tests/run` installs.
-#[test]
-fn calendar_events_keep_the_times_that_systemd_computes() {
-    for (event, expected) in [
-        ("Mon..Fri *-*-* 06:30:00", "30 6 * * MON-FRI"),
-        ("Saturday,Sun 8..10:05", "5 8-10 * * SAT,SUN"),
-        ("*:0/15", "0/15 * * * *"),
-        ("*:*:00/20", "0/20 * * * * *"),
-        ("02:30", "30 2 * * *"),
-        ("*-*-01 00:00", "0 0 1 * *"),
-        ("2028..2040-03-05 08:05:40", "40 5 8 5 3 * 2028-2040"),
-        ("Mon *-*-01..07 10:00", "0 10 * * MON#1"),
-        ("*-02~03", "0 0 L-2 2 *"),
-        ("Mon *-05~07/1", "0 0 * 5 MONL"),
-        ("hourly", "0 * * * *"),
-        ("daily", "0 0 * * *"),
-        ("weekly", "0 0 * * MON"),
-        ("quarterly", "0 0 1 1,4,7,10 *"),
-    ] {
-        assert_eq!([suggestion(event), suggestion(&format!("OnCalendar={event}"))], [expected; 2], "{event}");
-        let arguments = ["calendar", "--iterations=8", "--base-time=2027-01-01 00:00:00 UTC", event];
-        let output = Command::new("systemd-analyze").args(arguments).env("TZ", "UTC").output().unwrap();
-        let printed = String::from_utf8(output.stdout).unwrap();
-        let time = |line: &str| NaiveDateTime::parse_from_str(line.split_once(": ")?.1, "%a %F %T UTC").ok();
-        assert_eq!(printed.lines().filter_map(time).collect::<Vec<_>>(), first_times(expected, 8), "{printed}");
-    }
-}
-
 #[test]
 fn the_time_zone_is_part_of_the_advice_if_it_differs() {
     assert!(explain("06:30 Asia/Tokyo").ends_with("Use `30 6 * * *` with `timezone = \"Asia/Tokyo\"`."));
@@ -121,6 +88,12 @@ fn nothing_is_suggested_without_an_equivalent() {
         assert!(explain(text).contains(part) && !explain(text).contains(" Use `"), "{}", explain(text));
     }
     assert!(explain_in("@every 90m", Tz::UTC, Usage::Blackout).ends_with("or `from` and `until`."));
+}
+
+#[test]
+fn spaces_in_lists_and_ranges_are_removed() {
+    assert_eq!(suggestion("0 9 * * Monday - Friday"), "0 9 * * Monday-Friday");
+    assert_eq!(suggestion("0, 30 9 * * Mon, Tue"), "0,30 9 * * Mon,Tue");
 }
 
 #[test]
