@@ -188,8 +188,8 @@ impl Scheduler {
 /// cause is a clock change.
 fn cause(job: &GeneratedJob, host: Tz, old_runs: usize, new_runs: usize) -> String {
     if job.spec.is_supercronic {
-        return "The clocks skip or repeat this time. The old times are those that the local clock shows; cronlatch runs \
-                the job once. Set `dst_gap` and `dst_fold` to change this."
+        return "The clocks skip or repeat this time. The old times are those that the local clock shows; cronlatch \
+                runs the job once. Set `dst_gap` and `dst_fold` to change this."
             .to_owned();
     }
     if job.zone != host {

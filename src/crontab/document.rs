@@ -1,7 +1,7 @@
 //! Assembles the generated jobs into one document, and validates it.
 //!
-//! The document is produced and loaded in pieces, because parsing TOML takes many times its size in memory. If it is too
-//! large for one configuration file, it contains marks at which to split it.
+//! The document is produced and loaded in pieces, because parsing TOML takes many times its size in memory. If it is
+//! too large for one configuration file, it contains marks at which to split it.
 
 use std::collections::HashMap;
 use std::path::Path;

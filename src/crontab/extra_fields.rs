@@ -1,7 +1,7 @@
 //! Recognizes entries with more than five time fields. Each function takes the first seven words of a line.
 //!
-//! Seven fields always start with the second and end with the year. Six are ambiguous: supercronic and AWS add the year,
-//! but Spring and Quartz add the second.
+//! Seven fields always start with the second and end with the year. Six are ambiguous: supercronic and AWS add the
+//! year, but Spring and Quartz add the second.
 
 use super::field::{self, DAY_OF_WEEK};
 use super::source::Format;

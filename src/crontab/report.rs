@@ -60,7 +60,8 @@ impl Conversion {
         text += &GENERAL_NOTES.map(|line| format!("- {line}\n")).concat();
         if self.parts > 1 {
             text += &format!(
-                "\nThe output may be too large for one configuration file. Split it into {} files for jobs.d with:\n    \
+                "\nThe output may be too large for one configuration file. Split it into {} files for jobs.d \
+                 with:\n    \
                  csplit -f crontab- -b '%03d.toml' FILE '/^{SPLIT_MARK}$/' '{{*}}'\n\
                  If `cronlatch check` then finds the whole configuration too large, move the variables to an \
                  `env_file`.\n",

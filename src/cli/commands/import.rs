@@ -157,8 +157,8 @@ fn json_array(objects: impl Iterator<Item = serde_json::Value>) -> impl Iterator
 /// within `span`.
 ///
 /// # Errors
-/// Fails if the crontab has too many lines or variables, or if the generated TOML is not a valid configuration, which is
-/// a bug.
+/// Fails if the crontab has too many lines or variables, or if the generated TOML is not a valid configuration, which
+/// is a bug.
 pub fn import(path: &Path, bytes: Vec<u8>, zone: Tz, span: Range<DateTime<Utc>>) -> Result<(String, String), Failure> {
     let sources = vec![Source::new(path, false).with_bytes(bytes)];
     let conversion = convert(sources, zone, Span { from: span.start, until: span.end })?;

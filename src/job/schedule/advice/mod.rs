@@ -1,7 +1,7 @@
 //! Explains a rejected expression. If it is written for another scheduler, the message gives its translation.
 //!
-//! The error of a single field would mislead there: replacing the `?` of the daily AWS expression `0 7 * * ? *` with `*`
-//! gives a valid expression that runs every hour. Translations are only suggested, never applied, and are parsed first.
+//! The error of a single field would mislead there: replacing the `?` of the daily AWS expression `0 7 * * ? *` with
+//! `*` gives a valid expression that runs every hour. Translations are checked and suggested, but never applied.
 
 mod interval;
 mod quartz;

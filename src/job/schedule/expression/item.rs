@@ -199,7 +199,8 @@ mod tests {
             (
                 Field::DayOfMonth,
                 "1-15W",
-                "Invalid day of month \"1-15W\". A `W` applies to a single day. List every day of the range, each with its own `W`.",
+                "Invalid day of month \"1-15W\". A `W` applies to a single day. List every day of the range, each \
+                 with its own `W`.",
             ),
             (
                 Field::DayOfMonth,

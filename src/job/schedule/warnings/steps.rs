@@ -108,8 +108,8 @@ fn format_value(field: Field, number: u16) -> String {
     }
 }
 
-/// Suggests `every`, unless that would drop a restriction in a larger field or several values in a smaller one. `offset`
-/// keeps the position within the minute, hour or day.
+/// Suggests `every`, unless that would drop a restriction in a larger field or several values in a smaller one.
+/// `offset` keeps the position within the minute, hour or day.
 fn interval_remedy(fields: &Fields, field: Field, step: u16, utc_offset: i64) -> Option<String> {
     const DAY: i64 = 24 * 3_600;
     let ascending =
