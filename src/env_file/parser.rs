@@ -167,7 +167,7 @@ impl Parser<'_> {
                 length += line.len();
                 break is_continued;
             }
-            if length == 0 && next.is_some_and(|next| split_line(next).is_ok()) {
+            if next.is_some_and(|next| matches!(split_line(next), Ok(Some(_))) && (length == 0 || stands_alone(next))) {
                 self.warn(Kind::JoinedAssignment);
             }
             value.push_str(&line[..line.len() - 1]);
@@ -280,10 +280,7 @@ fn is_blank_or_comment(after_quote: &str) -> bool {
 fn continues_with_assignments(body: &str) -> bool {
     let is_variable = |line: &str| match split_line(line) {
         Ok(None) => None,
-        Ok(Some((name, value_start))) => {
-            let is_conventional = name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'0'..=b'9' | b'_'));
-            Some(is_conventional && !matches!(&line[value_start..], "" | "="))
-        }
+        Ok(Some((name, value_start))) => Some(is_plausible_name(name) && !matches!(&line[value_start..], "" | "=")),
         Err(_) => Some(false),
     };
     let mut lines = body.lines().skip(1).filter_map(is_variable).peekable();

@@ -85,6 +85,7 @@ fn ambiguous_values_are_taken_literally_with_a_warning() {
 #[test]
 fn a_continuation_line_with_an_option_is_joined_with_a_warning() {
     assert_reads("A=--fast \\\n--size=5", &["A=--fast --size=5"], &[(1, Kind::JoinedAssignment)]);
+    assert_reads("A=--fast \\\n--quiet \\\nB=1", &["A=--fast --quiet B=1"], &[(1, Kind::JoinedAssignment)]);
 }
 
 #[test]
@@ -96,6 +97,7 @@ fn a_stray_quote_or_backslash_does_not_swallow_later_variables() {
     assert!(!parse("A='it\\'s'\nB=1").assignments[1].may_be_fragment);
     // Two stray quotes form a valid value in every syntax.
     assert_reads("A=\"a\n\nB=b\"", &["A=a\n\nB=b"], &[(1, Kind::QuotedAssignments)]);
+    assert_reads("pw='a\ndb.host=b\n# the users'", &["pw=a\ndb.host=b\n# the users"], &[(1, Kind::QuotedAssignments)]);
 }
 
 #[test]

@@ -26,6 +26,7 @@ fn a_wrong_job_header_is_answered_with_the_right_one() {
     ] {
         assert_one(&problems_of(&format!("{HEAD}{header}\nschedule = \"@daily\"\nshell = \"true\"\n")), expected);
     }
+    assert_one(&problems_of(&job("on_failure = { command = [\"true\"] }")), "found a table");
     load_valid(&job("env = { shell = \"a\" }\nparameters.command = { default = \"a\" }"));
     load_valid(&format!("{HEAD}[jobs.shell]\nshell = \"true\"\n[jobs.\"db.backup\"]\nshell = \"true\"\n"));
 }
@@ -39,6 +40,7 @@ fn typographic_characters_are_named() {
         ("nice\u{a0}= 1", "6:5: Invalid TOML: this is a no-break space (U+00A0)."),
         ("\u{a0}\u{a0}nice = 1", "6:1: Invalid TOML: this is a no-break space"),
         ("\u{feff}[jobs.b]", "6:1: Invalid TOML: this is a byte order mark"),
+        ("stdin = \"\"\"\na – \\d\n\"\"\"", "7:6: "),
         ("```toml", "6:1: Invalid TOML: this line is a Markdown code fence."),
         ("overlap = \"wait\u{a0}\"", "The value contains a no-break space"),
         ("description = \"“a”\" b # “c”", "Check this line and the previous one."),
@@ -76,7 +78,9 @@ fn a_valid_value_with_a_variable_causes_one_warning() {
         ("hosts = [\"a\", \"b|c\"]", r#"["b", "c"]"#),
         ("hosts = \"!db-1\"", "cannot be negated"),
         ("on_failure = [\"logger\", \"$CRONLATCH_JOB\"]", "`on_failure = \"...\"`"),
-        ("on_failure = [\"/no/such/notify --all\"]", r#"`on_failure = ["/no/such/notify", "--all"]`"#),
+        ("on_failure = [\"/no/such/notify all\"]", r#"`on_failure = ["/no/such/notify", "all"]`"#),
+        ("env = { HOME = \"$HOME\" }", "Remove the entry"),
+        ("pass_env = [\"TZ\"]\n[defaults]\nenv = { TZ = \"UTC\" }", "`env` also sets TZ"),
     ] {
         assert_one(&warnings(&job(keys)), expected);
     }
@@ -94,6 +98,8 @@ fn warnings_do_not_show_secrets() {
         job("env = { PASSWORD = \"${A:-HUNTER2}\" }"),
         job("ping_url = \"https://h/HUNTER2/$JOB\""),
         job("on_failure = \"https://h/HUNTER2\""),
+        job("on_failure = [\"logger\", \"https://h/HUNTER2\", \"$CRONLATCH_JOB\"]"),
+        job("on_failure = [\"mysqldump -pHUNTER2 db\"]"),
     ] {
         let messages = warnings(&main);
         assert!(messages.len() == 1 && !messages[0].contains("HUNTER2"), "{messages:?}");

@@ -2,6 +2,7 @@
 
 use toml::de::{DeTable, DeValue};
 
+use super::JOB;
 use super::Location;
 use crate::config::problem::{MAX_PROBLEMS, Problem};
 use crate::job::JobName;
@@ -60,8 +61,9 @@ pub fn take_dotted_jobs(name: &str, job: &mut DeTable<'_>, location: &Location) 
     let (mut problems, mut taken) = (Vec::new(), Vec::new());
     for (key, value) in job.iter() {
         let DeValue::Table(table) = value.get_ref() else { continue };
-        // The keys of these tables are chosen by the user.
-        if matches!(key.get_ref().as_ref(), "env" | "parameters") {
+        // The user chooses the keys of `env` and `parameters`. Any other key of a job just has the wrong type.
+        let has_own_keys = matches!(key.get_ref().as_ref(), "env" | "parameters");
+        if has_own_keys || is_job(job) && JOB.known.contains(&key.get_ref().as_ref()) {
             continue;
         }
         let before = problems.len();

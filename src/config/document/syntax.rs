@@ -95,7 +95,9 @@ fn report(source: &Source, mut errors: Vec<toml::de::Error>) -> (SyntaxErrors, V
             syntax_errors.unreliable_from = Some(1);
             break;
         }
-        let (at, description) = explain_line(&source.text, at).unwrap_or_else(|| (at, describe(&error, &source.text)));
+        // An escape is inside a string, which may have begun on an earlier line and may contain any character.
+        let explained = explain_line(&source.text, at).filter(|_| !error.message().contains("escape"));
+        let (at, description) = explained.unwrap_or_else(|| (at, describe(&error, &source.text)));
         problems.push(problem_at(source, at, description));
     }
     (syntax_errors, problems)

@@ -31,7 +31,8 @@ pub fn warning(command: &Command, location: &Location) -> Option<Problem> {
             program_mistake(argv, key, &use_shell).or_else(|| argument_mistake(argv, &use_shell))?
         }
     };
-    Some(location.problem(message, remedy))
+    // A command often contains a password or the URL of a webhook, and `check` often runs where others read its output.
+    Some(location.clone().secret().problem(message, remedy))
 }
 
 fn address_as_command(word: &str, key: &str, location: &Location) -> Option<Problem> {
@@ -59,9 +60,10 @@ fn program_mistake(argv: &[String], key: &str, use_shell: &str) -> Option<(Strin
         let is_plain = program.chars().all(|c| c.is_ascii_alphanumeric() || " -_./:,+@=".contains(c));
         let words: Vec<&str> = program.split_whitespace().collect();
         let can_split = is_plain && !is_assignment(program) && Program::of(words.first()?) != Program::Builtin;
+        let may_hold_secret = program.contains([':', '=', '@']) || words.iter().any(|word| word.starts_with('-'));
         let remedy = if !can_split {
             use_shell.to_owned()
-        } else if argv.len() == 1 && program.len() <= MAX_REPEATED_BYTES {
+        } else if argv.len() == 1 && program.len() <= MAX_REPEATED_BYTES && !may_hold_secret {
             format!("Use `{key} = {words:?}`.")
         } else {
             "Make each argument a separate item of the list.".to_owned()
@@ -271,7 +273,8 @@ mod tests {
     fn finds_shell_syntax() {
         for (line, expected) in [
             ("echo hi", r#"Use `command = ["echo", "hi"]`."#),
-            ("/usr/local/bin/backup --to /srv", r#"["/usr/local/bin/backup", "--to", "/srv"]"#),
+            ("/usr/local/bin/backup /srv", r#"["/usr/local/bin/backup", "/srv"]"#),
+            ("/usr/local/bin/backup --to /srv", "separate item"),
             ("/usr/local/bin/backup full", "including its spaces"),
             ("/bin/sh scripts/a.sh", "including its spaces"),
             ("php artisan  schedule:run", "separate item"),

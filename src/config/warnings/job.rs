@@ -16,7 +16,16 @@ pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
         lost.location
             .problem(message, "Use \"kill\", or make the job reject outdated values of `CRONLATCH_FENCING_TOKEN`.")
     });
-    unfenced.into_iter().chain(short_replace_wait(job, keys)).collect()
+    unfenced.into_iter().chain(short_replace_wait(job, keys)).chain(overridden_pass_env(job, keys)).collect()
+}
+
+/// The `env` entry may come from `[defaults]`, where it is easy to overlook.
+fn overridden_pass_env(job: &Job, keys: &RawJob) -> Option<Problem> {
+    let names = keys.pass_env.located()?;
+    let name = names.value.iter().find(|name| job.env.contains_key(*name))?;
+    let message =
+        format!("`env` also sets {name} and takes precedence, so job {} does not get the daemon's value.", job.name);
+    Some(names.location.problem(message, "Remove the variable from one of the two keys."))
 }
 
 /// Warns if `overlap = "replace"` does not give the replaced run enough time to stop.

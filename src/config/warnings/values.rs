@@ -111,6 +111,7 @@ fn unexpanded_env(Located { value, location }: &Located<&str>) -> Option<Problem
     let remedy = match name {
         "PATH" => "List all directories. The default is /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin."
             .to_owned(),
+        _ if is_copy && is_job_variable(name) => "Remove the entry, because cronlatch sets this variable.".to_owned(),
         _ if is_copy => format!("To pass on the daemon's value, replace this entry with `pass_env = [\"{name}\"]`."),
         _ if is_job_variable(name) => "Write the value in full, or set the variable in `shell`.".to_owned(),
         _ => format!(
