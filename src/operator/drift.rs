@@ -18,6 +18,8 @@ pub(crate) struct Drift {
     pub(crate) jobs: JobDrift,
     /// The changed keys that only a restart applies.
     pub(crate) settings: Vec<String>,
+    /// Whether the settings could be compared.
+    has_record: bool,
 }
 
 /// The state of everything that a reload applies.
@@ -59,7 +61,7 @@ impl Drift {
         let settings = loaded.settings.as_ref().map(changed).unwrap_or_default();
         // A changed setting is worth reporting even if the jobs cannot be compared.
         let jobs = jobs.or((!settings.is_empty()).then_some(JobDrift::Same))?;
-        Some(Self { host: record.host, jobs, settings })
+        Some(Self { host: record.host, jobs, settings, has_record: true })
     }
 
     /// A daemon that has just crashed is still listed beside its successor, so one matching row is enough.
@@ -69,7 +71,7 @@ impl Drift {
         let loaded = config::load(path);
         let digest = loaded.schedule_digest().to_string();
         let jobs = compare_jobs(&loaded, false, || daemons.iter().any(|row| row.schedule_digest == digest))?;
-        Some(Self { host, jobs, settings: Vec::new() })
+        Some(Self { host, jobs, settings: Vec::new(), has_record: false })
     }
 
     /// Returns `None` if nothing differs.
@@ -102,6 +104,9 @@ impl fmt::Display for Drift {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = if self.fix().is_some() { "differ from" } else { "match" };
         write!(f, "The configuration files on disk {verb} what the daemon on {} has loaded.", self.host)?;
+        if self.fix().is_none() && !self.has_record {
+            f.write_str(" Only the jobs were compared, not the settings.")?;
+        }
         if self.jobs == JobDrift::Invalid {
             f.write_str(" They are invalid, so a reload would be refused.")?;
         }
@@ -187,6 +192,8 @@ mod tests {
     #[test]
     fn names_the_fix_for_each_kind_of_change() {
         let (recorded, unrecorded) = (Host::new(true), Host::new(false));
+        let is_partial = |host: &Host| host.after_edit("", "").unwrap().to_string().contains("not the settings");
+        assert!(is_partial(&unrecorded) && !is_partial(&recorded));
         for (old, new, with_record, without_record) in [
             ("[jobs.one]\n", "\n# A comment\n[jobs.one]  # and another\n", None, None),
             ("[daemon]", "[daemon]\ndrain = \"30s\"", None, None),

@@ -6,6 +6,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::postgres::Endpoint;
 use super::sqlite::access;
+use super::sqlite::owner::poll_as_owner;
 
 /// The primary result code for a file that cannot be opened.
 const SQLITE_CANTOPEN: i32 = 14;
@@ -45,11 +46,13 @@ impl Connection for SqliteConnection {
     }
 
     async fn open(target: &SqliteConnectOptions, deadline: Instant) -> Result<(Self, usize), sqlx::Error> {
-        let connected = timeout_at(deadline, target.connect()).await.map_err(|_| sqlx::Error::PoolTimedOut)?;
-        connected.map(|connection| (connection, 0)).map_err(|error| {
-            let code = error.as_database_error().and_then(|error| error.code()?.parse::<i32>().ok());
-            let cannot_open = code.is_some_and(|code| code & 0xff == SQLITE_CANTOPEN);
-            cannot_open.then(|| access::diagnose(target.get_filename())).flatten().map_or(error, sqlx::Error::Io)
-        })
+        let connecting = poll_as_owner(target.get_filename(), async {
+            target.connect().await.map_err(|error| {
+                let code = error.as_database_error().and_then(|error| error.code()?.parse::<i32>().ok());
+                let cannot_open = code.is_some_and(|code| code & 0xff == SQLITE_CANTOPEN);
+                cannot_open.then(|| access::diagnose(target.get_filename())).flatten().map_or(error, sqlx::Error::Io)
+            })
+        });
+        Ok((timeout_at(deadline, connecting).await.map_err(|_| sqlx::Error::PoolTimedOut)??, 0))
     }
 }

@@ -143,6 +143,8 @@ fn any_root_command_repairs_the_files_that_root_left_and_the_error_says_so() {
     assert_explains(&fleet, "cronlatch.db-gate", &refused.stderr);
     assert!(refused.stderr.contains("run `cronlatch status` once as root"), "{refused:?}");
 
+    // The files that root left keep the mode that the database had then.
+    fs::set_permissions(fleet.folder().join("cronlatch.db"), fs::Permissions::from_mode(0o640)).unwrap();
     assert_eq!(as_root(&fleet, "022", &["status"]).code, 0);
     let repaired = migrate_as_other_user(&fleet);
     assert!(repaired.stdout.contains("up to date"), "{repaired:?}");

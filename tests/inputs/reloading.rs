@@ -5,6 +5,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use cronlatch::daemon::STATE_VERSION;
+use cronlatch::shim::WIRE_VERSION;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -140,10 +142,13 @@ fn a_missing_system_call_is_explained() {
     fleet.configure("a", &config(&fleet, 1, ""));
     assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
     let (run, lock) = (&["run", "j0"][..], &["lock", "name", "--", "true"][..]);
+    let versions = [format!("--state={STATE_VERSION}"), format!("--wire={WIRE_VERSION}")];
+    let handover = &["check-handover", &versions[0], &versions[1], "--database=any", "--host=a"][..];
     for (failure, is_old, arguments, cause) in [
         (["pidfd_open_flags", "EINVAL"], true, &["daemon"][..], "too old and lacks the system call pidfd_open with"),
         (["pidfd_open", "ENOSYS"], true, &["doctor"][..], "too old and lacks the system call pidfd_open;"),
         (["pidfd_open", "ENOSYS"], false, run, "seccomp filter blocks the system call pidfd_open"),
+        (["pidfd_send_signal", "EPERM"], false, handover, "seccomp filter blocks the system call pidfd_send_signal"),
         (["pidfd_send_signal", "EPERM"], false, lock, "seccomp filter blocks the system call pidfd_send_signal"),
     ] {
         let output = run_with_failing_call(&fleet, failure, is_old, arguments);

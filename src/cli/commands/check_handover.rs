@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::daemon::describe_database;
 use crate::cli::database::{IfMissing, open_store};
-use crate::cli::process::current_thread_runtime;
+use crate::cli::process::{current_thread_runtime, own_executable};
 use crate::cli::{Failure, internal_error};
 use crate::config::{self, Loaded, Migrate, Settings};
 use crate::daemon::STATE_VERSION;
@@ -39,6 +39,8 @@ impl CheckHandover {
                 self.state, self.wire
             )));
         }
+        // The new daemon makes the same check of the kernel, when it is too late to refuse the upgrade.
+        own_executable()?;
         let loaded = config::load_to_run(path);
         let settings = require_valid(&loaded)?;
         self.check_identity(settings)?;

@@ -86,8 +86,9 @@ fn explain(path: &Path, error: &io::Error) -> io::Error {
                 format!("; its mode is {mode:04o}, so give its owner access with chmod")
             } else if acting_user() != geteuid() {
                 format!(
-                    "; it belongs to {owner} (mode {mode:04o}), and root opens this database as {user}; if the file is \
-                     not a link to another one, change its owner with chown"
+                    "; it leads to a file of {owner} (mode {mode:04o}), and root opens this database as {user}; if it \
+                     is a symbolic link or has other hard links, move the database to a directory that root owns, and \
+                     otherwise change its owner with chown"
                 )
             } else {
                 format!(

@@ -21,8 +21,7 @@ mod hosts;
 mod jobs;
 mod locks;
 mod notifications;
-mod owner;
-mod pool;
+pub(super) mod owner;
 mod pruning;
 mod recovery;
 mod reports;
@@ -43,8 +42,7 @@ use sqlx::sqlite::{
 use sqlx::{ConnectOptions, Executor, Sqlite};
 
 use self::owner::Owner;
-use self::pool::Pool;
-use super::pool::Call;
+use super::pool::{Call, Connections};
 use super::{OpenOptions, StoreError};
 use crate::fleet::ClusterName;
 
@@ -54,8 +52,8 @@ const MAX_WAL_BYTES: u32 = 16 << 20;
 
 #[derive(Debug)]
 pub(super) struct SqliteStore {
-    work: Pool,
-    heartbeat: Pool,
+    work: Connections<SqliteConnection>,
+    heartbeat: Connections<SqliteConnection>,
     gate: Arc<gate::Gate>,
     /// The database file, if it should be created when missing.
     file_to_create: Option<PathBuf>,
@@ -93,8 +91,8 @@ impl SqliteStore {
         };
         let most = options.max_connections.saturating_sub(1);
         Self {
-            work: Pool::new(connect(options.call_timeout), most, options.call_timeout),
-            heartbeat: Pool::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
+            work: Connections::new(connect(options.call_timeout), most, options.call_timeout),
+            heartbeat: Connections::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
             gate,
             file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),

@@ -5,9 +5,11 @@
 //! anyway. SQLite alone would create its files as root and change their owner afterwards, wherever a link points.
 
 use std::fs::{self, File, Metadata, Permissions};
+use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::LazyLock;
 
 use nix::unistd::{Gid, Uid, geteuid, setfsgid, setfsuid};
@@ -72,7 +74,7 @@ impl Owner {
         let umask = process::umask(Mode::RWXG | Mode::RWXO);
         process::umask(umask - Mode::RWXU);
         let resolved = follow_trusted_links(database);
-        let logs = ["-wal", "-shm"].map(|suffix| self.take_over(&companion(&resolved, suffix), &resolved));
+        let logs = ["-wal", "-shm"].map(|suffix| self.take_over(&companion(&resolved, suffix)));
         for error in logs.into_iter().chain([self.replace_gate(database)]).filter_map(Result::err) {
             // A file that is unusable is reported when it is opened.
             tracing::debug!(path = %database.display(), "Did not repair a file beside the database: {error}");
@@ -93,12 +95,12 @@ impl Owner {
     }
 
     /// Gives the owner a file that SQLite created while the database belonged to root.
-    fn take_over(self, path: &Path, database: &Path) -> io::Result<()> {
+    fn take_over(self, path: &Path) -> io::Result<()> {
         // Unlike any other descriptor, closing one opened with O_PATH does not release this process's SQLite locks.
         let file =
             File::from(rustix::fs::open(path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?);
-        let (opened, mode) = (file.metadata()?, fs::metadata(database)?.mode());
-        let is_leftover = |found: &Metadata| found.uid() == 0 && found.nlink() == 1 && found.mode() == mode;
+        let opened = file.metadata()?;
+        let is_leftover = |found: &Metadata| found.uid() == 0 && found.nlink() == 1;
         // The name is checked again, because a hard link could have been removed since it was opened.
         let named = fs::symlink_metadata(path)?;
         if opened.is_file() && is_leftover(&opened) && is_leftover(&named) && named.ino() == opened.ino() {
@@ -115,6 +117,13 @@ pub(super) fn run_as<T>(owner: Option<Owner>, action: impl FnOnce() -> T) -> T {
         Some(owner) => owner.run(action),
         None => action(),
     }
+}
+
+/// Polls `future` as the owner of `database`. The driver does all file access of a connection in a thread that it starts
+/// while connecting, so that thread inherits the owner's IDs.
+pub(in crate::store) async fn poll_as_owner<T>(database: &Path, future: impl Future<Output = T>) -> T {
+    let (owner, mut future) = (Owner::of(database), pin!(future));
+    poll_fn(|context| run_as(owner, || future.as_mut().poll(context))).await
 }
 
 /// Returns the user as which this thread opens files.
