@@ -28,8 +28,9 @@ impl Description {
         self.0.clear();
     }
 
+    /// A comment in an unknown encoding gives no description, because its text would be garbled.
     pub(super) fn take(&mut self) -> Option<String> {
-        Some(std::mem::take(&mut self.0)).filter(|text| !text.is_empty())
+        Some(std::mem::take(&mut self.0)).filter(|text| !text.is_empty() && !text.contains(char::REPLACEMENT_CHARACTER))
     }
 }
 

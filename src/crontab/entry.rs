@@ -38,7 +38,11 @@ pub(super) fn parse(line: &str, format: Format, is_supercronic: bool) -> Result<
         (When::Times(TimeSpec::parse_supercronic(Some(second), crontab, year)?.into()), rest)
     } else if is_supercronic && extra_fields::is_year(words[5]) {
         let ([crontab @ .., year], rest) = split_words::<6>(line);
-        (When::Times(TimeSpec::parse_supercronic(None, crontab, year)?.into()), rest)
+        let spec = TimeSpec::parse_supercronic(None, crontab, year);
+        (
+            When::Times(spec.or_else(|error| extra_fields::check_sixth(&words, format, false).and(Err(error)))?.into()),
+            rest,
+        )
     } else {
         let (tokens, rest) = split_words(line);
         let spec = parse_fields(tokens);

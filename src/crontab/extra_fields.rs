@@ -59,7 +59,9 @@ fn rewrites(words: &[&str; 7]) -> Option<String> {
     let [a, b, c, d, e, f, _] = *words;
     let mut sentences = Vec::new();
     if c != "?" && e != "?" && TimeSpec::parse_supercronic(Some(a), [b, c, d, e, f], "*").is_ok() {
-        sentences.push(format!("If the first is the second, add a year: `{a} {b} {c} {d} {e} {f} *`."));
+        // Quartz, which uses `?`, numbers the weekdays differently.
+        let weekday = Some(f).filter(|_| d == "?").and_then(quartz_weekdays).unwrap_or_else(|| f.to_owned());
+        sentences.push(format!("If the first is the second, add a year: `{a} {b} {c} {d} {e} {weekday} *`."));
     }
     let weekday = Some(e).filter(|_| c == "?").and_then(quartz_weekdays).unwrap_or_else(|| e.to_owned());
     if let Ok(spec) = TimeSpec::parse_supercronic(None, [a, b, c, d, &weekday], f)
@@ -88,6 +90,7 @@ mod tests {
             ("0 30 2 * * 1-5", &["0 30 2 * * 1-5 *"]),
             ("0 0 12 * * ?", &["0 0 12 * * ? *"]),
             ("0 0 12 ? * FRI#2", &["0 0 12 ? * FRI#2 *"]),
+            ("0 0 9 ? * 2-6", &["0 0 9 ? * MON-FRI *"]),
             ("0 */5 * * * *", &["0 */5 * * * * *", "0 */5 * * *"]),
             ("0 3 1 1 * 2030", &["0 0 3 1 1 * 2030"]),
             ("0 7 * * ? *", &["0 7 * * *"]),
@@ -101,6 +104,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_supercronic_line_that_starts_with_the_second_gets_a_rewrite() {
+        let error = entry::parse("0 30 2 * * * /bin/x", Format::User, true).err().unwrap();
+        assert!(error.contains("`0 30 2 * * * *`"), "{error}");
     }
 
     #[test]

@@ -56,8 +56,9 @@ const COMMON_PROGRAMS: [&str; 40] = [
     "yarn",
 ];
 
-/// Wrappers tend to have one of these at the start or end of their name, as in `cronitor`, `run-one` and `dotenv`.
-const WRAPPER_AFFIXES: [&str; 10] = ["cron", "env", "exec", "lock", "log", "retry", "run", "with", "wrap", "wrapper"];
+/// Wrappers and interpreters tend to have one of these in their name, as in `cronitor`, `run-one`, `dotenv` and `lsphp`.
+const WRAPPER_PARTS: [&str; 12] =
+    ["batch", "cron", "env", "exec", "lock", "log-", "-log", "php", "retry", "run-", "with", "wrap"];
 
 const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -80,7 +81,7 @@ pub(super) fn user_in_command<'a>(command: &'a str, path: Option<&str>) -> Optio
         return None;
     }
     let is_program = || {
-        let is_wrapper = WRAPPER_AFFIXES.iter().any(|affix| first.starts_with(affix) || first.ends_with(affix));
+        let is_wrapper = WRAPPER_PARTS.iter().any(|part| first.contains(part));
         let directories = SYSTEM_PATH.split(':').chain(path.unwrap_or_default().split(':'));
         let mut directories = directories.take(MAX_DIRECTORIES).filter(|directory| directory.starts_with('/'));
         is_wrapper || is_known_program(first) || directories.any(|it| is_executable(&Path::new(it).join(first)))
@@ -95,7 +96,8 @@ pub(super) fn is_command(user: &str, command: &str) -> bool {
     let is_program = is_known_program(user) && !matches!(user, "node" | "test");
     // `>` can start a command that empties a file.
     let is_fragment = command.starts_with(NOT_A_COMMAND) && !(command.starts_with('>') && is_common_user(user));
-    is_fragment || (is_program && (program::runs_another(user) || !starts_with_program(command)))
+    let is_own_account = command.split_ascii_whitespace().next() == Some(user);
+    is_fragment || (is_program && !is_own_account && (program::runs_another(user) || !starts_with_program(command)))
 }
 
 fn is_known_program(name: &str) -> bool {
@@ -106,7 +108,7 @@ fn is_known_program(name: &str) -> bool {
 fn starts_with_program(text: &str) -> bool {
     let mut words = text.trim_start_matches(['(', '{', ' ']).split_ascii_whitespace();
     match (words.next().unwrap_or_default(), words.next().unwrap_or_default()) {
-        (path, _) if path.starts_with(['/', '~', '$']) => {
+        (path, _) if path.starts_with(['/', '~', '$']) || path.starts_with("./") => {
             let (directory, name) = path.rsplit_once('/').unwrap_or_default();
             let is_in_bin = matches!(program::base_name(directory), "bin" | "sbin" | "libexec") && !name.is_empty();
             let is_script = [".sh", ".py", ".pl", ".php", ".rb"].iter().any(|extension| name.ends_with(extension));
@@ -114,7 +116,7 @@ fn starts_with_program(text: &str) -> bool {
         }
         ("cd" | "find", argument) => argument.starts_with(['/', '~', '$']),
         ("test" | "[" | "command", option) => matches!(option, "-x" | "-e" | "-f" | "-d" | "-v" | "!"),
-        ("curl" | "wget", argument) => !argument.is_empty(),
+        ("curl" | "wget" | "rsync" | "mysqldump" | "pg_dump", argument) => !argument.is_empty(),
         // These are also subcommands, as in `kubectl exec`.
         ("exec" | "env" | "time", _) => false,
         (name, argument) => !argument.is_empty() && program::runs_another(name),
@@ -136,6 +138,11 @@ mod tests {
             "shop /usr/local/bin/tidy",
             "shop\t/srv/shop/tidy.sh --all",
             "shop cd /srv && make",
+            "shop ./tidy.sh",
+            "shop rsync -a /a /b",
+            "blog /usr/local/bin/tidy",
+            "runner /usr/local/bin/tidy",
+            "mysql mysqldump shop",
             "shop php artisan schedule:run",
             "shop [ -x /opt/x ] && /opt/x",
             "shop flock -n /run/x x",
@@ -155,6 +162,8 @@ mod tests {
             "tidy /etc/tidy.conf",
             "php /var/www/cron.php",
             "python3.11 /opt/x.py",
+            "ea-php74 /x/cron.php",
+            "sbatch /x/job.sh",
             "Rscript /opt/bin/x",
             "cd /usr/local/bin/app && ./x",
             "nice /usr/bin/x",
@@ -180,9 +189,13 @@ mod tests {
             let (user, command) = line.split_once(' ').unwrap();
             assert!(is_command(user, command), "{line}");
         }
-        for (user, command) in
-            [("node", "/srv/bin/x"), ("test", "x"), ("docker", "/usr/bin/docker ps"), ("root", "> /x")]
-        {
+        for (user, command) in [
+            ("node", "/srv/bin/x"),
+            ("test", "x"),
+            ("docker", "/usr/bin/docker ps"),
+            ("root", "> /x"),
+            ("certbot", "certbot renew"),
+        ] {
             assert!(!is_command(user, command), "{user} {command}");
         }
     }

@@ -32,7 +32,13 @@ pub(super) fn translate(text: &str, error: &InvalidSchedule) -> Option<Translati
         [minute, hour, day, month, weekday, year] if wrapped.is_some() => {
             (AWS, ["0", minute, hour, day, month, weekday, year])
         }
-        [minute, hour, day, month, weekday, year] if is_year(year) && (has_year(year) || has_weekday_name(weekday)) => {
+        // Without a valid hour in the second field, the weekday name is more likely a mistaken month.
+        [minute, hour, day, month, weekday, year]
+            if has_year(year)
+                || is_year(year)
+                    && has_weekday_name(weekday)
+                    && FieldValues::parse(Field::Hour, hour, None).is_ok() =>
+        {
             (YEAR_LAST, ["0", minute, hour, day, month, weekday, year])
         }
         [minute, hour, day, month, weekday] if wrapped.is_some() => {

@@ -105,9 +105,19 @@ fn a_command_after_five_fields_is_recognized() {
 
 #[test]
 fn other_errors_keep_their_message() {
-    for text in
-        ["", "*", "61 * * * *", "* * * *", "0 0 9 * * mond", "0 0 9 ? * 8", "0 0 30 2 *", "daily\u{1b}", "@reboot"]
-    {
+    for text in [
+        "",
+        "*",
+        "61 * * * *",
+        "* * * *",
+        "0 0 9 * * mond",
+        "0 0 9 ? * 8",
+        "0 0 30 2 *",
+        "daily\u{1b}",
+        "@reboot",
+        "@every 3M",
+        "0 30 9 * MON *",
+    ] {
         assert_eq!(explain(text), Schedule::parse(text, Tz::UTC).unwrap_err().to_string());
     }
 }
