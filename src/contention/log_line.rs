@@ -78,6 +78,26 @@ pub fn parse_log_line(line: &str) -> LogLine {
     }
 }
 
+/// The groups of cronlatch's events besides `run`, `lock` and `daemon`.
+const OTHER_GROUPS: [&str; 16] = [
+    "clock",
+    "config",
+    "database",
+    "fork_server",
+    "hold",
+    "host",
+    "http",
+    "job",
+    "log",
+    "notice",
+    "orphans",
+    "ping",
+    "schedule",
+    "state",
+    "trigger",
+    "tzdata",
+];
+
 /// Converts an object that is itself an event, without any wrapper.
 pub(super) fn parse_event(object: &Map<String, Value>) -> Result<Event, Skipped> {
     let (at, prefix) = if object.contains_key("CRONLATCH_EVENT") {
@@ -91,7 +111,8 @@ pub(super) fn parse_event(object: &Map<String, Value>) -> Result<Event, Skipped>
     let event = fields.name("event").ok_or(Skipped::Foreign)?;
     // Other programs also log a field named `event`.
     let is_own = ["run.", "lock.", "daemon."].iter().any(|group| event.starts_with(group))
-        || is_event_name(&event) && fields.value("host").is_some()
+        || event.split_once('.').is_some_and(|(group, _)| OTHER_GROUPS.contains(&group))
+            && fields.value("host").is_some()
         || !prefix.is_empty();
     match at {
         Some(at) if is_own => Ok(Event { at, lock: fields.name("lock"), facts: fields.facts(&event, at) }),

@@ -123,6 +123,14 @@ impl Tally {
         self.holds.entry(lock).or_default().entry(token).or_default()
     }
 
+    /// Returns whether a fact concerns a run that is already known to have been blocked.
+    pub(crate) fn is_about_blocked_run(&self, fact: &Fact) -> bool {
+        match fact {
+            Fact::Closed { run, .. } | Fact::HeldOff(LockConflict { run, .. }) => self.blocked.contains_key(run),
+            _ => false,
+        }
+    }
+
     /// Returns the names of all locks that the facts mention, sorted.
     pub fn locks(&self) -> impl Iterator<Item = &str> {
         let locks = self.holds.keys().chain(self.taken_over.keys().map(|(lock, _)| lock));

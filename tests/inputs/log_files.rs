@@ -177,3 +177,36 @@ fn a_gzip_file_that_expands_to_1_gib_is_skipped_within_the_memory_cap() {
     let result = run_with_memory_cap(&["contention", "--json", "--from-log", &path]).into();
     assert_hold(&result, &[&format!("{path}: skipped 1 line longer than the limit of 1 MiB, first at line 1")]);
 }
+
+#[test]
+fn another_programs_events_cause_a_warning_even_if_they_name_a_host() {
+    let logs = Logs::new();
+    logs.write("app.log", r#"{"timestamp":"2027-01-01T09:00:09Z","event":"user.login","host":"web"}"#);
+    let result = logs.run(&["b.log", "app.log", "--json"]);
+    assert!(result.code == 0 && result.stderr.contains("app.log"), "{result:?}");
+}
+
+#[test]
+fn the_end_of_a_wait_counts_for_the_selected_lock_after_the_job_changed_its_lock() {
+    let logs = Logs::new();
+    let line = |time: &str, event: &str, lock: &str| {
+        let timestamp = format!("2027-01-01T03:00:0{time}Z");
+        json!({"timestamp": timestamp, "event": event, "host": "b", "job": "tidy", "run": "r2", "lock": lock, "reason": "lock_held"})
+    };
+    logs.write("c.log", format!("{}\n{}\n", line("2", "lock.contended", "job:tidy"), line("3", "run.skipped", "new")));
+    let selected = logs.run(&["b.log", "c.log", "--lock", "job:tidy", "--json"]).objects();
+    let all = logs.run(&["b.log", "c.log", "--json"]).objects();
+    assert_eq!(selected.first(), all.iter().find(|report| report["lock"] == "job:tidy"));
+    assert!(selected[0].to_string().contains("\"skipped\""), "{selected:?}");
+}
+
+#[test]
+fn every_documented_event_is_recognized() {
+    let rows = include_str!("../../docs/log-events.md").lines().filter_map(|line| line.strip_prefix("| `"));
+    let events: Vec<_> = rows.filter_map(|row| row.split('`').next()).filter(|name| name.contains('.')).collect();
+    assert!(events.len() > 50, "{events:?}");
+    let logs = Logs::new();
+    let line = |event| json!({"timestamp": "2027-01-01T03:00:02Z", "event": event, "host": "b"}).to_string() + "\n";
+    logs.write("all.log", events.into_iter().map(line).collect::<String>() + &hold());
+    assert_hold(&logs.run(&["all.log", "--json"]), &[]);
+}

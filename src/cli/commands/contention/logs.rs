@@ -178,7 +178,10 @@ impl LogEvents {
 
     fn add_event(&mut self, event: Event) {
         self.span = Some(extend(self.span, event.at));
-        if self.selection.includes_lock_of(&event) {
+        // A job's lock may have been renamed while its trigger waited.
+        if self.selection.includes_lock_of(&event)
+            || event.facts.iter().any(|fact| self.tally.is_about_blocked_run(fact))
+        {
             for fact in event.facts {
                 self.budget.charge(&fact);
                 self.tally.add(fact);
