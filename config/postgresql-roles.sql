@@ -38,8 +38,6 @@ BEGIN
     END IF;
     EXECUTE format('SET LOCAL search_path = %s', schemas[1]);
 
-    -- Before PostgreSQL 15, every role could create tables in the public schema by default.
-    EXECUTE format('REVOKE CREATE ON SCHEMA %s FROM PUBLIC', schemas[1]);
     EXECUTE format('GRANT USAGE ON SCHEMA %s TO cronlatch_daemon, cronlatch_reader', schemas[1]);
     EXECUTE format('REVOKE ALL ON ALL TABLES IN SCHEMA %s FROM cronlatch_daemon, cronlatch_reader', schemas[1]);
     EXECUTE format('REVOKE ALL ON ALL SEQUENCES IN SCHEMA %s FROM cronlatch_daemon, cronlatch_reader', schemas[1]);
@@ -61,5 +59,17 @@ GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 -- Daemons issue fencing tokens. Readers can only see the latest value.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;
 GRANT SELECT ON SEQUENCE fencing_tokens TO cronlatch_reader;
+
+-- Before PostgreSQL 15, every role could create tables in the public schema by default. An application that has tables
+-- in the same schema may depend on that.
+DO $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_class WHERE relnamespace = quote_ident(current_schema())::regnamespace
+               AND CASE WHEN relkind IN ('r', 'p') THEN NOT has_table_privilege('cronlatch_reader', oid, 'SELECT') END) THEN
+        RAISE NOTICE 'schema % has other tables, so the privilege to create tables in it was not revoked', current_schema();
+    ELSE
+        EXECUTE format('REVOKE CREATE ON SCHEMA %I FROM PUBLIC', current_schema());
+    END IF;
+END $$;
 
 COMMIT;

@@ -114,7 +114,7 @@ fn emit(summary: &Summary) {
         Failure::Authentication { reason } => {
             event!(error, "database.authentication_failed", {
                 reason, count, within_ms,
-            }, "The database rejected a new connection{repeats}. Retrying. Cause: {}", with_period(reason));
+            }, "The database rejected a new connection{repeats}. Cause: {}", with_period(reason));
         }
         Failure::ForkServer { reason } => {
             event!(error, "fork_server.died", {

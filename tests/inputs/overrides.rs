@@ -55,6 +55,11 @@ fn lock_and_status_need_no_file() {
         let output = run(without_file(), arguments, &environment);
         assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{arguments:?}: {output:?}");
     }
+    let doctor = run(without_file(), &["doctor"], &environment).stdout;
+    assert!(
+        doctor.contains("The settings come from the environment") && !doctor.contains("No jobs are defined"),
+        "{doctor}"
+    );
     let output = run(without_file(), &["lock", "deploy", "--", BINARY, "locks"], &environment);
     assert!(output.code == 0 && output.stdout.contains("deploy") && output.stdout.contains("pod-7"), "{output:?}");
 

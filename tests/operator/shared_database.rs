@@ -41,6 +41,10 @@ fn a_collision_suggests_a_schema_and_the_roles_script_supports_it() {
     database.execute("CREATE SCHEMA \"Cron-Latch\" AUTHORIZATION owner; GRANT CREATE ON SCHEMA public TO PUBLIC");
     assert_eq!(run_cli(&fleet.config_path("owner"), &["migrate"]).code, 0);
 
+    configure(&fleet, "stray", &schedule, database.url(), "");
+    let message = refused(&fleet.config_path("stray"), &["migrate"], 69);
+    assert!(message.contains("already has tables in schema \"Cron-Latch\""), "{message}");
+
     database.execute(include_str!("../../config/postgresql-roles.sql"));
     database.execute("CREATE ROLE web_1 LOGIN IN ROLE cronlatch_daemon");
     configure(&fleet, "a", &schedule, &database.url().replacen("postgres@", "web_1@", 1), SCHEMA);
@@ -73,4 +77,20 @@ fn the_schema_is_created_and_selected_behind_a_pooler() {
     assert_ne!(database.query("SELECT count(*)::text FROM \"Cron-Latch\".runs"), ["0"]);
     // The application shares the pooler's sessions, so the setting must not outlive a transaction.
     assert_untouched(&Database::at(url));
+}
+
+#[test]
+fn the_roles_script_keeps_the_privileges_of_an_application_in_the_same_schema() {
+    let (cluster, fleet) = (Cluster::start(), Fleet::new());
+    let database = Database::postgres_in(&cluster);
+    database.execute("CREATE ROLE shop; CREATE TABLE invoices (); GRANT CREATE ON SCHEMA public TO PUBLIC");
+    configure(&fleet, "owner", &Schedule::new(&fleet, &database), database.url(), "");
+    assert_eq!(run_cli(&fleet.config_path("owner"), &["migrate"]).code, 0);
+    let may_create = || {
+        database.execute(include_str!("../../config/postgresql-roles.sql"));
+        database.query("SELECT has_schema_privilege('shop', 'public', 'CREATE')::text")
+    };
+    assert_eq!(may_create(), ["true"]);
+    database.execute("DROP TABLE invoices");
+    assert_eq!(may_create(), ["false"]);
 }

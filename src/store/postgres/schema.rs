@@ -26,6 +26,8 @@ const MIGRATING: &str = "migrate the schema (run `cronlatch migrate` as the role
 
 const CREATING: &str = "migrate the schema (run `cronlatch migrate` as the role that owns the tables; for a new \
                         `database.schema`, first run `CREATE SCHEMA NAME AUTHORIZATION ROLE` as an administrator)";
+const SPLITTING: &str = "create a second set of tables (set `schema` in [database] to the existing schema, or to \"public\" \
+                         for a separate cluster)";
 const COLLIDING: &str = "create the tables, because another application uses the same names (set \
                          `schema = \"cronlatch\"` in [database] on all hosts, or use a separate database)";
 
@@ -156,6 +158,8 @@ impl PostgresStore {
             "42501" | "3F000" => Some(if self.schema.is_some() { CREATING } else { MIGRATING }),
             // duplicate_table, duplicate_object
             "42P07" | "42710" => Some(COLLIDING),
+            // duplicate_schema
+            "42P06" => Some(SPLITTING),
             _ => None,
         }
     }

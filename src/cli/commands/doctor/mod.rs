@@ -93,6 +93,13 @@ fn run_checks(path: &Path, loaded: &Loaded) -> Vec<Finding> {
 }
 
 fn check_configuration(path: &Path, loaded: &Loaded) -> Vec<Finding> {
+    // With only CRONLATCH_DATABASE_URL, a host can run commands such as `lock` and needs no jobs.
+    if loaded.settings.is_some() && !path.exists() && !path.with_file_name("jobs.d").exists() {
+        let problems = loaded.problems.iter().filter(|problem| problem.file != path);
+        let problems = problems.map(|problem| Finding::fail("configuration", problem.to_string(), ""));
+        let found = "The settings come from the environment. There are no jobs, so a daemon would not start.";
+        return problems.chain([Finding::ok("configuration", found)]).collect();
+    }
     let problems = loaded.problems.iter().map(|problem| Finding::fail("configuration", problem.to_string(), ""));
     let mut findings: Vec<_> = problems.collect();
     if !loaded.warnings.is_empty() {

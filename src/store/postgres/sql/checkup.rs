@@ -9,10 +9,12 @@ SELECT current_setting('server_version') AS version, current_setting('server_ver
        current_setting('max_connections')::bigint - current_setting('superuser_reserved_connections')::bigint
            AS max_connections";
 
+/// Before the first migration, a table with one of these names belongs to another application.
 pub const MISSING_PRIVILEGES: &str = "
 SELECT p.verb || ' on ' || t.name AS missing
 FROM unnest($1::text[], $2::text[]) AS t (name, verbs) CROSS JOIN LATERAL regexp_split_to_table(t.verbs, ' ') AS p (verb)
-WHERE to_regclass(t.name) IS NOT NULL AND NOT has_table_privilege(t.name, p.verb)
+WHERE to_regclass('cronlatch_schema') IS NOT NULL AND to_regclass(t.name) IS NOT NULL
+  AND NOT has_table_privilege(t.name, p.verb)
 UNION ALL
 SELECT 'USAGE on fencing_tokens'
 WHERE to_regclass('fencing_tokens') IS NOT NULL AND NOT has_sequence_privilege('fencing_tokens', 'USAGE')

@@ -2,6 +2,14 @@
 
 use crate::config::SchemaName;
 
+/// A host that lacks `database.schema` must not create its own tables, because it would then run every job again.
+const REFUSE_SECOND_CLUSTER: &str = "
+    SELECT string_agg(pronamespace::regnamespace::text, ', ') INTO taken FROM pg_proc
+    WHERE proname = 'cronlatch_now_v1' AND pronamespace::regnamespace::text NOT LIKE 'cronlatch_selftest%';
+    IF taken IS NOT NULL AND current_schema() = 'public' AND to_regproc('cronlatch_now_v1') IS NULL THEN
+        RAISE duplicate_schema USING MESSAGE = 'cronlatch already has tables in schema ' || taken;
+    END IF;";
+
 /// Creates `schema`, the version table and its row if they are missing. Two hosts doing so at once would conflict in
 /// the catalog's unique index despite `IF NOT EXISTS`, hence the transaction-scoped advisory lock.
 ///
@@ -9,7 +17,7 @@ use crate::config::SchemaName;
 /// SCHEMA IF NOT EXISTS` is avoided because it needs a privilege even if the schema exists.
 pub fn create_version_table(schema: Option<&SchemaName>, tables: &[&str]) -> String {
     let create = |schema| format!("IF to_regnamespace('{schema}') IS NULL THEN CREATE SCHEMA {schema}; END IF;");
-    let (create_schema, tables) = (schema.map(create).unwrap_or_default(), tables.join(","));
+    let (prepare_schema, tables) = (schema.map_or_else(|| REFUSE_SECOND_CLUSTER.to_owned(), create), tables.join(","));
     format!(
         "
 BEGIN;
@@ -19,7 +27,7 @@ DO $$
 DECLARE
     taken text;
 BEGIN
-    {create_schema}
+    {prepare_schema}
     SELECT string_agg(relname, ', ' ORDER BY relname) INTO taken FROM pg_class
     WHERE relnamespace = to_regnamespace(quote_ident(current_schema())) AND relname = ANY ('{{{tables}}}')
     HAVING NOT bool_or(relname = 'cronlatch_schema');

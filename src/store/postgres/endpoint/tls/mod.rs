@@ -108,8 +108,8 @@ fn handshake_error(settings: &TlsSettings, name: &ServerName<'_>, cause: &io::Er
     let reissue = format!(
         "write the line `{extension}` to san.ext and reissue it with `openssl x509 -req -in server.csr -CA root.crt \
          -CAkey root.key -CAcreateserial -days 365 -extfile san.ext -out server.crt`, or if it is self-signed, with \
-         `openssl req -x509 -key server.key -subj /CN=postgres -addext {extension} -days 365 -out server.crt`; then \
-         reload the server"
+         `openssl req -x509 -key server.key -subj /CN=postgres -addext {extension} -days 365 -out server.crt` and \
+         make the new file every client's root certificate; then reload the server"
     );
     let remedy = match cause.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(found) if is_version_1(found) => {
