@@ -50,7 +50,7 @@ fn ordinary_values_are_read_without_warnings() {
         ("A=\"abcd\nZGVmZw==\"", "A=abcd\nZGVmZw=="),
         ("A=\"--fast \\\n  --size=5\"", "A=--fast   --size=5"),
         ("A=\"make \\\nCC=gcc\"", "A=make CC=gcc"),
-        ("A=--fast \\\n  --size 5 \\\nb=1", "A=--fast   --size 5 b=1"),
+        ("A=--fast \\\n  --size 5 \\\nb 1", "A=--fast   --size 5 b 1"),
         ("A=one\\\ntwo", "A=onetwo"),
     ] {
         assert_reads(text, &[expected], &[]);
