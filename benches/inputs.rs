@@ -48,7 +48,7 @@ fn compare_sizes(name: &str, arguments: &str, line: fn(usize) -> String) {
     });
     for (index, (quantity, unit)) in [("CPU time", "ms"), ("peak memory", "MB")].into_iter().enumerate() {
         let what = format!("{name}, {quantity}: {:.0} {unit} for {} lines; for {}", small[index], LINES[0], LINES[1]);
-        figure(&what, large[index], unit, Bound::AtMost(small[index] * MAX_RATIO));
+        figure(&what, large[index], unit, Bound::AtMost((small[index] * MAX_RATIO).round()));
     }
 }
 
