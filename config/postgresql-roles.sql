@@ -65,7 +65,8 @@ GRANT SELECT ON SEQUENCE fencing_tokens TO cronlatch_reader;
 DO $$
 BEGIN
     IF EXISTS (SELECT FROM pg_class WHERE relnamespace = quote_ident(current_schema())::regnamespace
-               AND CASE WHEN relkind IN ('r', 'p') THEN NOT has_table_privilege('cronlatch_reader', oid, 'SELECT') END) THEN
+               AND relkind IN ('r', 'p')
+               AND 'cronlatch_reader'::regrole NOT IN (SELECT grantee FROM aclexplode(relacl))) THEN
         RAISE NOTICE 'schema % has other tables, so the privilege to create tables in it was not revoked', current_schema();
     ELSE
         EXECUTE format('REVOKE CREATE ON SCHEMA %I FROM PUBLIC', current_schema());

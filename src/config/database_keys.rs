@@ -37,7 +37,10 @@ pub(super) fn read(section: &mut Section<'_>) -> (Option<DatabaseSettings>, Data
     let pooler = section.field("pooler", Value::boolean);
     let direct_url = section.secret_field("direct_url", read_direct_url);
     // It belongs to the URL in the file. A migration or repair through it would change the wrong database.
-    let is_replaced = url_in_file.is_some_and(|in_file| url.value() != Some(in_file));
+    let without_credentials =
+        |url: DatabaseUrl| url.to_string().split_once('@').map_or(url.to_string(), |(_, rest)| rest.to_owned());
+    let is_replaced =
+        url_in_file.is_some_and(|in_file| url.value().map(without_credentials) != Some(without_credentials(in_file)));
     let direct_url = if is_replaced { Field::Absent } else { direct_url };
     let migrate =
         section.field("migrate", |value| value.keyword(&[("auto", Migrate::Auto), ("manual", Migrate::Manual)]));

@@ -80,10 +80,21 @@ fn the_schema_is_created_and_selected_behind_a_pooler() {
 }
 
 #[test]
+fn a_first_migration_that_is_still_running_in_another_schema_prevents_a_second_cluster() {
+    let (database, fleet) = (Database::postgres(), Fleet::new());
+    database.execute("CREATE SCHEMA other; CREATE TABLE other.cronlatch_schema ()");
+    let schedule = Schedule::new(&fleet, &database);
+    configure(&fleet, "a", &schedule, database.url(), "");
+    assert!(refused(&fleet.config_path("a"), &["migrate"], 69).contains("already has tables in schema other"));
+    configure(&fleet, "a", &schedule, database.url(), "schema = \"public\"");
+    assert_eq!(run_cli(&fleet.config_path("a"), &["migrate"]).code, 0);
+}
+
+#[test]
 fn the_roles_script_keeps_the_privileges_of_an_application_in_the_same_schema() {
     let (cluster, fleet) = (Cluster::start(), Fleet::new());
     let database = Database::postgres_in(&cluster);
-    database.execute("CREATE ROLE shop; CREATE TABLE invoices (); GRANT CREATE ON SCHEMA public TO PUBLIC");
+    database.execute("CREATE ROLE shop; CREATE TABLE invoices (); GRANT SELECT ON invoices TO PUBLIC; GRANT CREATE ON SCHEMA public TO PUBLIC");
     configure(&fleet, "owner", &Schedule::new(&fleet, &database), database.url(), "");
     assert_eq!(run_cli(&fleet.config_path("owner"), &["migrate"]).code, 0);
     let may_create = || {

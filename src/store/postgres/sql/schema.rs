@@ -2,11 +2,12 @@
 
 use crate::config::SchemaName;
 
-/// A host that lacks `database.schema` must not create its own tables, because it would then run every job again.
+/// A host that lacks `database.schema` must not create its own tables, because it would then run every job again. The
+/// version table is created under the same advisory lock, so this also sees a first migration that is still running.
 const REFUSE_SECOND_CLUSTER: &str = "
-    SELECT string_agg(pronamespace::regnamespace::text, ', ') INTO taken FROM pg_proc
-    WHERE proname = 'cronlatch_now_v1' AND pronamespace::regnamespace::text NOT LIKE 'cronlatch_selftest%';
-    IF taken IS NOT NULL AND current_schema() = 'public' AND to_regproc('cronlatch_now_v1') IS NULL THEN
+    SELECT string_agg(relnamespace::regnamespace::text, ', ') INTO taken FROM pg_class
+    WHERE relname = 'cronlatch_schema' AND relnamespace::regnamespace::text NOT LIKE 'cronlatch_selftest%';
+    IF taken IS NOT NULL AND current_schema() = 'public' AND to_regclass('cronlatch_schema') IS NULL THEN
         RAISE duplicate_schema USING MESSAGE = 'cronlatch already has tables in schema ' || taken;
     END IF;";
 
