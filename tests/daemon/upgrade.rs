@@ -185,16 +185,17 @@ fn orphans_of_the_previous_versions_fork_server_are_killed() {
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, &line, &[]);
     let a = launch(&fleet, "a", &schedule.on("a"));
     let running = wait_for_beat(&fleet, "job");
+    let pids = || fleet.ledger().read().of_run(&running.run).map(|entry| entry.pid).collect::<BTreeSet<_>>();
+    eventually("the job and its child have started", WAIT_TIMEOUT, || pids().len() == 2);
     upgrade(&fleet, &a);
-    let shim = parent_of(running.pid);
+    // The first beat may be the child's, but only the main process marks the start.
+    let shim = parent_of(fleet.ledger().read().marked(Mark::Start).find(|entry| entry.run == running.run).unwrap().pid);
     let server = parent_of(shim);
     assert_eq!(parent_of(server), a.pid(), "it is the daemon's child as before");
     for pid in [server, shim] {
         rustix::process::kill_process(rustix::process::Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
     }
-    let pids: BTreeSet<i32> = fleet.ledger().read().of_run(&running.run).map(|entry| entry.pid).collect();
-    assert_eq!(pids.len(), 2, "the job and its child");
-    eventually("the job's processes are gone", WAIT_TIMEOUT, || pids.iter().all(|pid| !is_alive(*pid)));
+    eventually("the job's processes are gone", WAIT_TIMEOUT, || pids().iter().all(|pid| !is_alive(*pid)));
     database.wait_for_run("job", "runs again", |run| run.token > Some(running.token) && run.state == "succeeded");
 }
 
