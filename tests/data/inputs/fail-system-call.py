@@ -21,7 +21,12 @@ call, error, *command = sys.argv[1:]
 on_match = [(RETURN, 0, 0, FAIL | getattr(errno, error))]
 if call == "pidfd_open_flags":
     on_match = [(LOAD, 0, 0, SECOND_ARGUMENT_OFFSET), (JUMP_IF_EQUAL, 1, 0, 0), *on_match]
-program = [(LOAD, 0, 0, NUMBER_OFFSET), (JUMP_IF_EQUAL, 0, len(on_match), NUMBERS[call]), *on_match, (RETURN, 0, 0, ALLOW)]
+program = [
+    (LOAD, 0, 0, NUMBER_OFFSET),
+    (JUMP_IF_EQUAL, 0, len(on_match), NUMBERS[call]),
+    *on_match,
+    (RETURN, 0, 0, ALLOW),
+]
 
 code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *instruction) for instruction in program))
 header = ctypes.create_string_buffer(struct.pack("HP", len(program), ctypes.addressof(code)))
