@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::entry::is_valid_user;
 use super::program;
+use crate::job::Job;
 
 const COMMON_USERS: [&str; 9] =
     ["root", "nobody", "www-data", "www", "apache", "postgres", "ubuntu", "debian", "ec2-user"];
@@ -60,8 +61,6 @@ const COMMON_PROGRAMS: [&str; 40] = [
 const WRAPPER_PARTS: [&str; 12] =
     ["batch", "cron", "env", "exec", "lock", "log-", "-log", "php", "retry", "run-", "with", "wrap"];
 
-const SYSTEM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
 /// The number of directories of `PATH` to search, which bounds the work for each entry.
 const MAX_DIRECTORIES: usize = 32;
 
@@ -82,7 +81,7 @@ pub(super) fn user_in_command<'a>(command: &'a str, path: Option<&str>) -> Optio
     }
     let is_program = || {
         let is_wrapper = WRAPPER_PARTS.iter().any(|part| first.contains(part));
-        let directories = SYSTEM_PATH.split(':').chain(path.unwrap_or_default().split(':'));
+        let directories = Job::DEFAULT_PATH.split(':').chain(path.unwrap_or_default().split(':'));
         let mut directories = directories.take(MAX_DIRECTORIES).filter(|directory| directory.starts_with('/'));
         is_wrapper || is_known_program(first) || directories.any(|it| is_executable(&Path::new(it).join(first)))
     };

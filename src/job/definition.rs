@@ -89,6 +89,9 @@ impl Job {
     /// The longest `linger`.
     pub(crate) const MAX_LINGER: Duration = Duration::from_secs(24 * 60 * 60);
 
+    /// The `PATH` of a job that does not set one.
+    pub(crate) const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
     /// The entry of [`Self::env`] that holds the names of `pass_env`, separated by commas. This puts the names into the
     /// digest and the handover state. The values are looked up only when a process is started.
     const PASS_ENV_ENTRY: &str = "CRONLATCH_PASS_ENV";

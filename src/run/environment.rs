@@ -18,7 +18,7 @@ pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Returns the default variables, which all other sources override. Apart from `pass_env`, jobs do not inherit
 /// the daemon's environment, because it differs between hosts and may contain secrets.
 pub(super) fn base_environment() -> Vec<(String, String)> {
-    let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+    let path = Job::DEFAULT_PATH;
     let defaults = [("PATH", path), ("SHELL", "/bin/sh"), ("LANG", "C.UTF-8")];
     defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }

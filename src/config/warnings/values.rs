@@ -8,6 +8,7 @@ use super::programs::names_code;
 use crate::config::document::{Expansion, Located, Section, find_expansion, is_job_variable};
 use crate::config::overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 use crate::config::problem::Problem;
+use crate::job::Job;
 
 const WRITE_IT_OUT: &str = "Write the value in full.";
 
@@ -109,8 +110,7 @@ fn unexpanded_env(Located { value, location }: &Located<&str>) -> Option<Problem
     };
     let is_copy = name == own_name && value.trim_start_matches(['$', '{']).trim_end_matches('}') == name;
     let remedy = match name {
-        "PATH" => "List all directories. The default is /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin."
-            .to_owned(),
+        "PATH" => format!("List all directories. The default is {}.", Job::DEFAULT_PATH),
         _ if is_copy && is_job_variable(name) => "Remove the entry, because cronlatch sets this variable.".to_owned(),
         _ if is_copy => format!("To pass on the daemon's value, replace this entry with `pass_env = [\"{name}\"]`."),
         _ if is_job_variable(name) => "Write the value in full, or set the variable in `shell`.".to_owned(),
