@@ -36,7 +36,9 @@ impl Fingerprint {
             std::iter::once(&job.description).chain(job.parameters.iter().map(|parameter| &parameter.description))
         });
         fingerprint.add("descriptions", descriptions.map(|text| text.as_deref().unwrap_or_default()));
-        fingerprint.add("daemon.watch", [loaded.watch]);
+        fingerprint.add("daemon.watch", [loaded.reloadable.watch]);
+        fingerprint.add("output", [loaded.reloadable.output.canonical_text()]);
+        fingerprint.add("notify", loaded.reloadable.webhooks.values().map(|webhook| webhook.canonical_text()));
         fingerprint
     }
 

@@ -11,7 +11,7 @@ use super::accounts::Accounts;
 use super::cross_job::JobIndex;
 use super::digest::Digest;
 use super::document::{Budget, JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
-use super::loaded::Loaded;
+use super::loaded::{Loaded, ReloadableSettings};
 use super::locate::{JOBS_DIR, list_job_files};
 use super::main_file::MainFile;
 use super::overrides::main_file_is_optional;
@@ -73,8 +73,7 @@ struct Loader {
     summaries: Vec<(usize, ScheduleSummary)>,
     checker: JobChecker,
     env_files: EnvFileChecker,
-    /// `[daemon] watch`.
-    watch: bool,
+    reloadable: ReloadableSettings,
     accounts: Accounts,
 }
 
@@ -123,7 +122,7 @@ impl Loader {
             self.problems.extend(errors);
             self.warnings.extend(warnings);
         }
-        self.watch = main.watch;
+        self.reloadable = main.reloadable.clone();
         let dir = path.with_file_name(JOBS_DIR);
         let (job_files, problems) = list_job_files(&dir, self.is_root);
         self.problems.extend(problems);
@@ -240,7 +239,7 @@ impl Loader {
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {
-        let Self { files, syntax_problems, problems: others, jobs, warnings, summaries, watch, .. } = self;
+        let Self { files, syntax_problems, problems: others, jobs, warnings, summaries, reloadable, .. } = self;
         let main_parsed = files.first().is_some_and(LoadedFile::parsed_cleanly);
         let indexes: HashMap<&Path, usize> =
             files.iter().enumerate().map(|(index, file)| (file.path.as_path(), index)).collect();
@@ -258,7 +257,14 @@ impl Loader {
         let rejected = rejected_files(&files, &problems);
         let jobs = jobs.into_iter().filter(|(file, ..)| !rejected[*file]).map(|(_, job, digest)| (job, digest));
         let summaries = summaries.into_iter().filter(|(file, _)| !rejected[*file]).map(|(_, summary)| summary);
-        Loaded::new(settings.filter(|_| main_parsed), jobs.collect(), problems, warnings, summaries.collect(), watch)
+        Loaded::new(
+            settings.filter(|_| main_parsed),
+            jobs.collect(),
+            problems,
+            warnings,
+            summaries.collect(),
+            reloadable,
+        )
     }
 }
 

@@ -6,6 +6,8 @@ use super::digest::{Digest, DigestBuilder};
 use super::problem::{Problem, Scope};
 use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
+use crate::job::output_storage::OutputStorage;
+use crate::job::webhook::Webhooks;
 use crate::job::{Job, JobName};
 use crate::lock::Ttl;
 
@@ -26,8 +28,16 @@ pub struct Loaded {
     pub words: Vec<ScheduleSummary>,
     /// Parallel to `jobs`.
     digests: Vec<Digest>,
-    /// `[daemon] watch`. It is not in [`Settings`], because a new public field would break programs that construct one.
-    pub(crate) watch: bool,
+    pub(crate) reloadable: ReloadableSettings,
+}
+
+/// The settings that a reload applies. Those in [`Settings`] need a restart.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReloadableSettings {
+    /// `[daemon] watch`.
+    pub watch: bool,
+    pub output: OutputStorage,
+    pub webhooks: Webhooks,
 }
 
 impl Loaded {
@@ -37,11 +47,11 @@ impl Loaded {
         problems: Vec<Problem>,
         warnings: Vec<Problem>,
         words: Vec<ScheduleSummary>,
-        watch: bool,
+        reloadable: ReloadableSettings,
     ) -> Self {
         jobs.sort_unstable_by(|(a, _), (b, _)| a.name.cmp(&b.name));
         let (jobs, digests) = jobs.into_iter().unzip();
-        Self { settings, jobs, problems, warnings, words, digests, watch }
+        Self { settings, jobs, problems, warnings, words, digests, reloadable }
     }
 
     /// Returns whether a daemon can start: the main file is valid and there is at least one job.

@@ -7,9 +7,8 @@ use chrono_tz::Tz;
 use rustix::system::uname;
 
 use super::database_keys::{self, DatabaseKeys};
-use super::document::{DAEMON, DATABASE, Field, HISTORY, HTTP, InvalidValue, JOB, LOCK, LOG, Section, Value};
+use super::document::{DAEMON, DATABASE, Field, HISTORY, HTTP, InvalidValue, JOB, LOCK, LOG, OUTPUT, Section, Value};
 use super::duration::{DAY, MINUTE};
-use super::http;
 use super::job_keys::notifications::read_ping_url;
 use super::job_keys::timing::RawTiming;
 use super::overrides::{self, HOST_VARIABLE};
@@ -17,6 +16,7 @@ use super::raw_job::RawJob;
 use super::schedule_keys::{ScheduleCache, read_zone};
 use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
 use super::validation::Inherited;
+use super::{ReloadableSettings, http, output_storage, webhooks};
 use crate::fleet::{HostName, Label};
 use crate::lock::LeaseTiming;
 
@@ -35,7 +35,7 @@ pub struct MainFile {
     /// This field and `token_file` keep their locations so that `check` can report problems with them.
     pub database: DatabaseKeys,
     pub token_file: Field<PathBuf>,
-    pub watch: bool,
+    pub reloadable: ReloadableSettings,
 }
 
 impl MainFile {
@@ -46,19 +46,23 @@ impl MainFile {
         let (daemon, zone) = daemon.unzip();
         let (lock, lock_keys) = top.section("lock", &LOCK, read_lock).unzip();
         let history = top.section("history", &HISTORY, read_history);
+        let output = top.section("output", &OUTPUT, output_storage::read).unwrap_or_default();
         let log = top.section("log", &LOG, read_log);
         let (http, token_file) = top.section("http", &HTTP, http::read).unzip();
         let settings = top.is_valid().then(|| {
             let (database, daemon, lock) = (database.flatten()?, daemon.flatten()?, lock.flatten()?);
             Some(Settings { database, daemon, lock, history: history?, log: log?, http: http? })
         });
+        // A mistake in a webhook must not keep the commands from opening the database.
+        let webhooks = webhooks::read(top);
         let lock_keys = lock_keys.unwrap_or_default();
         let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
         let timing = defaults.timing.with_defaults(&lock_keys);
         let inherited = Inherited { timing, defaults, zone: zone.unwrap_or_default(), cache: ScheduleCache::default() };
         let database = database_keys.unwrap_or_default();
         let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
-        Self { settings: settings.flatten(), inherited, database, token_file, watch }
+        let reloadable = ReloadableSettings { watch, output, webhooks };
+        Self { settings: settings.flatten(), inherited, database, token_file, reloadable }
     }
 }
 

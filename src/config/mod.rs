@@ -40,6 +40,7 @@ mod load;
 mod loaded;
 mod locate;
 mod main_file;
+mod output_storage;
 mod overrides;
 mod password_file;
 mod problem;
@@ -51,6 +52,7 @@ mod size;
 mod snapshot;
 mod validation;
 mod warnings;
+mod webhooks;
 
 #[doc(hidden)]
 pub use compat::*;
@@ -61,6 +63,7 @@ pub(crate) use fingerprint::Fingerprint;
 pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
+pub(crate) use loaded::ReloadableSettings;
 pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
 pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 pub use password_file::{InvalidPasswordFile, read_password};

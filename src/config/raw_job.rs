@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::document::{Field, Location, Section, Value};
 use super::job_keys::catch_up::RawCatchUp;
 use super::job_keys::command::{read_command, read_env};
+use super::job_keys::expect_duration::{RawExpectedDuration, read_expect_duration};
 use super::job_keys::notifications::RawNotifications;
 use super::job_keys::outcome::RawOutcome;
 use super::job_keys::output::RawOutput;
@@ -31,6 +32,7 @@ pub struct RawJob {
     pub overlap: Field<OverlapPolicy>,
     pub wait_for: Field<Duration>,
     pub timeout: Field<Duration>,
+    pub expect_duration: RawExpectedDuration,
     pub env: Field<BTreeMap<String, String>>,
     pub pass_env: Field<BTreeSet<String>>,
     pub parameters: Field<Vec<Parameter>>,
@@ -101,6 +103,7 @@ impl RawJob {
             overlap: section.field("overlap", |value| value.keyword(&OVERLAPS)),
             wait_for: section.field("wait_for", |value| value.duration(MIN_TIMEOUT)),
             timeout: section.field("timeout", |value| value.duration(MIN_TIMEOUT)),
+            expect_duration: section.field("expect_duration", read_expect_duration),
             env: section.field("env", read_env),
             pass_env: section.field("pass_env", read_pass_env),
             parameters: section.field("parameters", read_parameters),
@@ -129,6 +132,7 @@ impl RawJob {
             overlap: self.overlap.or(&defaults.overlap),
             wait_for: self.wait_for.or(&defaults.wait_for),
             timeout: self.timeout.or(&defaults.timeout),
+            expect_duration: self.expect_duration.or(&defaults.expect_duration),
             env: self
                 .env
                 .merged(&defaults.env, |own, inherited| inherited.clone().into_iter().chain(own.clone()).collect()),

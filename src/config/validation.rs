@@ -15,7 +15,7 @@ use super::problem::Problem;
 use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
 use crate::job::schedule::Schedule;
-use crate::job::{CatchUp, Command, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, start_delay};
+use crate::job::{CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, start_delay};
 use crate::lock::{LeaseTiming, Resource};
 
 const DEFAULT_START_DEADLINE: Duration = Duration::from_secs(5 * 60);
@@ -188,10 +188,16 @@ impl Validator<'_> {
     }
 }
 
-/// Returns `env` together with the entries that carry `linger` and `pass_env`.
+/// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
 fn variables(keys: &RawJob) -> BTreeMap<String, String> {
     let pass_env = keys.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
-    keys.env.value_or(BTreeMap::new()).into_iter().chain(keys.process.linger_variable()).chain(pass_env).collect()
+    let extra = ExtraKeys {
+        notify: keys.notices.webhook_names(),
+        expect_duration: keys.expect_duration.value().flatten(),
+        store_output: keys.output.store.value(),
+    };
+    let settings = [keys.process.linger_variable(), pass_env, extra.entry()];
+    keys.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()
 }
 
 /// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.

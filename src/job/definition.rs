@@ -8,8 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::schedule::{Schedule, join_list};
 use super::{
-    CatchUp, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement, ProcessSetup,
-    Retries, RunOn, SuccessCodes, WhenUnreachable,
+    CatchUp, ExtraKeys, JobName, JobNotifications, OnCrash, OnLeaseLost, OutputTo, Overlap, Parameter, Placement,
+    ProcessSetup, Retries, RunOn, SuccessCodes, WhenUnreachable,
 };
 use crate::fleet::HostName;
 use crate::lock::{LeaseTiming, Resource};
@@ -45,8 +45,8 @@ pub struct Job {
     pub overlap: Overlap,
     /// The time limit of one run, if any.
     pub timeout: Option<Duration>,
-    /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default, and
-    /// the names of `pass_env` in `CRONLATCH_PASS_ENV`, which the job does not receive.
+    /// Variables on top of the base environment. Includes `CRONLATCH_LINGER_MS` if `linger` is not the default.
+    /// `CRONLATCH_PASS_ENV` and `CRONLATCH_EXTRA_KEYS` hold other settings, and the job does not receive them.
     pub env: BTreeMap<String, String>,
     /// The parameters that a manual trigger can set.
     pub parameters: Vec<Parameter>,
@@ -110,7 +110,7 @@ impl Job {
 
     /// Returns the variables whose values are part of the definition.
     pub(crate) fn fixed_variables(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.env.iter().filter(|(name, _)| *name != Self::PASS_ENV_ENTRY)
+        self.env.iter().filter(|(name, _)| *name != Self::PASS_ENV_ENTRY && *name != ExtraKeys::ENTRY)
     }
 
     /// Returns the lock that a run on `host` takes.

@@ -8,23 +8,29 @@
 //!
 //! `Job` and its parts are serialized into the handover state, so their field and variant names must not change.
 
+mod alert;
 mod compat;
 mod definition;
+mod extra_keys;
 pub mod instant;
 mod moment;
 mod name;
 mod notifications;
 mod output;
+pub(crate) mod output_storage;
 mod parameter;
 mod placement;
 mod policy;
 mod process;
 pub mod schedule;
 pub(crate) mod tzdata;
+pub(crate) mod webhook;
 
+pub(crate) use alert::{ALERT_FIELDS, AlertEvent};
 #[doc(hidden)]
 pub use compat::*;
 pub use definition::{Command, Job};
+pub(crate) use extra_keys::{ExpectedDuration, ExtraKeys};
 pub use moment::{InvalidMoment, Moment};
 pub use name::{InvalidJobName, JobName};
 pub use notifications::{JobNotifications, PingUrl};

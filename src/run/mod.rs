@@ -43,6 +43,7 @@ pub use compat::*;
 pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
+pub(crate) use notify::webhook;
 pub use notify::{NotificationEvent, Notifier, ping_once};
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;

@@ -125,4 +125,10 @@ pub trait Runs: Send + Sync {
 
     /// Returns the runs that match the filter, newest first.
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError>;
+
+    /// The stored output of runs. Without it, only the tail in each run's row is shared between hosts.
+    #[doc(hidden)]
+    fn stored_output(&self) -> Option<&dyn super::output::StoredOutput> {
+        None
+    }
 }

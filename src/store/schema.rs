@@ -12,7 +12,7 @@ use super::{SchemaError, StoreError};
 use crate::fleet::ClusterName;
 
 /// The schema version that this binary requires: the number of its newest migration.
-pub const SCHEMA_VERSION: i64 = 8;
+pub const SCHEMA_VERSION: i64 = 12;
 
 /// The timeout of a migration once it holds its locks. It is long because indexing takes about 6 s per million runs
 /// (measured), and an interrupted migration has to start again.
@@ -123,10 +123,10 @@ mod tests {
     fn a_newer_schema_is_refused_only_below_its_oldest_reader() {
         let check =
             |version, min_reader| check_compatible(Some(&SchemaRow { version, min_reader, cluster: None }), None);
-        assert_eq!(check(9, SCHEMA_VERSION), Ok(()));
+        assert_eq!(check(99, SCHEMA_VERSION), Ok(()));
         assert_eq!(
-            check(9, SCHEMA_VERSION + 1),
-            Err(SchemaError::Newer { found: 9, min_reader: SCHEMA_VERSION + 1, known: SCHEMA_VERSION })
+            check(99, SCHEMA_VERSION + 1),
+            Err(SchemaError::Newer { found: 99, min_reader: SCHEMA_VERSION + 1, known: SCHEMA_VERSION })
         );
         assert_eq!(check(1, 1), Err(SchemaError::Older { found: 1, needed: SCHEMA_VERSION }));
         assert_eq!(check(0, 0), Err(SchemaError::Missing));

@@ -15,6 +15,7 @@ mod process;
 mod sample;
 mod schedule_keys;
 mod warnings;
+mod webhooks;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, chown};

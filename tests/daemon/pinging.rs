@@ -5,7 +5,7 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
-use crate::daemon::notifications::{HangingService, Service};
+use crate::daemon::job_pings::{HangingService, Service};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;

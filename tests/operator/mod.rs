@@ -5,6 +5,7 @@ mod check;
 mod cluster;
 mod contention;
 mod dead_hosts;
+mod health;
 mod libpq;
 mod names;
 mod roles;

@@ -32,6 +32,7 @@ pub mod output;
 pub mod pgbouncer;
 pub mod postgres;
 pub mod proxy;
+pub mod receiver;
 pub mod schedule;
 pub mod scratch;
 pub mod wait;

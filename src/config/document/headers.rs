@@ -26,8 +26,9 @@ pub fn is_bare_key(key: &str) -> bool {
 pub fn unquoted_name(line: &str) -> Option<String> {
     let (path, _) = line.trim_start().strip_prefix("[jobs.")?.split_once(']')?;
     let path = path.trim();
-    let subtable =
-        [".env", ".limits", ".output_keep", ".parameters", ".stdin"].into_iter().find(|key| path.ends_with(key));
+    let subtable = [".env", ".expect_duration", ".limits", ".output_keep", ".parameters", ".stdin"]
+        .into_iter()
+        .find(|key| path.ends_with(key));
     let subtable = subtable.unwrap_or_default();
     let name = path.strip_suffix(subtable)?;
     let needs_quotes = !name.contains('"') && !name.starts_with('\'') && !name.split('.').all(is_bare_key);

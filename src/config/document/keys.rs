@@ -9,7 +9,7 @@ pub struct Keys {
 
 pub static MAIN_FILE: Keys = Keys {
     context: "at the top level of the main configuration file",
-    known: &["database", "daemon", "lock", "history", "log", "http", "defaults", "jobs"],
+    known: &["database", "daemon", "lock", "history", "output", "log", "http", "notify", "defaults", "jobs"],
 };
 
 pub static JOB_FILE: Keys = Keys { context: "at the top level of a file in jobs.d", known: &["jobs"] };
@@ -38,9 +38,16 @@ pub static LOCK: Keys = Keys { context: "in [lock]", known: &["ttl", "heartbeat"
 
 pub static HISTORY: Keys = Keys { context: "in [history]", known: &["keep", "keep_runs"] };
 
+pub static OUTPUT: Keys = Keys { context: "in [output]", known: &["store", "max_per_run", "max_total", "keep"] };
+
 pub static LOG: Keys = Keys { context: "in [log]", known: &["format", "level"] };
 
 pub static HTTP: Keys = Keys { context: "in [http]", known: &["listen", "token_file", "writers", "max_connections"] };
+
+pub static NOTIFY: Keys = Keys {
+    context: "in a [notify.NAME] table",
+    known: &["url", "url_file", "headers", "headers_file", "events", "body"],
+};
 
 /// The keys of a job and of `[defaults]`, one topic per line.
 #[rustfmt::skip]
@@ -52,11 +59,11 @@ pub static JOB: Keys = Keys {
         "timezone", "dst_gap", "dst_fold", "splay", "active_from", "active_until", "blackouts",
         "command", "shell",
         "lock", "ttl", "heartbeat", "kill_grace", "linger",
-        "overlap", "wait_for", "timeout",
+        "overlap", "wait_for", "timeout", "expect_duration",
         "retries", "retry_delay", "retry_max_delay", "success_codes", "on_lease_lost",
         "user", "group", "env", "env_file", "pass_env", "parameters", "directory", "umask", "stdin", "nice", "limits",
-        "output", "output_keep",
-        "on_failure", "on_recovery", "failures_before_notice", "alert_if_no_success", "ping_url",
+        "output", "output_keep", "store_output",
+        "on_failure", "on_recovery", "notify", "failures_before_notice", "alert_if_no_success", "ping_url",
         "run_on", "when_unreachable", "hosts", "labels",
         "on_crash", "max_reruns", "start_deadline",
         "catch_up", "catch_up_max_age", "catch_up_max_runs", "catch_up_spacing",
@@ -65,6 +72,8 @@ pub static JOB: Keys = Keys {
 
 pub static BLACKOUT: Keys =
     Keys { context: "in an entry of a job's `blackouts`", known: &["from", "until", "schedule", "lasts"] };
+
+pub static EXPECT_DURATION: Keys = Keys { context: "in a job's `expect_duration`", known: &["min", "max"] };
 
 pub static LIMITS: Keys =
     Keys { context: "in a job's `limits`", known: &["memory", "cpu_time", "open_files", "processes"] };
@@ -83,10 +92,13 @@ pub static ALL: &[(&str, &Keys)] = &[
     ("daemon", &DAEMON),
     ("lock", &LOCK),
     ("history", &HISTORY),
+    ("output", &OUTPUT),
     ("log", &LOG),
     ("http", &HTTP),
+    ("notify.NAME", &NOTIFY),
     ("jobs.NAME", &JOB),
     ("jobs.NAME.blackouts", &BLACKOUT),
+    ("jobs.NAME.expect_duration", &EXPECT_DURATION),
     ("jobs.NAME.limits", &LIMITS),
     ("jobs.NAME.output_keep", &OUTPUT_KEEP),
     ("jobs.NAME.parameters.NAME", &PARAMETER),

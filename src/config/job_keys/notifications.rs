@@ -60,6 +60,11 @@ impl RawNotifications {
         is_enabled.then(|| Box::new(notices))
     }
 
+    /// Returns the names in `notify`, sorted.
+    pub fn webhook_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Rejects `failures_before_notice` in a job without a notification command.
     pub fn validate(&self, keys: &Self) -> Option<Problem> {
         let notices = [&keys.on_failure, &keys.on_recovery];

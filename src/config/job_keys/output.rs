@@ -15,6 +15,7 @@ const MAX_FILES: u32 = 10_000;
 #[derive(Clone, Debug, Default)]
 pub struct RawOutput {
     pub to: Field<Destination>,
+    pub store: Field<bool>,
     /// Boxed because few jobs set it.
     pub keep: Field<Box<RawOutputKeep>>,
 }
@@ -38,6 +39,7 @@ impl RawOutput {
         const REMEDY: &str = "Use a value such as `output_keep = { size = \"10M\", files = 5 }`.";
         Self {
             to: section.field("output", read_destination),
+            store: section.field("store_output", Value::boolean),
             keep: section
                 .field("output_keep", |value| value.record(&OUTPUT_KEEP, REMEDY, RawOutputKeep::read).map(Box::new)),
         }
@@ -46,6 +48,7 @@ impl RawOutput {
     pub fn with_defaults(&self, defaults: &Self) -> Self {
         Self {
             to: self.to.or(&defaults.to),
+            store: self.store.or(&defaults.store),
             keep: self.keep.merged(&defaults.keep, |own, others| Box::new(own.with_defaults(others))),
         }
     }

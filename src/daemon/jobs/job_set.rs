@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::config::ReloadableSettings;
 use crate::daemon::host::Host;
 use crate::job::{Job, JobName, OnCrash};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
@@ -17,6 +18,8 @@ pub struct JobSet {
     downstream: BTreeMap<JobName, Vec<Arc<Job>>>,
     /// The digest of all job definitions.
     pub digest: String,
+    /// The settings that were loaded with the jobs.
+    pub(crate) settings: ReloadableSettings,
 }
 
 #[derive(Clone, Debug)]
@@ -36,7 +39,11 @@ impl JobSet {
                 downstream.entry(upstream.clone()).or_default().push(job.clone());
             }
         }
-        Self { jobs, downstream, digest }
+        Self { jobs, downstream, digest, settings: ReloadableSettings::default() }
+    }
+
+    pub(crate) fn with_settings(self, settings: ReloadableSettings) -> Self {
+        Self { settings, ..self }
     }
 
     /// Returns the number of jobs, including disabled ones.

@@ -180,7 +180,7 @@ impl DeliveryWorker {
         let hook = match due {
             SilenceAlert::Alert => {
                 events::job_overdue(label);
-                self.pings.enqueue(job, PingKind::Failure, &payload::overdue_reason(silence, due));
+                self.pings.enqueue(job, None, PingKind::Failure, &payload::overdue_reason(silence, due));
                 Hook::OnFailure
             }
             // The successful run has sent its own ping.

@@ -18,9 +18,11 @@
 mod command;
 mod decision;
 mod delivery;
+mod http;
 mod job_queues;
 mod payload;
 mod ping;
+pub(crate) mod webhook;
 
 use std::sync::Arc;
 
@@ -92,7 +94,11 @@ impl Notifier {
                 format!("missed {count} trigger{}: {reason}", if *count == 1 { "" } else { "s" })
             }
         };
-        self.pings.enqueue(job, PingKind::Failure, &reason);
+        let trigger = match &event {
+            NotificationEvent::Ended { trigger, .. } => Some(trigger),
+            NotificationEvent::Missed { .. } => None,
+        };
+        self.pings.enqueue(job, trigger, PingKind::Failure, &reason);
         self.notify(job, target, event);
     }
 
@@ -108,16 +114,16 @@ impl Notifier {
     }
 
     /// Returns false if the job has no `ping_url`.
-    pub(super) fn ping_start(&self, job: &Job) -> bool {
-        self.pings.enqueue(job, PingKind::Start, "");
+    pub(super) fn ping_start(&self, job: &Job, trigger: &Trigger) -> bool {
+        self.pings.enqueue(job, Some(trigger), PingKind::Start, "");
         ping_url(job).is_some()
     }
 
     /// A cancelled run pings as a failure, because it has not done its work either.
-    pub(super) fn ping_result(&self, job: &Job, result: &RunResult) {
+    pub(super) fn ping_result(&self, job: &Job, trigger: &Trigger, result: &RunResult) {
         let kind = if result.state == RunState::Succeeded { PingKind::Success } else { PingKind::Failure };
         let body = [&result.output_tail, &result.reason].map(|text| text.as_deref().unwrap_or_default()).concat();
-        self.pings.enqueue(job, kind, &body);
+        self.pings.enqueue(job, Some(trigger), kind, &body);
     }
 
     fn enqueue(&self, job: &Arc<Job>, subject: Subject) {

@@ -71,7 +71,7 @@ impl Pings {
     }
 
     /// Queues a ping with the end of `text` as its body. Does nothing if the job has no `ping_url`.
-    pub(super) fn enqueue(&self, job: &Job, kind: PingKind, text: &str) {
+    pub(super) fn enqueue(&self, job: &Job, _trigger: Option<&crate::trigger::Trigger>, kind: PingKind, text: &str) {
         let Some(url) = ping_url(job) else { return };
         let ServiceLimits { requests, pending } = self.limits(url);
         let enqueued = pending.try_acquire_owned().ok().map(|_pending| {

@@ -71,7 +71,7 @@ impl Runner {
                 AttemptOutcome::Ended(result) => {
                     let duration = BootInstant::now().since(held_since);
                     log_result(assignment.label(Some(token)), self.host.as_str(), &result, duration);
-                    self.notices.ping_result(&assignment.job, &result);
+                    self.notices.ping_result(&assignment.job, &assignment.trigger, &result);
                     break result;
                 }
                 AttemptOutcome::NotStarted(reason) => {

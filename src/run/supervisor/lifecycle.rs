@@ -144,7 +144,7 @@ impl Runner {
         // only for a success.
         let reported_lost = self.record_result(assignment, token, result, held_since).await == Recorded::AfterLoss;
         if !(reported_lost && result.state == RunState::Lost) {
-            self.notices.ping_result(&assignment.job, result);
+            self.notices.ping_result(&assignment.job, &assignment.trigger, result);
         }
         if !reported_lost || result.state == RunState::Succeeded {
             self.notices.notify_result(&assignment.job, &assignment.trigger, result);

@@ -152,7 +152,7 @@ impl Runner {
         inject_panic("at the start");
         // Retries do not repeat the start ping.
         if !context.start_ping_sent {
-            context.start_ping_sent = self.notices.ping_start(&assignment.job);
+            context.start_ping_sent = self.notices.ping_start(&assignment.job, &assignment.trigger);
         }
         let source = OutputSource::new(assignment, context.token);
         let pump = child.take_output().map(|output| Pump::start(output, source, file));

@@ -20,6 +20,7 @@ mod jobs;
 mod listener;
 mod locks;
 mod notifications;
+mod output;
 mod pruning;
 mod recovery;
 mod reports;

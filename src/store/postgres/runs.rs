@@ -22,6 +22,10 @@ use crate::trigger::{RunId, RunState, Trigger};
 
 #[async_trait]
 impl Runs for PostgresStore {
+    fn stored_output(&self) -> Option<&dyn crate::store::output::StoredOutput> {
+        Some(self)
+    }
+
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
         let _wake = self.wake_on_drop();
         self.claim_batched(claim).await

@@ -48,6 +48,14 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 6, min_reader: 2, sql: include_str!("../../../migrations/postgres/0006_lost_commits.sql") },
     Migration { version: 7, min_reader: 2, sql: include_str!("../../../migrations/postgres/0007_time_zones.sql") },
     Migration { version: 8, min_reader: 2, sql: include_str!("../../../migrations/postgres/0008_lock_order.sql") },
+    Migration {
+        version: 9,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0009_notification_outbox.sql"),
+    },
+    Migration { version: 10, min_reader: 2, sql: include_str!("../../../migrations/postgres/0010_stored_output.sql") },
+    Migration { version: 11, min_reader: 2, sql: include_str!("../../../migrations/postgres/0011_chain_repair.sql") },
+    Migration { version: 12, min_reader: 2, sql: include_str!("../../../migrations/postgres/0012_health.sql") },
 ];
 
 #[async_trait]

@@ -23,6 +23,10 @@ use crate::trigger::{RunId, RunState, Trigger};
 
 #[async_trait]
 impl Runs for SqliteStore {
+    fn stored_output(&self) -> Option<&dyn crate::store::output::StoredOutput> {
+        Some(self)
+    }
+
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
         let mut transaction = self.begin("claim a trigger").await?;
         let outcome = transaction.claim(claim).await?;

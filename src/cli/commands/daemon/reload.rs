@@ -29,7 +29,7 @@ impl LoadedJobs {
     pub(super) fn new(loaded: Loaded, settings: &Settings, watcher: Watcher) -> Self {
         Self {
             is_config_valid: Cell::new(loaded.problems.is_empty()),
-            is_watching: Cell::new(loaded.watch),
+            is_watching: Cell::new(loaded.reloadable.watch),
             watcher,
             record: watch::Sender::new(LoadRecord::new(settings, &loaded)),
             job_set: RefCell::new(Arc::new(into_job_set(loaded))),
@@ -37,7 +37,7 @@ impl LoadedJobs {
     }
 
     fn replace(&self, loaded: Loaded, settings: &Settings) -> Arc<JobSet> {
-        self.is_watching.set(loaded.watch);
+        self.is_watching.set(loaded.reloadable.watch);
         self.record.send_replace(LoadRecord::new(settings, &loaded));
         let job_set = Arc::new(into_job_set(loaded));
         self.job_set.replace(job_set.clone());
@@ -145,6 +145,6 @@ fn changed_sections(new: &Settings, current: &Settings) -> Vec<&'static str> {
 }
 
 fn into_job_set(loaded: Loaded) -> JobSet {
-    let digest = loaded.schedule_digest().to_string();
-    JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest)
+    let (digest, settings) = (loaded.schedule_digest().to_string(), loaded.reloadable.clone());
+    JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest).with_settings(settings)
 }
