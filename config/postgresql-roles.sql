@@ -56,6 +56,10 @@ GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
 GRANT INSERT, DELETE ON forced_releases, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 
+GRANT SELECT ON notifications, subscriptions TO cronlatch_reader;
+GRANT SELECT, INSERT, UPDATE, DELETE ON notifications TO cronlatch_daemon;
+GRANT SELECT, INSERT, DELETE ON subscriptions TO cronlatch_daemon;
+
 -- Daemons issue fencing tokens. Readers can only see the latest value.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;
 GRANT SELECT ON SEQUENCE fencing_tokens TO cronlatch_reader;

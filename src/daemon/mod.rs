@@ -22,7 +22,8 @@
 //! | `jobs` | The loaded jobs: reloads, registration and time zone rules |
 //! | `membership` | The host heartbeat; live and drained hosts |
 //! | `requests` | Polls for cancellations, manual triggers and drains |
-//! | `maintenance` | Catch-up, recovery of lost runs, pruning and overdue alerts |
+//! | `maintenance` | Catch-up, recovery of lost runs, and pruning |
+//! | `notifications` | Delivers notifications from the outbox; finds overdue jobs and long runs |
 //! | `monitoring` | systemd notifications, health pings and metrics |
 //! | `lifecycle` | Builds and starts the components; shutdown and in-place upgrades |
 //!
@@ -41,6 +42,7 @@ mod lifecycle;
 mod maintenance;
 mod membership;
 mod monitoring;
+mod notifications;
 mod options;
 mod requests;
 mod scheduler;

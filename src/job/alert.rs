@@ -1,5 +1,7 @@
 //! The kinds of notification, and the fields of their JSON form.
 
+use super::{Command, Job};
+
 /// The `event` field of a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum AlertEvent {
@@ -39,6 +41,28 @@ impl AlertEvent {
     /// Whether the event reports a problem. These are the events for which `on_failure` runs.
     pub(crate) fn is_problem(self) -> bool {
         !matches!(self, Self::Recovery | Self::Success)
+    }
+}
+
+impl Job {
+    /// Whether any outcome of the job can cause a notification.
+    pub(crate) fn has_alerts(&self) -> bool {
+        let has_command = |event| self.command_for(event).is_some();
+        let extra = self.extra_keys();
+        has_command(AlertEvent::Failure)
+            || has_command(AlertEvent::Recovery)
+            || !extra.notify.is_empty()
+            || extra.expect_duration.is_some()
+    }
+
+    /// Returns the key and the command that handle an event, if the job sets it.
+    pub(crate) fn command_for(&self, event: AlertEvent) -> Option<(&'static str, &Command)> {
+        let notices = self.notices.as_ref()?;
+        match event {
+            AlertEvent::Success => None,
+            AlertEvent::Recovery => Some(("on_recovery", notices.on_recovery.as_ref()?)),
+            _ => Some(("on_failure", notices.on_failure.as_ref()?)),
+        }
     }
 }
 

@@ -52,6 +52,7 @@ mod locks;
 mod manual;
 mod notices;
 mod open;
+pub(crate) mod outbox;
 pub(crate) mod output;
 mod pool;
 mod postgres;

@@ -51,7 +51,7 @@ impl OutcomeSubject {
 pub struct TriggerOutcome {
     /// The attempt that determined the outcome. `None` for a range.
     pub run: Option<RunRow>,
-    /// The outcome: succeeded, failed, lost or missed.
+    /// The outcome: succeeded, failed, lost, missed, or cancelled by a shutdown.
     pub state: RunState,
     /// When the trigger ended.
     pub ended_at: DateTime<Utc>,
@@ -91,7 +91,7 @@ pub struct NotificationLease {
 pub trait Notices: Send + Sync {
     /// Returns the outcome of a trigger or range. Returns `None` if it has none: another attempt is pending, it was
     /// cancelled or skipped, or it was missed for a reason that is not a
-    /// [failure](crate::trigger::MissedReason::is_failure).
+    /// [failure](crate::trigger::MissedReason::is_failure). A run that a shutdown cancelled counts as a failure.
     ///
     /// The last attempt determines a trigger's outcome, ignoring attempts that were cancelled, skipped or missed
     /// without a failure. Outcomes are ordered by end time, not by scheduled time. Only the job's newest 10,000 runs,
@@ -117,4 +117,10 @@ pub trait Notices: Send + Sync {
         lease: &NotificationLease,
         notified: Option<NotifiedState>,
     ) -> Result<bool, StoreError>;
+
+    /// The durable queues. Without them, each notification command is tried once and webhooks are not used.
+    #[doc(hidden)]
+    fn outbox(&self) -> Option<&dyn super::outbox::Outbox> {
+        None
+    }
 }

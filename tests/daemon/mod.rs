@@ -34,6 +34,7 @@ mod manual;
 mod notifications;
 mod offline;
 mod outage;
+mod outbox;
 mod output;
 mod overdue;
 mod overlap;

@@ -3,6 +3,11 @@
 use std::fs;
 use std::time::Duration;
 
+use cronlatch::config::DatabaseUrl;
+use cronlatch::run::{NotificationEvent, Notifier};
+use cronlatch::shim::{Executable, Spawner};
+use cronlatch::store::{Location, OpenOptions, RunFilter};
+use cronlatch::trigger::Trigger;
 use serde_json::Value;
 
 use crate::support::database::Database;
@@ -10,14 +15,14 @@ use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
 use crate::support::receiver::Receiver;
-use crate::support::schedule::{EVERY_SECOND, Schedule, once_in};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, eventually_some};
 
 /// Fails until the file `well` exists.
 const FAILS: &str = "echo at work; test -e well";
 
 /// Returns the notifications delivered so far, which are stored as one JSON object per line.
-fn notifications(fleet: &Fleet) -> Vec<Value> {
+pub fn notifications(fleet: &Fleet) -> Vec<Value> {
     let text = fs::read_to_string(fleet.folder().join("told")).unwrap_or_default();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
@@ -74,22 +79,54 @@ fn a_hanging_or_failing_notification_holds_no_lock_and_delays_no_run() {
     fleet.drain(WAIT_TIMEOUT);
 }
 
+/// A program can use a notifier without a daemon, and so without the outbox.
 #[test]
-fn a_failed_notification_is_retried_at_each_failure_until_delivered() {
+fn a_notifier_without_a_daemon_runs_the_command() {
     let mut fleet = Fleet::new();
-    let database = Database::postgres();
-    let keys =
-        ["on_failure = \"touch tried-$CRONLATCH_RUN_ID; test $(ls -d tried-* | wc -l) -ge 3 || exit 4; cat >> told\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, FAILS, &keys);
-    fleet.start(&["a", "b"], |host| schedule.on(host));
-    let failed = || database.runs_of("job").into_iter().filter(|run| run.state == "failed").count();
-    eventually("a notification is delivered", WAIT_TIMEOUT, || !notifications(&fleet).is_empty());
-    let until = failed() + 4;
-    eventually("the job keeps failing", WAIT_TIMEOUT, || failed() >= until);
+    let database = Database::sqlite_in(fleet.folder());
+    let without = Schedule::new(&fleet, &database).job("job", NEVER, "false", &[]);
+    fleet.start(&["a"], |host| without.on(host));
+    fleet.trigger("a", "job");
+    database.wait_for_run("job", "fails", |run| run.state == "failed");
     fleet.drain(WAIT_TIMEOUT);
-    let notifications = notifications(&fleet);
-    assert_eq!(notifications.len(), 1, "{notifications:#?}");
-    assert!(notifications[0]["failures_in_a_row"].as_u64().unwrap() >= 3, "{notifications:#?}");
+
+    fleet.configure(
+        "b",
+        &Schedule::new(&fleet, &database).job("job", NEVER, "false", &["on_failure = \"cat >> told\""]).on("b"),
+    );
+    let loaded = cronlatch::config::load(&fleet.config_path("b"));
+    let (job, settings) = (&loaded.jobs[0], loaded.settings.as_ref().unwrap());
+    let DatabaseUrl::Sqlite(path) = settings.database.url.clone() else { unreachable!() };
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let options = OpenOptions {
+            location: Location::Sqlite { path },
+            create: false,
+            max_connections: 2,
+            listens: false,
+            call_timeout: WAIT_TIMEOUT,
+            heartbeat_timeout: WAIT_TIMEOUT,
+            cluster: None,
+            application: "test".to_owned(),
+        };
+        let store = cronlatch::store::open(&options).unwrap();
+        let filter = RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit: 1 };
+        let run = store.history(&filter).await.unwrap().remove(0);
+        let trigger = Trigger {
+            job: job.name.clone(),
+            scheduled_at: run.scheduled_at,
+            target: run.target.clone(),
+            origin: run.origin,
+        };
+        let spawner = Spawner::start(Executable::at(env!("CARGO_BIN_EXE_cronlatch").as_ref()).unwrap()).unwrap();
+        let notifier = Notifier::new(settings.daemon.host.clone(), store, spawner.into());
+        for _ in 0..2 {
+            let event = NotificationEvent::Ended { trigger: trigger.clone(), state: run.state, reason: None };
+            notifier.notify(job, &run.target, event);
+        }
+        notifier.finish().await;
+    });
+    let senders: Vec<_> = notifications(&fleet).iter().map(|notification| notification["told_by"].clone()).collect();
+    assert_eq!(senders, ["b"]);
 }
 
 /// A notification command that blocks until the file `go` exists.

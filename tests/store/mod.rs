@@ -80,6 +80,7 @@ mod long_history;
 mod manual_details;
 mod manual_triggers;
 mod notification_leases;
+mod outbox;
 mod outcomes;
 mod pausing;
 mod pruning;

@@ -11,6 +11,7 @@ use super::time_zones::ZoneRules;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
+use crate::daemon::notifications::subscribe;
 use crate::events;
 use crate::store::StoreError;
 
@@ -29,6 +30,7 @@ impl Registrar {
         self.zones.synchronize().await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
+        subscribe(&self.db.store, new).await?;
         self.db.store.watch(&new.watched(host)).await
     }
 

@@ -12,6 +12,7 @@ use crate::daemon::dispatch::{
 use crate::daemon::jobs::{ConfigValidity, JobRegistry, JobSet, Registrar, ZoneRules};
 use crate::daemon::membership::{Heartbeat, Membership};
 use crate::daemon::monitoring::{StatusReporter, SystemdNotifier, Watchdogs};
+use crate::daemon::notifications::{Deliveries, OutboxWorker};
 use crate::daemon::requests::RequestPoller;
 use crate::daemon::scheduler::Scheduler;
 use crate::daemon::slots::RunSlots;
@@ -37,6 +38,7 @@ pub(super) struct Components {
     pub claimer: Arc<Claimer>,
     pub executor: Arc<RunExecutor>,
     pub runner: Arc<Runner>,
+    pub outbox: OutboxWorker,
     pub status: Arc<StatusReporter>,
 }
 
@@ -83,6 +85,15 @@ impl Components {
         let dispatcher =
             Dispatcher::new(ctx.clone(), db.clone(), membership.clone(), admission, claimer.clone(), executor.clone());
 
+        let outbox = OutboxWorker::new(Deliveries {
+            ctx: ctx.clone(),
+            db: db.clone(),
+            jobs: jobs.clone(),
+            membership: membership.clone(),
+            notifier: notifier.clone(),
+            gates: Default::default(),
+        });
+
         let (config_validity, systemd) = (ConfigValidity::valid(), Arc::new(SystemdNotifier::from_environment()));
         let status = wire!(StatusReporter {
             ctx,
@@ -112,6 +123,7 @@ impl Components {
             claimer,
             executor,
             runner,
+            outbox,
             status,
         }
     }
@@ -129,7 +141,7 @@ fn new_runner(ctx: &Context, store: &SharedStore, spawner: Spawner, renewer: Ren
         instance: ctx.instance,
         store: store.clone(),
         keeper: renewer,
-        notices: Notifier::new(ctx.host.name.clone(), store.clone(), spawner.clone()),
+        notices: Notifier::new(ctx.host.name.clone(), store.clone(), spawner.clone()).with_outbox(),
         spawner,
         exhaustion: Default::default(),
         stops: Default::default(),

@@ -153,7 +153,8 @@ impl Daemon {
             Err(error) => (shutdown.abort().await, Err(error)),
         };
         leave_cluster(&parts, exit_by).await;
-        shutdown.flush_notifications(&parts.runner.notices, exit_by).await;
+        let notifications = async { tokio::join!(parts.outbox.flush(), parts.runner.notices.finish()) };
+        shutdown.flush_notifications(notifications, exit_by).await;
         events::flush_repeated_failures();
         events::daemon_stopped(parts.slots.in_use());
         drop(renewer);

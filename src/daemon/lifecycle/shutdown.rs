@@ -13,7 +13,7 @@ use crate::daemon::context::Context;
 use crate::daemon::monitoring::StatusReporter;
 use crate::daemon::slots::RunSlots;
 use crate::events;
-use crate::run::{Notifier, StopLevel};
+use crate::run::StopLevel;
 
 /// How long a run may take to end and be recorded after its `kill_grace`.
 const AFTER_GRACE: Duration = Duration::from_secs(10);
@@ -140,11 +140,11 @@ impl<'a> Shutdown<'a> {
     }
 
     /// Waits for pending notifications: a little past `exit_by`, unless runs were killed or another signal arrives.
-    pub(super) async fn flush_notifications(&mut self, notifier: &Notifier, exit_by: Instant) {
+    pub(super) async fn flush_notifications(&mut self, flush: impl Future, exit_by: Instant) {
         let is_hurried = self.ctx.stop_level() == StopLevel::Kill;
         let deadline = if is_hurried { exit_by } else { exit_by + NOTIFICATION_WAIT };
         tokio::select! {
-            flushed = timeout_at(deadline, notifier.finish()) => {
+            flushed = timeout_at(deadline, flush) => {
                 if flushed.is_err() {
                     tracing::debug!("Some notifications were not sent before shutdown.");
                 }

@@ -14,11 +14,10 @@ use super::shutdown::{ControlMessage, Shutdown};
 use super::startup::Start;
 use super::upgrade;
 use crate::daemon::jobs::JobSet;
-use crate::daemon::maintenance::{
-    CatchUp, OfflineRecorder, Recovery, alert_overdue_jobs, index_history, prune_history,
-};
+use crate::daemon::maintenance::{CatchUp, OfflineRecorder, Recovery, index_history, prune_history};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
+use crate::daemon::notifications::watch_jobs;
 use crate::events;
 use crate::run::PreciseTimer;
 
@@ -110,7 +109,8 @@ async fn run_background_tasks(
         offline_recorder.run(),
         requests.run(manual_sender),
         parts.manual.run(manual_requests),
-        alert_overdue_jobs(ctx, db, jobs, notifier),
+        watch_jobs(ctx, db, jobs, notifier),
+        parts.outbox.run(),
         send_health_pings(ctx, status),
         prune_history(ctx, db, jobs, membership),
         zones.poll(),

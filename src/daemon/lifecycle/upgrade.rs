@@ -85,7 +85,7 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
             break "the database is unreachable".to_owned();
         } else if busy_tasks > 0 {
             break format!("{} still starting, stopping or being recorded", counted(busy_tasks, "run"));
-        } else if notifier.has_pending_notifications() {
+        } else if notifier.has_pending_notifications() || parts.outbox.is_running_commands() {
             break "an `on_failure` or `on_recovery` command is running".to_owned();
         } else {
             break "a database query is still running".to_owned();

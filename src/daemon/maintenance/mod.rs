@@ -2,13 +2,11 @@
 
 mod catch_up;
 mod offline_runs;
-mod overdue;
 mod pruning;
 mod recovery;
 
 pub(crate) use catch_up::CatchUp;
 pub use catch_up::unknown_triggers;
 pub(crate) use offline_runs::OfflineRecorder;
-pub(crate) use overdue::alert_overdue_jobs;
 pub(crate) use pruning::{index_history, prune_history};
 pub(crate) use recovery::Recovery;

@@ -5,39 +5,24 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::clock::BootInstant;
-use crate::events;
 use crate::job::{Command, Job, Limits, ProcessSetup, Stdin};
 use crate::run::environment::{START_TIMEOUT, base_environment, job_variables};
 use crate::run::wait_for_success;
 use crate::shim::{Child, Program, SpawnError, SpawnRequest, Spawner};
 
-/// The command is killed after `TIMEOUT`, and receives SIGTERM `KILL_GRACE` earlier.
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// The command is killed after this time, and receives SIGTERM `KILL_GRACE` earlier.
+pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const KILL_GRACE: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Hook {
-    OnFailure,
-    OnRecovery,
-}
-
-/// Runs the command and logs the outcome. Returns true if it succeeded or if the job does not define it.
-pub(super) async fn run_hook(spawner: &Spawner, job: &Job, hook: Hook, payload: &Value) -> bool {
-    let Some(notices) = &job.notices else { return true };
-    let (name, command) = match hook {
-        Hook::OnFailure => ("on_failure", &notices.on_failure),
-        Hook::OnRecovery => ("on_recovery", &notices.on_recovery),
-    };
-    let Some(command) = command else { return true };
-    let result = match spawn_with_fallback(spawner, spawn_request(job, payload, command)).await {
-        Ok(child) => wait_for_success(child, TIMEOUT).await,
-        Err(error) => Err(error.to_string()),
-    };
-    match &result {
-        Ok(()) => events::notice_sent(&job.name, name),
-        Err(error) => events::notice_failed(&job.name, &format!("`{name}` command: {error}")),
-    }
-    result.is_ok()
+/// Runs the command with the notification as its input, and describes its failure.
+pub(super) async fn run_command(
+    spawner: &Spawner,
+    job: &Job,
+    command: &Command,
+    payload: &Value,
+) -> Result<(), String> {
+    let child = spawn_with_fallback(spawner, spawn_request(job, payload, command)).await;
+    wait_for_success(child.map_err(|error| error.to_string())?, COMMAND_TIMEOUT).await
 }
 
 /// A setting that prevents the job from starting must not also prevent the notification, so a failed spawn is repeated
@@ -60,7 +45,7 @@ fn spawn_request(job: &Job, payload: &Value, command: &Command) -> SpawnRequest 
         env: environment(job, payload),
         directory: job.directory.clone(),
         setup: ProcessSetup { stdin: Stdin::Text(format!("{payload}\n")), ..job.process.clone() },
-        deadline: BootInstant::now() + TIMEOUT,
+        deadline: BootInstant::now() + COMMAND_TIMEOUT,
         kill_grace: KILL_GRACE,
         start_within: START_TIMEOUT,
     }

@@ -1,43 +1,45 @@
-//! Runs `on_failure` and `on_recovery` commands and pings monitoring services.
+//! Builds and sends notifications and pings. They hold no job lock and never delay a run.
 //!
-//! Notifications are sent in the background. They hold no job lock, never delay a run, and are awaited only briefly at
-//! shutdown. An event waits in its job's queue (`job_queues.rs`) until `delivery.rs` handles it:
-//!
-//! 1. It reads the job's history, which covers all hosts, and `decision.rs` determines whether a notification is due.
-//! 2. It takes the job's notification lease in the database, which excludes other hosts for two minutes.
-//! 3. `command.rs` runs the command with the JSON object from `payload.rs`.
-//! 4. If the command succeeds, the delivery is recorded. Otherwise the job's next result causes another try.
-//!
-//! `on_failure` runs once per series of at least `failures_before_notice` failures, and once each time the job becomes
-//! overdue. `on_recovery` runs once at the next success. Failed, lost and missed triggers count as failures, in the
-//! order in which they ended. Skipped and cancelled ones are ignored, and only a trigger's last attempt counts.
-//!
-//! Delivery is at least once, as long as the job keeps failing or succeeding. If a host dies or loses the database
-//! before it records a delivery, another host repeats it. If no further result follows, nothing is retried.
+//! - `report.rs` reads a job's history, and `decision.rs` determines whether a failure or recovery is due.
+//! - `payload.rs` builds the notification, and `command.rs` or `webhook.rs` sends it once.
+//! - In a daemon, `daemon/notifications` drives these steps from the outbox in the database, with retries. Without
+//!   one, `direct.rs` does so from memory.
+//! - `ping.rs` sends pings from memory. Services judge them by their time of arrival, so a late one would mislead.
 
 mod command;
 mod decision;
-mod delivery;
+mod direct;
 mod http;
 mod job_queues;
 mod payload;
 mod ping;
+mod report;
 pub(crate) mod webhook;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::Notify;
 
 use crate::events;
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::{Command, Job, JobName};
 use crate::shim::Spawner;
 use crate::store::{RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
-use delivery::{DeliveryWorker, Subject};
+pub(crate) use command::COMMAND_TIMEOUT;
+use direct::{DirectWorker, Subject};
 use job_queues::{Enqueued, JobQueues};
+pub(crate) use payload::{Alert, payload_to_send};
 pub use ping::ping_once;
 use ping::{PingKind, Pings, ping_url};
+pub(crate) use report::{AlertSink, Reported, Reporter};
+
+/// The limit is per destination, and all commands count as one.
+pub(crate) const MAX_CONCURRENT_DELIVERIES: usize = 8;
 
 /// An event that may cause a notification. It must already be recorded in the run history.
 #[derive(Clone, Debug)]
@@ -67,21 +69,58 @@ pub enum NotificationEvent {
 /// Queues notifications and pings for delivery in the background. Dropping its last clone cancels pending ones.
 #[derive(Clone, Debug)]
 pub struct Notifier {
-    queues: Arc<JobQueues<DeliveryWorker>>,
+    queues: Arc<JobQueues<DirectWorker>>,
     pings: Arc<Pings>,
+    reporter: Reporter,
+    spawner: Arc<Spawner>,
+    /// Set if the database queues the outcomes.
+    outbox: Option<Arc<OutboxSignal>>,
+}
+
+/// Tells the daemon that the outbox has new rows.
+#[derive(Debug, Default)]
+pub(crate) struct OutboxSignal {
+    pub wakeup: Notify,
+    /// The definition of each job's last run here, in case a reload removed the job while it was running.
+    pub last_definitions: Mutex<HashMap<JobName, Arc<Job>>>,
 }
 
 impl Notifier {
     /// Creates a notifier with empty queues.
     pub fn new(host: HostName, store: SharedStore, spawner: Arc<Spawner>) -> Self {
         let pings = Arc::new(Pings::new());
-        Self { queues: Arc::new(JobQueues::new(DeliveryWorker::new(host, store, spawner, pings.clone()))), pings }
+        let reporter = Reporter { store, pings: pings.clone() };
+        let queues = Arc::new(JobQueues::new(DirectWorker::new(host, reporter.clone(), spawner.clone())));
+        Self { queues, pings, reporter, spawner, outbox: None }
     }
 
-    /// Queues an event if the job has a notification command. The events of one job are handled in order.
+    /// Leaves outcomes to the outbox, if the store has one. The caller must then subscribe the jobs and serve it.
+    pub(crate) fn with_outbox(self) -> Self {
+        Self { outbox: self.reporter.store.outbox().map(|_| Arc::default()), ..self }
+    }
+
+    pub(crate) fn outbox_signal(&self) -> Option<&OutboxSignal> {
+        self.outbox.as_deref()
+    }
+
+    pub(crate) fn reporter(&self) -> &Reporter {
+        &self.reporter
+    }
+
+    /// Runs one of the job's notification commands, and describes its failure.
+    pub(crate) async fn run_command(&self, job: &Job, command: &Command, payload: &Value) -> Result<(), String> {
+        command::run_command(&self.spawner, job, command, payload).await
+    }
+
+    /// Handles an event if the job has notifications. The events of one job are handled in order.
     pub fn notify(&self, job: &Arc<Job>, target: &Target, event: NotificationEvent) {
-        if job.notices.as_ref().is_some_and(|notices| notices.on_failure.is_some() || notices.on_recovery.is_some()) {
-            self.enqueue(job, Subject::Event { target: target.clone(), event });
+        match &self.outbox {
+            _ if !job.has_alerts() => {}
+            Some(outbox) => {
+                outbox.last_definitions.lock().insert(job.name.clone(), job.clone());
+                outbox.wakeup.notify_one();
+            }
+            None => self.enqueue(job, Subject::Event { target: target.clone(), event }),
         }
     }
 

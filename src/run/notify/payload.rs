@@ -1,51 +1,150 @@
-//! Builds the JSON object that a notification command receives. Field names match `cronlatch runs --json`.
+//! Builds notifications. Their field names match `cronlatch runs --json`.
+
+use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
-use serde_json::{Value, json};
+use ring::digest::{SHA256, digest};
+use serde_json::{Map, Value, json};
 
 use super::NotificationEvent;
-use super::decision::Notification;
 use crate::clock::human;
 use crate::fleet::HostName;
-use crate::job::Job;
+use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName};
 use crate::store::{RunRow, Silence, SilenceAlert};
+use crate::trigger::{RunState, Target};
 
-/// `run` is the attempt that determined the trigger's result, if there is one.
-pub(super) fn for_event(
-    host: &HostName,
-    job: &Job,
-    kind: Notification,
-    run: Option<&RunRow>,
-    event: &NotificationEvent,
-) -> Value {
-    let (name, in_a_row) = match kind {
-        Notification::Failure { in_a_row } => ("failure", in_a_row),
-        Notification::Recovery { after } => ("recovery", after),
-    };
-    let mut payload = match (run, event) {
-        (Some(run), _) => run_fields(run),
-        (None, NotificationEvent::Ended { trigger, state, reason }) => json!({
-            "job": job.name.as_str(),
-            "scheduled_at": timestamp(trigger.scheduled_at),
-            "state": state.as_str(),
-            "reason": reason,
-        }),
-        (None, NotificationEvent::Missed { from, to, count, reason }) => json!({
-            "job": job.name.as_str(),
-            "scheduled_at": timestamp(*from),
-            "scheduled_until": timestamp(*to),
+/// A notification, for all of a job's destinations.
+#[derive(Clone, Debug)]
+pub(crate) struct Alert {
+    /// The same whenever the notification is built, on any host.
+    pub id: String,
+    pub event: AlertEvent,
+    pub target: Target,
+    /// The host that ran the job, unless it may be dead.
+    pub host: Option<String>,
+    /// A JSON object.
+    pub payload: Value,
+}
+
+impl Alert {
+    /// `subject` distinguishes the notification from others of the same job, target and event.
+    fn new(event: AlertEvent, target: &Target, subject: &str, text: String, mut payload: Value) -> Self {
+        let hash =
+            digest(&SHA256, json!([payload["job"], target.as_str(), event.as_str(), subject]).to_string().as_bytes());
+        let bytes = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        let id = uuid::Builder::from_custom_bytes(*bytes).into_uuid().to_string();
+        let host = payload["host"].as_str().filter(|_| payload["state"] != "lost").map(str::to_owned);
+        payload["notification_id"] = json!(id);
+        payload["event"] = json!(event.as_str());
+        payload["text"] = json!(text.replace(char::is_control, " "));
+        Self { id, event, target: target.clone(), host, payload }
+    }
+
+    /// `what` completes the sentence "Job NAME ...".
+    fn of_run(event: AlertEvent, run: &RunRow, what: &str, detail: Option<&str>) -> Self {
+        let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
+        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+        let (job, at, id) = (&run.job, timestamp(run.scheduled_at), run.run.short());
+        let text = format!("Job {job} {what}{host}{detail} (scheduled for {at}, run {id}).");
+        Self::new(event, &run.target, &run.run.to_string(), text, run_fields(run))
+    }
+
+    pub(super) fn success(run: &RunRow) -> Self {
+        Self::of_run(AlertEvent::Success, run, "succeeded", None)
+    }
+
+    /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
+    pub(super) fn outcome(run: &RunRow, failures: u64) -> Self {
+        let (reason, exit_code) = (run.reason.as_deref(), run.exit_code.map(|code| format!("exit code {code}")));
+        let failure = |what, detail| Self::of_run(AlertEvent::Failure, run, what, detail);
+        let mut alert = match run.state {
+            RunState::Succeeded => Self::of_run(AlertEvent::Recovery, run, "recovered", None),
+            RunState::Lost => failure("was lost", reason),
+            RunState::Missed => failure("was missed", reason),
+            RunState::Cancelled => failure("was stopped by a shutdown", None),
+            _ => failure("failed", reason.or(exit_code.as_deref())),
+        };
+        alert.payload["failures_in_a_row"] = json!(failures);
+        alert
+    }
+
+    /// Returns `None` unless the event is a missed range.
+    pub(super) fn missed_range(
+        job: &JobName,
+        target: &Target,
+        event: &NotificationEvent,
+        failures: u64,
+    ) -> Option<Self> {
+        let NotificationEvent::Missed { from, to, count, reason } = *event else { return None };
+        let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
+        let text = match count {
+            1 => format!("Job {job} was missed{}: {reason} (scheduled for {from}).", on_target(target)),
+            _ => format!("Job {job} was missed {count} times{}: {reason} (from {from} to {to}).", on_target(target)),
+        };
+        let payload = json!({
+            "job": job.as_str(),
+            "target": target.as_str(),
+            "scheduled_at": from,
+            "scheduled_until": to,
             "count": count,
             "state": "missed",
-            "reason": reason.as_str(),
-        }),
-    };
-    payload["event"] = json!(name);
-    payload["failures_in_a_row"] = json!(in_a_row);
-    payload["told_by"] = json!(host.as_str());
-    payload
+            "reason": reason,
+            "failures_in_a_row": failures,
+        });
+        Some(Self::new(AlertEvent::Failure, target, &from, text, payload))
+    }
+
+    /// Returns a notification if a successful run took too long or too short a time, or if an active one has taken too
+    /// long by `now`.
+    pub(crate) fn unexpected_duration(run: &RunRow, expected: ExpectedDuration, now: DateTime<Utc>) -> Option<Self> {
+        let took = (run.finished_at.unwrap_or(now) - run.started_at?).to_std().unwrap_or_default();
+        let verb = if run.finished_at.is_some() { "took" } else { "has been running for" };
+        let (event, key, limit) = match expected {
+            ExpectedDuration { max: Some(max), .. } if took > max => (AlertEvent::TooLong, "max", max),
+            ExpectedDuration { min: Some(min), .. } if took < min && run.finished_at.is_some() => {
+                (AlertEvent::TooShort, "min", min)
+            }
+            _ => return None,
+        };
+        let (what, limit) = (format!("{verb} {}", human(took)), format!("expect_duration.{key} is {}", human(limit)));
+        let mut alert = Self::of_run(event, run, &what, Some(&limit));
+        alert.payload["reason"] = json!(format!("{what}; {limit}"));
+        alert.payload["duration_ms"] = json!(millis(took));
+        Some(alert)
+    }
+
+    pub(super) fn silence(silence: &Silence, due: SilenceAlert) -> Self {
+        let (event, state, what, since) = match due {
+            SilenceAlert::Alert => (AlertEvent::Overdue, "overdue", "is overdue", silence.since),
+            SilenceAlert::End => {
+                (AlertEvent::Recovery, "succeeded", "recovered", silence.told_for.unwrap_or(silence.since))
+            }
+        };
+        let (reason, since) = (overdue_reason(silence, due), timestamp(since));
+        let text = format!("Job {} {what}{}: {reason}.", silence.job, on_target(&silence.target));
+        let payload = json!({
+            "job": silence.job,
+            "target": silence.target.as_str(),
+            "state": state,
+            "reason": reason,
+            "last_success_at": silence.last_success.map(timestamp),
+            "silent_since": since,
+        });
+        Self::new(event, &silence.target, &since, text, payload)
+    }
+}
+
+/// Returns what `host` sends for a stored payload. Unknown fields are dropped, because each field becomes an environment
+/// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`.
+pub(crate) fn payload_to_send(stored: &str, host: &HostName) -> Value {
+    let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
+    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()));
+    fields.insert("told_by".to_owned(), json!(host.as_str()));
+    Value::Object(fields)
 }
 
 fn run_fields(run: &RunRow) -> Value {
+    let took = run.finished_at.zip(run.started_at).and_then(|(end, start)| (end - start).to_std().ok());
     json!({
         "id": run.run.to_string(),
         "job": run.job,
@@ -59,6 +158,7 @@ fn run_fields(run: &RunRow) -> Value {
         "token": run.token.map(crate::lock::FencingToken::get),
         "started_at": run.started_at.map(timestamp),
         "finished_at": run.finished_at.map(timestamp),
+        "duration_ms": took.map(millis),
         "exit_code": run.exit_code,
         "signal": run.signal,
         "reason": run.reason,
@@ -70,21 +170,12 @@ fn timestamp(at: DateTime<Utc>) -> String {
     at.to_rfc3339_opts(SecondsFormat::AutoSi, true)
 }
 
-pub(super) fn for_overdue(host: &HostName, silence: &Silence, due: SilenceAlert) -> Value {
-    let (event, state) = match due {
-        SilenceAlert::Alert => ("overdue", "overdue"),
-        SilenceAlert::End => ("recovery", "succeeded"),
-    };
-    json!({
-        "event": event,
-        "job": silence.job,
-        "target": silence.target.as_str(),
-        "state": state,
-        "reason": overdue_reason(silence, due),
-        "last_success_at": silence.last_success.map(timestamp),
-        "silent_since": timestamp(silence.told_for.filter(|_| due == SilenceAlert::End).unwrap_or(silence.since)),
-        "told_by": host.as_str(),
-    })
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn on_target(target: &Target) -> String {
+    if target.as_str().is_empty() { String::new() } else { format!(" on {}", target.as_str()) }
 }
 
 pub(super) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
@@ -92,5 +183,17 @@ pub(super) fn overdue_reason(silence: &Silence, due: SilenceAlert) -> String {
     match due {
         SilenceAlert::Alert => format!("no success for {}; {limit}", human(silence.quiet)),
         SilenceAlert::End => format!("the job has succeeded again; {limit}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_database_cannot_add_fields() {
+        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x"}"#;
+        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap());
+        assert_eq!(sent, json!({"job": "a", "exit_code": null, "told_by": "web-1"}));
     }
 }

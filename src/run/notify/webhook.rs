@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::job::webhook::Webhook;
 
 /// The time limit of [`post_webhook`], including redirects.
-pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a notification was not delivered.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 24] = [
+pub(super) const PRIVILEGES: [(&str, &str); 26] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -24,6 +24,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 24] = [
     ("job_progress", "SELECT INSERT UPDATE DELETE"),
     ("jobs", "SELECT INSERT UPDATE"),
     ("notices", "SELECT INSERT UPDATE DELETE"),
+    ("notifications", "SELECT INSERT UPDATE DELETE"),
     ("outages", "SELECT INSERT DELETE"),
     ("pauses", "SELECT INSERT UPDATE DELETE"),
     ("requests", "SELECT INSERT UPDATE DELETE"),
@@ -32,6 +33,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 24] = [
     ("scheduled_jobs", "SELECT INSERT DELETE"),
     ("schedules_read", "SELECT INSERT UPDATE DELETE"),
     ("silences", "SELECT INSERT UPDATE DELETE"),
+    ("subscriptions", "SELECT INSERT DELETE"),
     ("time_zone_rules", "SELECT INSERT"),
     ("trigger_ranges", "SELECT INSERT DELETE"),
 ];

@@ -20,6 +20,7 @@ mod jobs;
 mod listener;
 mod locks;
 mod notifications;
+mod outbox;
 mod output;
 mod pruning;
 mod recovery;

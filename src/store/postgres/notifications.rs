@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::{PostgresStore, sql};
+use crate::store::outbox::Outbox;
 use crate::store::rows::{self, millis};
 use crate::store::{
     Notices, NotificationLease, NotifiedState, OutcomeSubject, Silence, Silences, StoreError, TriggerOutcome,
@@ -15,6 +16,10 @@ use crate::trigger::MissedReason;
 
 #[async_trait]
 impl Notices for PostgresStore {
+    fn outbox(&self) -> Option<&dyn Outbox> {
+        Some(self)
+    }
+
     async fn standing(&self, end: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
         let (at, origin, from) = match end {
             OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),

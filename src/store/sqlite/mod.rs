@@ -21,6 +21,7 @@ mod hosts;
 mod jobs;
 mod locks;
 mod notifications;
+mod outbox;
 mod output;
 pub(super) mod owner;
 mod pruning;

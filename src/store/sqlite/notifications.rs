@@ -7,6 +7,7 @@ use chrono::{DateTime, Utc};
 
 use super::encoding::{failures, json, timestamp};
 use super::{SqliteStore, sql};
+use crate::store::outbox::Outbox;
 use crate::store::rows::{self, millis};
 use crate::store::{
     Notices, NotificationLease, NotifiedState, OutcomeSubject, Silence, Silences, StoreError, TriggerOutcome,
@@ -15,6 +16,10 @@ use crate::store::{
 
 #[async_trait]
 impl Notices for SqliteStore {
+    fn outbox(&self) -> Option<&dyn Outbox> {
+        Some(self)
+    }
+
     async fn standing(&self, end: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
         let (at, origin, from) = match end {
             OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),

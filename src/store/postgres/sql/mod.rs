@@ -71,6 +71,7 @@ mod hosts;
 mod jobs;
 mod locks;
 mod notifications;
+pub mod outbox;
 pub mod output;
 mod pruning;
 mod recovery;

@@ -14,11 +14,11 @@ WITH told AS (
     SELECT id, state, finished_at AS ended, scheduled_at AS at, 1::bigint AS count FROM (
         SELECT id, state, finished_at, scheduled_at FROM runs r
         WHERE job = $1 AND target = $2 AND scheduled_at = $3::timestamptz AND origin = $4
-          AND state NOT IN ('cancelled', 'skipped')
+          AND state <> 'skipped' AND (state <> 'cancelled' OR reason = 'drained')
           AND (state <> 'missed' OR reason = ANY($6::text[]))
         ORDER BY attempt DESC LIMIT 1
     ) decides
-    WHERE state IN ('succeeded', 'failed', 'lost', 'missed')
+    WHERE state IN ('succeeded', 'failed', 'lost', 'missed', 'cancelled')
     UNION ALL
     SELECT NULL, 'missed', recorded_at, range_to, count FROM (
         SELECT recorded_at, range_to, count FROM trigger_ranges
@@ -34,10 +34,11 @@ WITH told AS (
     SELECT state, finished_at, scheduled_at,
            row_number() OVER (PARTITION BY scheduled_at, origin ORDER BY attempt DESC) AS place
     FROM recent
-    WHERE target = $2 AND state NOT IN ('cancelled', 'skipped') AND (state <> 'missed' OR reason = ANY($6::text[]))
+    WHERE target = $2 AND state <> 'skipped' AND (state <> 'cancelled' OR reason = 'drained')
+      AND (state <> 'missed' OR reason = ANY($6::text[]))
 ), outcomes AS (
     SELECT state, finished_at AS ended, scheduled_at AS at, 1::bigint AS count FROM decisive
-    WHERE place = 1 AND state IN ('succeeded', 'failed', 'lost', 'missed')
+    WHERE place = 1 AND state IN ('succeeded', 'failed', 'lost', 'missed', 'cancelled')
     UNION ALL
     SELECT 'missed', recorded_at, range_to, count FROM trigger_ranges
     WHERE job = $1 AND target = $2 AND kind = 'missed' AND reason = ANY($6::text[])

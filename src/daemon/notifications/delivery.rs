@@ -1,0 +1,271 @@
+//! Handles one row of the outbox: turns an outcome into notifications, or tries to deliver a notification.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
+use serde::Deserialize;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+use super::sink::OutboxSink;
+use super::turn::{RETRY_PERIOD, Rank, retry_after, retry_delay, wait_for_turn};
+use crate::daemon::context::Context;
+use crate::daemon::database::Database;
+use crate::daemon::jobs::JobRegistry;
+use crate::daemon::membership::{Membership, Peer};
+use crate::events;
+use crate::job::webhook::Webhook;
+use crate::job::{AlertEvent, Job, JobName};
+use crate::run::webhook::{DeliveryError, WEBHOOK_TIMEOUT, post_webhook};
+use crate::run::{COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, NotificationEvent, Notifier, Reported, payload_to_send};
+use crate::store::StoreError;
+use crate::store::outbox::{Destination, Outbox, QueueHead};
+use crate::trigger::{MissedReason, Origin, RunState, Trigger};
+
+/// A lease exceeds the time limit of its try by this much, to cover the database calls around it.
+const LEASE_MARGIN: Duration = Duration::from_secs(10);
+
+/// The delay before a database call is repeated, and how often the result of a try is written.
+const DATABASE_RETRY: Duration = Duration::from_secs(1);
+const WRITE_TRIES: u32 = 5;
+
+/// Outcomes only need the database, whose connections are shared with claims.
+const MAX_CONCURRENT_OUTCOMES: usize = 2;
+
+const MAX_ERROR_CHARS: usize = 300;
+
+pub(crate) struct Deliveries {
+    pub ctx: Arc<Context>,
+    pub db: Arc<Database>,
+    pub jobs: Arc<JobRegistry>,
+    pub membership: Arc<Membership>,
+    pub notifier: Notifier,
+    pub gates: Mutex<HashMap<Destination, Gate>>,
+}
+
+/// Limits the load on one destination, so that one that hangs delays only its own notifications.
+#[derive(Clone, Debug)]
+pub(crate) struct Gate {
+    slots: Arc<Semaphore>,
+    /// Set by `Retry-After`, which applies to the notifications of all jobs.
+    closed_until: Instant,
+}
+
+/// What this host does with a row, according to its own configuration files.
+pub(super) enum Action {
+    Decide(Arc<Job>),
+    Log(Arc<Job>),
+    Run(Arc<Job>, AlertEvent),
+    Post(JobName, Arc<Webhook>),
+    /// The outcome of a job that no longer has notifications.
+    Drop,
+    /// The job or the destination is unknown here.
+    Abandon,
+}
+
+enum Tried {
+    Done,
+    Blocked,
+    Failed(DeliveryError),
+}
+
+impl Deliveries {
+    /// Returns what to do with a row, and how long to wait first.
+    pub(super) fn plan(&self, head: &QueueHead, peers: &[Peer]) -> (Action, Duration) {
+        let (action, own) = (self.action(head), &self.ctx.host);
+        let ran_on = |name: &str| head.host.as_deref() == Some(name);
+        let rank = match &action {
+            Action::Abandon => {
+                return (action, RETRY_PERIOD.saturating_sub(head.age).max(wait_for_turn(head, Rank::LastResort)));
+            }
+            Action::Drop => Rank::LastResort,
+            _ if ran_on(own.name.as_str()) => Rank::First,
+            // The command and its user may exist only where the job can run.
+            Action::Run(job, _) if !own.may_run(job) && peers.iter().any(|peer| peer.host.may_run(job)) => {
+                Rank::LastResort
+            }
+            _ if peers.iter().any(|peer| ran_on(peer.host.name.as_str())) => Rank::AfterItsHost,
+            _ => Rank::First,
+        };
+        let closed_for = self.gate(&head.destination).closed_until.saturating_duration_since(Instant::now());
+        (action, wait_for_turn(head, rank).max(closed_for))
+    }
+
+    fn action(&self, head: &QueueHead) -> Action {
+        let jobs = self.jobs.current();
+        let Ok(name) = JobName::new(&head.job) else { return Action::Abandon };
+        let removed = || self.notifier.outbox_signal()?.last_definitions.lock().get(&name).cloned();
+        let Some(job) = jobs.find(&name).cloned().or_else(removed) else { return Action::Abandon };
+        match (&head.destination, AlertEvent::parse(&head.event)) {
+            (Destination::Undecided, _) if job.has_alerts() => Action::Decide(job),
+            (Destination::Undecided, _) => Action::Drop,
+            (Destination::Log, _) => Action::Log(job),
+            (Destination::Command, Some(event)) if job.command_for(event).is_some() => Action::Run(job, event),
+            (Destination::Webhook(webhook), _) if job.extra_keys().notify.contains(webhook) => jobs
+                .settings
+                .webhooks
+                .get(webhook)
+                .map_or(Action::Abandon, |webhook| Action::Post(name, webhook.clone())),
+            _ => Action::Abandon,
+        }
+    }
+
+    fn gate(&self, destination: &Destination) -> Gate {
+        let slots =
+            if *destination == Destination::Undecided { MAX_CONCURRENT_OUTCOMES } else { MAX_CONCURRENT_DELIVERIES };
+        let new = || Gate { slots: Arc::new(Semaphore::new(slots)), closed_until: Instant::now() };
+        self.gates.lock().entry(destination.clone()).or_insert_with(new).clone()
+    }
+
+    pub(super) fn is_running_commands(&self) -> bool {
+        self.gate(&Destination::Command).slots.available_permits() < MAX_CONCURRENT_DELIVERIES
+    }
+
+    /// Makes one try, unless another host is faster. If the future is dropped, the row is due again after its lease.
+    pub(super) async fn handle(self: Arc<Self>, head: QueueHead, action: Action) {
+        let Some(outbox) = self.db.store.outbox() else { return };
+        let slots = self.gate(&head.destination).slots;
+        let _slot = slots.acquire().await;
+        if self.gate(&head.destination).closed_until > Instant::now() {
+            return;
+        }
+        // An upgrade does not wait for a webhook, which may hang. The next version repeats the request.
+        let _work = Some(self.ctx.handover.begin_work().await).filter(|_| !matches!(action, Action::Post(..)));
+        if self.db.health.on_error(self.try_once(outbox, &head, &action).await).is_none() {
+            sleep(DATABASE_RETRY).await;
+        }
+    }
+
+    async fn try_once(&self, outbox: &dyn Outbox, head: &QueueHead, action: &Action) -> Result<(), StoreError> {
+        let time_limit = match action {
+            Action::Run(..) => COMMAND_TIMEOUT,
+            Action::Post(..) => WEBHOOK_TIMEOUT,
+            _ => Duration::ZERO,
+        };
+        let Some(leased) = outbox.lease(head, time_limit + LEASE_MARGIN).await? else { return Ok(()) };
+        let error = match self.perform(outbox, head, action, &leased.payload).await? {
+            // The row keeps this alert from being queued again while the run continues.
+            Tried::Done if head.event == AlertEvent::TooLong.as_str() => {
+                return write(|| outbox.close(head, None)).await;
+            }
+            Tried::Done => return write(|| outbox.delete(head)).await,
+            Tried::Blocked => return outbox.postpone(head, DATABASE_RETRY, None).await,
+            Tried::Failed(error) => error,
+        };
+        let reason: String = error.message.replace(char::is_control, " ").chars().take(MAX_ERROR_CHARS).collect();
+        if let Some(gate) = self.gates.lock().get_mut(&head.destination) {
+            gate.closed_until = gate.closed_until.max(Instant::now() + retry_after(&error));
+        }
+        match retry_delay(head, leased.blocks_others, &error, fastrand::f64()) {
+            Some(delay) => write(|| outbox.postpone(head, delay, Some(&reason))).await,
+            None => {
+                events::notice_abandoned(&head.job, &head.destination.to_column(), head.tries + 1, &reason);
+                write(|| outbox.close(head, Some(&reason))).await
+            }
+        }
+    }
+
+    async fn perform(
+        &self,
+        outbox: &dyn Outbox,
+        head: &QueueHead,
+        action: &Action,
+        stored: &str,
+    ) -> Result<Tried, StoreError> {
+        let payload = || payload_to_send(stored, &self.ctx.host.name);
+        let failed = |job: &JobName, error: DeliveryError| {
+            events::notice_failed(job, &error.message);
+            Tried::Failed(error)
+        };
+        Ok(match action {
+            Action::Decide(job) => {
+                let Some(event) = parse_outcome(&job.name, head, stored) else { return Ok(Tried::Done) };
+                let jobs = self.jobs.current();
+                let sink = OutboxSink { outbox, job, webhooks: &jobs.settings.webhooks };
+                match self.notifier.reporter().report_outcome(job, &head.target, &event, &sink).await? {
+                    Reported::Done => Tried::Done,
+                    Reported::NotYet => Tried::Blocked,
+                }
+            }
+            Action::Log(job) => {
+                let payload = payload();
+                let field = |name: &str| payload[name].as_str().unwrap_or_default();
+                events::unexpected_duration(&job.name, field("id"), &head.event, field("text"));
+                Tried::Done
+            }
+            Action::Run(job, event) => {
+                let Some((key, command)) = job.command_for(*event) else { return Ok(Tried::Blocked) };
+                match self.notifier.run_command(job, command, &payload()).await {
+                    Ok(()) => {
+                        events::notice_sent(&job.name, key);
+                        Tried::Done
+                    }
+                    // A broken `on_recovery` must not hold up `on_failure` for days.
+                    Err(error) => failed(
+                        &job.name,
+                        DeliveryError {
+                            message: format!("`{key}` command: {error}"),
+                            retry_after: None,
+                            is_refusal: !event.is_problem(),
+                        },
+                    ),
+                }
+            }
+            Action::Post(job, webhook) => match post_webhook(webhook, &payload()).await {
+                Ok(()) => {
+                    events::webhook_sent(job, &webhook.name, &head.event);
+                    Tried::Done
+                }
+                Err(error) => failed(
+                    job,
+                    DeliveryError { message: format!("webhook {}: {}", webhook.name, error.message), ..error },
+                ),
+            },
+            Action::Drop => Tried::Done,
+            Action::Abandon => Tried::Failed(DeliveryError {
+                message: "no running daemon has this job and destination".to_owned(),
+                retry_after: None,
+                is_refusal: false,
+            }),
+        })
+    }
+}
+
+/// Repeats a write through a short outage, because losing it would repeat the delivery.
+async fn write<F: Future<Output = Result<(), StoreError>>>(call: impl Fn() -> F) -> Result<(), StoreError> {
+    for _ in 1..WRITE_TRIES {
+        match call().await {
+            Err(error) if error.is_transient() => sleep(DATABASE_RETRY).await,
+            result => return result,
+        }
+    }
+    call().await
+}
+
+/// Parses what the database triggers store. Returns `None` for a state or reason that this version does not know.
+fn parse_outcome(job: &JobName, head: &QueueHead, stored: &str) -> Option<NotificationEvent> {
+    #[derive(Deserialize)]
+    struct Stored {
+        at: DateTime<Utc>,
+        reason: Option<String>,
+        origin: Option<String>,
+        from: Option<DateTime<Utc>>,
+        count: Option<u64>,
+    }
+    let Stored { at, reason, origin, from, count } = serde_json::from_str(stored).ok()?;
+    Some(match origin.map(Origin::from_column) {
+        Some(origin) => {
+            let trigger = Trigger { job: job.clone(), scheduled_at: at, target: head.target.clone(), origin };
+            NotificationEvent::Ended { trigger, state: RunState::from_column(&head.event)?, reason }
+        }
+        None => NotificationEvent::Missed {
+            from: from?,
+            to: at,
+            count: count?,
+            reason: MissedReason::from_column(&reason?)?,
+        },
+    })
+}

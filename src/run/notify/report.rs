@@ -1,0 +1,123 @@
+//! Turns outcomes and overdue jobs into notifications, exactly one host at a time.
+//!
+//! What has been reported is stored for each job and target, and changed under a lease. Daemons of release 238661b use
+//! the same lease and state, so an outcome is reported once during a rolling upgrade too.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::NotificationEvent;
+use super::decision::{Decision, Notification, decide};
+use super::payload::{Alert, overdue_reason};
+use super::ping::{PingKind, Pings};
+use crate::events::{self, OverdueLabel};
+use crate::job::Job;
+use crate::store::{NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError};
+use crate::trigger::{RunState, Target};
+
+/// Takes over the notifications of one job.
+pub(crate) trait AlertSink: Sync {
+    /// Longer than [`Self::accept`] normally takes. If the caller dies, other hosts have to wait this long.
+    const LEASE: Duration;
+
+    /// Returns false if the notification has to be offered again later.
+    fn accept(&self, alert: &Alert) -> impl Future<Output = Result<bool, StoreError>> + Send;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reported {
+    Done,
+    /// Another host holds the lease, so the call has to be repeated.
+    NotYet,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Reporter {
+    pub(super) store: SharedStore,
+    pub(super) pings: Arc<Pings>,
+}
+
+impl Reporter {
+    /// Passes the notifications that an outcome calls for to `sink`. If the call fails, repeating it yields the same ones.
+    pub(crate) async fn report_outcome<S: AlertSink>(
+        &self,
+        job: &Job,
+        target: &Target,
+        event: &NotificationEvent,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let subject = match event {
+            NotificationEvent::Ended { trigger, .. } => OutcomeSubject::Trigger(trigger.clone()),
+            &NotificationEvent::Missed { from, to, .. } => {
+                OutcomeSubject::Range { job: job.name.clone(), target: target.clone(), from, to }
+            }
+        };
+        let Some(history) = self.store.standing(&subject).await? else { return Ok(Reported::Done) };
+        match decide(&history, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice)) {
+            Decision::Nothing => {}
+            Decision::CheckAgain => return Ok(Reported::NotYet),
+            Decision::Send(notification) => {
+                let (Notification::Failure { in_a_row: failures } | Notification::Recovery { after: failures }) =
+                    notification;
+                let alert = history.run.as_ref().map(|run| Alert::outcome(run, failures));
+                let Some(alert) = alert.or_else(|| Alert::missed_range(&job.name, target, event, failures)) else {
+                    return Ok(Reported::Done);
+                };
+                let lease = new_lease(job, target);
+                if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
+                    return Ok(Reported::NotYet);
+                }
+                let reported = sink.accept(&alert).await?.then(|| notification.delivered(&history));
+                // If another host has taken over the lease meanwhile, it records its own result.
+                self.store.stop_telling(&lease, reported).await?;
+            }
+        }
+        // The event of an earlier attempt can find the same successful run.
+        if let (NotificationEvent::Ended { state: RunState::Succeeded, .. }, Some(run)) = (event, &history.run)
+            && run.state == RunState::Succeeded
+        {
+            sink.accept(&Alert::success(run)).await?;
+            let expected = job.extra_keys().expect_duration.unwrap_or_default();
+            if let Some(alert) = Alert::unexpected_duration(run, expected, history.ended_at) {
+                sink.accept(&alert).await?;
+            }
+        }
+        Ok(Reported::Done)
+    }
+
+    /// Logs, pings and passes on that a job is overdue or has succeeded again, unless another host does. After a failure
+    /// the lease is left to expire, and the alert is due again.
+    pub(crate) async fn report_silence<S: AlertSink>(
+        &self,
+        job: &Job,
+        silence: &Silence,
+        due: SilenceAlert,
+        sink: &S,
+    ) -> Result<(), StoreError> {
+        let lease = new_lease(job, &silence.target);
+        if !self.store.start_alert(&lease, silence, S::LEASE).await? {
+            return Ok(());
+        }
+        let Silence { last_success, quiet, alert_after, .. } = *silence;
+        let label = OverdueLabel { job: &job.name, target: &silence.target, last_success, quiet, alert_after };
+        match due {
+            SilenceAlert::Alert => {
+                events::job_overdue(label);
+                self.pings.enqueue(job, None, PingKind::Failure, &overdue_reason(silence, due));
+            }
+            // The successful run has sent its own ping.
+            SilenceAlert::End => events::job_recovered(label),
+        }
+        let is_redundant = due == SilenceAlert::End && silence.recovery_was_told;
+        if is_redundant || sink.accept(&Alert::silence(silence, due)).await? {
+            self.store.stop_alert(&lease, (due == SilenceAlert::Alert).then_some(silence.since)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn new_lease(job: &Job, target: &Target) -> NotificationLease {
+    NotificationLease { job: job.name.clone(), target: target.clone(), teller: Uuid::now_v7() }
+}

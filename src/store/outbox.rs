@@ -1,0 +1,173 @@
+//! The notification outbox: durable queues of what still has to be sent.
+//!
+//! When a subscribed job ends or misses a trigger, a database trigger queues the *outcome* in the same transaction. A
+//! daemon turns it into *notifications*, one for each destination, and any daemon delivers those. Both are rows of one
+//! table. Each job, target and destination has its own queue, of which only the first row is handled.
+//!
+//! The types are `pub` only because [`Notices::outbox`](super::Notices::outbox) mentions them. They are not exported.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::StoreError;
+use super::rows::{Row, between, column};
+use crate::trigger::Target;
+
+/// The name of a queue's destination. What it refers to is defined only in the configuration files.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Destination {
+    /// The queue holds outcomes.
+    Undecided,
+    /// The daemon's log.
+    Log,
+    /// `on_failure` and `on_recovery`. They share a queue, so that a recovery cannot overtake its failure.
+    Command,
+    Webhook(String),
+    /// A destination of a later version.
+    Unknown(String),
+}
+
+impl Destination {
+    pub fn to_column(&self) -> String {
+        match self {
+            Self::Undecided => String::new(),
+            Self::Log => "log".to_owned(),
+            Self::Command => "command".to_owned(),
+            Self::Webhook(name) => format!("notify.{name}"),
+            Self::Unknown(text) => text.clone(),
+        }
+    }
+
+    fn from_column(text: &str) -> Self {
+        match (text, text.strip_prefix("notify.")) {
+            (_, Some(name)) => Self::Webhook(name.to_owned()),
+            ("", _) => Self::Undecided,
+            ("log", _) => Self::Log,
+            ("command", _) => Self::Command,
+            _ => Self::Unknown(text.to_owned()),
+        }
+    }
+}
+
+/// A notification to queue.
+#[derive(Clone, Debug)]
+pub struct NewNotification<'a> {
+    pub id: &'a str,
+    pub job: &'a str,
+    pub target: &'a Target,
+    pub destination: &'a Destination,
+    pub event: &'a str,
+    pub payload: &'a str,
+    /// The host that ran the job.
+    pub host: Option<&'a str>,
+}
+
+/// The first row of a queue, without its payload.
+#[derive(Clone, Debug)]
+pub struct QueueHead {
+    pub seq: i64,
+    pub job: String,
+    pub target: Target,
+    pub destination: Destination,
+    /// For an outcome, the state of the run.
+    pub event: String,
+    pub host: Option<String>,
+    /// How many tries have begun.
+    pub tries: i64,
+    pub age: Duration,
+    /// The time until the row is due, and the time since then. At least one is zero.
+    pub due_in: Duration,
+    pub due_for: Duration,
+}
+
+/// A row that the caller may handle until its lease ends.
+#[derive(Clone, Debug)]
+pub struct Leased {
+    pub payload: String,
+    /// Whether other rows are waiting behind it.
+    pub blocks_others: bool,
+}
+
+/// The notifications of one queue that are late, or that were abandoned in the last day.
+#[derive(Clone, Debug)]
+pub struct Undelivered {
+    pub job: String,
+    pub target: Target,
+    pub destination: Destination,
+    pub is_abandoned: bool,
+    pub count: u64,
+    /// When the oldest was queued.
+    pub since: DateTime<Utc>,
+    /// Why a try failed, if one has.
+    pub error: Option<String>,
+}
+
+/// Every method is safe to repeat.
+#[async_trait]
+pub trait Outbox: Send + Sync {
+    /// Has the outcomes of these jobs queued from now on. Each entry has the job's name, the digest of its definition
+    /// and whether every success is needed.
+    async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError>;
+
+    /// Appends a notification to its queue, unless the table has one with the same ID and destination.
+    async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError>;
+
+    /// Returns the first row of every queue. A row that was written while the clock was ahead is due.
+    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError>;
+
+    /// Begins the next try. Returns `None` if another host has begun it. The row is due again when the lease ends.
+    async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError>;
+
+    /// Ends the try that was leased with `head`, and schedules another.
+    async fn postpone(&self, head: &QueueHead, delay: Duration, error: Option<&str>) -> Result<(), StoreError>;
+
+    /// Removes a row from its queue but keeps it for a day: as abandoned with an error, and otherwise as delivered.
+    async fn close(&self, head: &QueueHead, error: Option<&str>) -> Result<(), StoreError>;
+
+    async fn delete(&self, head: &QueueHead) -> Result<(), StoreError>;
+
+    /// Returns the queues in which a try has failed or that have waited for minutes, ordered by job.
+    async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError>;
+
+    /// Deletes what [`Self::undelivered`] reports for one job and destination, and returns the number of rows.
+    async fn discard(&self, job: &str, destination: &Destination) -> Result<usize, StoreError>;
+
+    /// Deletes old closed rows, and the subscriptions of definitions that no daemon has any more.
+    async fn prune_outbox(&self) -> Result<(), StoreError>;
+}
+
+pub(super) fn queue_head(row: &impl Row) -> Result<QueueHead, StoreError> {
+    let (now, written_at): (DateTime<Utc>, DateTime<Utc>) = (column(row, "now")?, column(row, "written_at")?);
+    // After the clock has stepped back, the stored times mean nothing. The row then counts as long overdue.
+    let due_at = if written_at > now { DateTime::UNIX_EPOCH } else { column(row, "due_at")? };
+    Ok(QueueHead {
+        seq: column(row, "seq")?,
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        event: column(row, "event")?,
+        host: column(row, "host")?,
+        tries: column(row, "tries")?,
+        age: between(column(row, "created_at")?, now),
+        due_in: between(now, due_at),
+        due_for: between(due_at, now),
+    })
+}
+
+pub(super) fn leased(row: &impl Row) -> Result<Leased, StoreError> {
+    Ok(Leased { payload: column(row, "payload")?, blocks_others: column(row, "blocks_others")? })
+}
+
+pub(super) fn undelivered(row: &impl Row) -> Result<Undelivered, StoreError> {
+    Ok(Undelivered {
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        is_abandoned: column(row, "is_abandoned")?,
+        count: column(row, "count")?,
+        since: column(row, "since")?,
+        error: column(row, "error")?,
+    })
+}

@@ -1,0 +1,37 @@
+-- The notification outbox. `src/store/outbox.rs` describes it.
+
+-- Trigger function on runs and trigger_ranges. Queues an outcome of a subscribed job in the transaction that records
+-- it, whichever version of the daemon does so. A success matters only if the job reports every success, or if a failure
+-- has been or may yet be reported. The statement sees either the queued failure or its effect on `notices`.
+--
+-- SECURITY DEFINER keeps a missing privilege on these tables from failing the end of a run.
+CREATE OR REPLACE FUNCTION cronlatch_queue_outcome_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    IF TG_RELID = 'trigger_ranges'::regclass THEN
+        INSERT INTO notifications (job, target, event, payload, created_at, due_at)
+        SELECT NEW.job, NEW.target, 'missed',
+               json_build_object('at', NEW.range_to, 'from', NEW.range_from, 'count', NEW.count, 'reason', NEW.reason),
+               c.now, c.now
+        FROM cronlatch_now_v1() AS c (now)
+        WHERE EXISTS (SELECT FROM subscriptions WHERE job = NEW.job);
+    ELSIF TG_RELID = 'runs'::regclass THEN
+        INSERT INTO notifications (job, target, event, payload, host, created_at, due_at)
+        SELECT NEW.job, NEW.target, NEW.state,
+               json_build_object('at', NEW.scheduled_at, 'origin', NEW.origin, 'reason', NEW.reason),
+               CASE WHEN NEW.state <> 'lost' THEN NEW.host END, c.now, c.now
+        FROM cronlatch_now_v1() AS c (now)
+        WHERE EXISTS (
+            SELECT FROM subscriptions s
+            WHERE s.job = NEW.job AND (
+                NEW.state <> 'succeeded' OR s.successes
+                OR EXISTS (SELECT FROM notices
+                           WHERE job = NEW.job AND target = NEW.target AND (recovery_due OR teller IS NOT NULL))
+                OR EXISTS (SELECT FROM notifications
+                           WHERE job = NEW.job AND target = NEW.target AND destination = '' AND ended_at IS NULL)));
+    END IF;
+    RETURN NULL;
+END $$;
+DO $$ BEGIN
+    EXECUTE format('ALTER FUNCTION cronlatch_queue_outcome_v1 SET search_path = %I, pg_temp', current_schema());
+END $$;
