@@ -23,6 +23,7 @@ use super::validation::{Inherited, validate_job};
 use super::warnings::{
     EnvFileChecker, JobChecker, check_job_values, check_main_values, check_secret_files, unread_files,
 };
+use super::webhooks::is_webhook_problem;
 use crate::job::Job;
 
 /// Loads the main file and the job files next to it, collecting all problems.
@@ -41,7 +42,7 @@ pub fn load_to_run(path: &Path) -> Loaded {
     Loader { purpose: Purpose::Run, ..Loader::new() }.load(path)
 }
 
-/// Like [`load`], but also validates the password and token files and collects warnings, for example about programs,
+/// Like [`load`], but also validates the files that hold secrets and collects warnings, for example about programs,
 /// directories and users that do not exist on this host.
 ///
 /// The daemon skips these checks, because the paths may be on a hung file system or be created later.
@@ -49,7 +50,8 @@ pub fn check(path: &Path) -> Loaded {
     Loader { purpose: Purpose::Check, ..Loader::new() }.load(path)
 }
 
-/// Loads `text` as a job file, with the built-in settings and without `[defaults]`.
+/// Loads `text` as a job file, with the built-in settings and without `[defaults]`. The names in `notify` are
+/// not looked up.
 pub fn load_jobs(name: &Path, text: String) -> Loaded {
     Loader::new().load_jobs(name, text)
 }
@@ -134,6 +136,7 @@ impl Loader {
         self.problems.extend(self.index.problems(all_files_parsed));
         if self.purpose == Purpose::Check {
             self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
+            self.check_webhooks(&main.inherited, all_files_parsed);
         }
         if self.purpose != Purpose::Read || !main_file_is_optional(path) {
             self.require_a_job(path, &dir);
@@ -203,6 +206,7 @@ impl Loader {
     fn add_job(&mut self, job: &JobTable, inherited: &Inherited) {
         let keys = job.keys.with_defaults(&inherited.defaults);
         self.problems.extend(self.index.add(job, &keys));
+        self.problems.extend(inherited.webhooks.unknown_names(&job.keys.notices.notify));
         if self.purpose == Purpose::Run {
             self.problems.extend(self.accounts.validate(job, &keys));
         }
@@ -219,6 +223,15 @@ impl Loader {
                 self.jobs.push((file, Arc::new(validated), digest));
             }
             Err(problems) => self.problems.extend(problems),
+        }
+    }
+
+    fn check_webhooks(&mut self, Inherited { webhooks, defaults, .. }: &Inherited, all_files_parsed: bool) {
+        self.warnings.extend(webhooks.unexpanded.iter().cloned());
+        // A job that could not be loaded may use any webhook.
+        if all_files_parsed && self.problems.as_slice().is_empty() {
+            let used = self.jobs.iter().flat_map(|(_, job, _)| job.extra_keys().notify);
+            self.warnings.extend(webhooks.unused(used.chain(defaults.notices.webhook_names())));
         }
     }
 
@@ -239,8 +252,12 @@ impl Loader {
     }
 
     fn finish(self, settings: Option<Settings>) -> Loaded {
-        let Self { files, syntax_problems, problems: others, jobs, warnings, summaries, reloadable, .. } = self;
+        let Self { files, syntax_problems, problems: others, jobs, warnings, summaries, mut reloadable, .. } = self;
         let main_parsed = files.first().is_some_and(LoadedFile::parsed_cleanly);
+        if !main_parsed {
+            // A syntax error may have hidden some of their keys.
+            reloadable.webhooks.clear();
+        }
         let indexes: HashMap<&Path, usize> =
             files.iter().enumerate().map(|(index, file)| (file.path.as_path(), index)).collect();
         let index_of = |problem: &Problem| indexes.get(problem.file.as_path()).copied();
@@ -270,7 +287,8 @@ impl Loader {
 
 /// Returns, for each file, whether a problem disables its jobs.
 fn rejected_files(files: &[LoadedFile], problems: &[Problem]) -> Vec<bool> {
-    let mut scopes: HashSet<&Scope> = problems.iter().map(|problem| &problem.scope).collect();
+    let problems = problems.iter().filter(|problem| !is_webhook_problem(problem));
+    let mut scopes: HashSet<&Scope> = problems.map(|problem| &problem.scope).collect();
     let own: Vec<bool> = files.iter().map(|file| scopes.contains(&file.scope)).collect();
     // The remaining scopes, such as the `jobs.d` directory, can contain several files.
     files.iter().for_each(|file| {

@@ -16,7 +16,8 @@ use super::raw_job::RawJob;
 use super::schedule_keys::{ScheduleCache, read_zone};
 use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
 use super::validation::Inherited;
-use super::{ReloadableSettings, http, output_storage, webhooks};
+use super::webhooks::WebhookTables;
+use super::{ReloadableSettings, http, output_storage};
 use crate::fleet::{HostName, Label};
 use crate::lock::LeaseTiming;
 
@@ -54,14 +55,16 @@ impl MainFile {
             Some(Settings { database, daemon, lock, history: history?, log: log?, http: http? })
         });
         // A mistake in a webhook must not keep the commands from opening the database.
-        let webhooks = webhooks::read(top);
+        let webhooks = WebhookTables::read(top);
         let lock_keys = lock_keys.unwrap_or_default();
         let defaults = top.section("defaults", &JOB, |section| read_defaults(section, &lock_keys)).unwrap_or_default();
+        webhooks.unknown_names(&defaults.notices.notify).into_iter().for_each(|problem| top.push(problem));
         let timing = defaults.timing.with_defaults(&lock_keys);
-        let inherited = Inherited { timing, defaults, zone: zone.unwrap_or_default(), cache: ScheduleCache::default() };
         let database = database_keys.unwrap_or_default();
         let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
-        let reloadable = ReloadableSettings { watch, output, webhooks };
+        let reloadable = ReloadableSettings { watch, output, webhooks: webhooks.valid.clone() };
+        let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
+        let inherited = Inherited { timing, defaults, zone, cache, webhooks };
         Self { settings: settings.flatten(), inherited, database, token_file, reloadable }
     }
 }

@@ -75,6 +75,7 @@ pub use settings::{
     Migrate, Settings,
 };
 pub(crate) use snapshot::Snapshot;
+pub(crate) use webhooks::{Destination, is_webhook_problem};
 
 /// Returns every supported key as the path of its table, such as `jobs.NAME`, and its name.
 pub fn known_keys() -> impl Iterator<Item = (&'static str, &'static str)> {

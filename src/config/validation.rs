@@ -14,6 +14,7 @@ use super::job_keys::timing::RawTiming;
 use super::problem::Problem;
 use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
+use super::webhooks::WebhookTables;
 use crate::job::schedule::Schedule;
 use crate::job::{CatchUp, Command, ExtraKeys, Job, OnCrash, OnLeaseLost, Overlap, SuccessCodes, start_delay};
 use crate::lock::{LeaseTiming, Resource};
@@ -30,6 +31,7 @@ pub struct Inherited {
     /// `timezone` in `[daemon]`.
     pub zone: Field<Tz>,
     pub cache: ScheduleCache,
+    pub webhooks: WebhookTables,
 }
 
 /// Builds a job from `keys`, which are the keys of `job` merged with the defaults. A key that has no effect, such as

@@ -17,7 +17,7 @@ pub struct JobNotifications {
     pub ping_url: Option<PingUrl>,
 }
 
-/// An `http` or `https` URL without a query or fragment. Its path is a secret and must not be displayed.
+/// An `http` or `https` URL without credentials or a fragment. Its path and query are secrets.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PingUrl(String);
 
@@ -30,7 +30,7 @@ impl PingUrl {
     /// Returns the host and port, which are safe to display.
     pub fn host(&self) -> String {
         let after_scheme = self.0.split("://").nth(1).unwrap_or_default();
-        after_scheme.split('/').next().unwrap_or_default().to_owned()
+        after_scheme.split(['/', '?']).next().unwrap_or_default().to_owned()
     }
 
     /// Returns the full URL. Use it only to send the request.

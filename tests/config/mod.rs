@@ -4,6 +4,7 @@ mod account;
 mod after;
 mod catch_up;
 mod digest;
+mod expect_duration;
 pub(crate) mod fixtures;
 mod mistakes;
 mod notifications;

@@ -32,6 +32,9 @@ fn a_ping_url_is_normalized_so_that_a_path_can_be_appended() {
     assert_eq!(url("https://hc-ping.com/0f3e7a4e"), "https://hc-ping.com/0f3e7a4e");
     assert_eq!(url("http://[::1]:8000/ping/a/"), "http://[::1]:8000/ping/a");
     assert_eq!(url("https://ping.example.org"), "https://ping.example.org");
+    assert_eq!(url("https://h/key/slug/?create=1&a=/"), "https://h/key/slug?create=1&a=/");
+    assert_eq!(url("https://h/api/push/a?status=up&msg=OK&ping="), "https://h/api/push/a?status=up&msg=OK&ping=");
+    assert_eq!(url("https://h/a?"), "https://h/a");
 }
 
 #[test]
@@ -39,7 +42,6 @@ fn a_ping_url_is_never_shown() {
     for url in [
         "\"hunter2\"",
         "\"ftp://h/hunter2\"",
-        "\"https://h/hunter2?a=b\"",
         "\"https://h/hunter2#a\"",
         "\"https://u:hunter2@h/x\"",
         "\"https:///hunter2:x\"",
@@ -124,8 +126,8 @@ fn invalid_notification_keys_are_reported_with_location_and_fix() {
         ),
         (
             "failures_before_notice = 2",
-            "jobs.a.failures_before_notice = 2: This key has no effect without `on_failure` or `on_recovery`. Set \
-             `on_failure` or `on_recovery`, or remove `failures_before_notice`.",
+            "jobs.a.failures_before_notice = 2: This key has no effect without `on_failure`, `on_recovery` or \
+             `notify`. Set `on_failure`, `on_recovery` or `notify`, or remove `failures_before_notice`.",
         ),
         (
             "alert_if_no_success = \"0s\"",

@@ -55,14 +55,18 @@ fn the_sample_lists_exactly_the_known_keys() {
     for line in SAMPLE.lines() {
         match parse_line(line) {
             Line::Table(name) => {
-                table = if name.starts_with("jobs.") { "jobs.NAME" } else { name };
+                table = match name.split_once('.') {
+                    Some(("jobs", _)) => "jobs.NAME",
+                    Some(("notify", _)) => "notify.NAME",
+                    _ => name,
+                };
                 shown.insert(("", table.trim_end_matches(".NAME")));
             }
             // [defaults] accepts the same keys as a job.
             Line::Set(key) | Line::Default(key, _) | Line::Example(key, _) if table == "defaults" => {
                 shown.insert(("jobs.NAME", key));
             }
-            Line::Example(key @ ("blackouts" | "limits" | "output_keep" | "stdin"), inner)
+            Line::Example(key @ ("blackouts" | "expect_duration" | "limits" | "output_keep" | "stdin"), inner)
             | Line::Default(key @ "output_keep", inner) => {
                 shown.insert((table, key));
                 let mut inside = config::known_keys().map(|(path, _)| path);
@@ -105,7 +109,8 @@ fn the_sample_examples_are_valid() {
     let mut lines: Vec<&str> = Vec::new();
     for line in SAMPLE.lines() {
         if let Line::Example(key, text) = parse_line(line) {
-            // An example replaces the value of a key that is already set in the same table.
+            // An example replaces the value of a key that is already set in the same table, and `url_file` replaces `url`.
+            let key = if key == "url_file" { "url" } else { key };
             let table = lines.iter().rposition(|line| matches!(parse_line(line), Line::Table(_))).unwrap_or_default();
             let same = |line: &&str| matches!(parse_line(line), Line::Set(set) if set == key);
             if let Some(at) = lines[table..].iter().position(same) {

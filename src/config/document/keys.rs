@@ -106,7 +106,7 @@ pub static ALL: &[(&str, &Keys)] = &[
 ];
 
 /// Names that other schedulers use, for which the most similar key is not the intended one.
-const SYNONYMS: [(&str, &str); 9] = [
+const SYNONYMS: [(&str, &str); 11] = [
     ("retry", "retries"),
     ("retry_count", "retries"),
     ("cmd", "command"),
@@ -116,6 +116,8 @@ const SYNONYMS: [(&str, &str); 9] = [
     ("cwd", "directory"),
     ("workdir", "directory"),
     ("tz", "timezone"),
+    ("webhook", "notify"),
+    ("webhooks", "notify"),
 ];
 
 impl Keys {

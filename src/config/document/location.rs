@@ -121,7 +121,7 @@ impl Location {
     fn path_of(&self, key: &str) -> String {
         // Every value in a table has a copy of its path. No valid job name is this long.
         let key = &key[..key.floor_char_boundary(4 * JobName::MAX_CHARS)];
-        let key = if is_bare_key(key) { key.to_owned() } else { format!("{key:?}") };
+        let key = if is_bare_key(key) { key.to_owned() } else { format!("{:?}", without_url(key)) };
         if self.0.path.is_empty() { key } else { format!("{}.{key}", self.0.path) }
     }
 
@@ -134,4 +134,9 @@ impl Location {
         let short: String = line.chars().take(Self::SHOWN_CHARS).map(clean).collect();
         if short.len() < text.len() { format!("{short}...") } else { short }
     }
+}
+
+/// Shortens a key that is a URL, which was pasted in the wrong place and can contain a secret.
+pub(super) fn without_url(key: &str) -> String {
+    key.split_once("://").map_or_else(|| key.to_owned(), |(scheme, _)| format!("{scheme}://..."))
 }

@@ -9,6 +9,7 @@ use toml::de::{DeString, DeTable, DeValue};
 use super::budget::MAX_MEMORY;
 use super::headers::unquoted_name;
 use super::lexer::{Token, tokens};
+use super::location::without_url;
 use super::{Source, describe_lookalike};
 use crate::config::problem::{MAX_PROBLEMS, Problem, Scope};
 use crate::text::describe_size;
@@ -149,7 +150,7 @@ fn is_local(message: &str) -> bool {
 fn describe(error: &toml::de::Error, text: &str) -> (String, String) {
     let message = error.message();
     if message == "duplicate key" {
-        let name = error.span().and_then(|span| text.get(span)).unwrap_or_default();
+        let name = without_url(error.span().and_then(|span| text.get(span)).unwrap_or_default());
         return (format!("Duplicate key `{name}`."), "Rename or remove one of them.".to_owned());
     }
     if message.starts_with("string values must be quoted") {

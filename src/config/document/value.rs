@@ -303,7 +303,7 @@ impl<'a> Value<'a> {
     /// Adds the likely cause to each problem with a string that contains a variable, `~` or a typographic character.
     pub(super) fn explain_lookalikes(&self, invalid: &mut InvalidValue) {
         // Any text is valid for these keys, so their problems have other causes.
-        if self.is_table() || matches!(self.key, "command" | "shell" | "on_failure" | "on_recovery") {
+        if self.is_table() || matches!(self.key, "command" | "shell" | "on_failure" | "on_recovery" | "body") {
             return;
         }
         let strings = self.strings();
@@ -320,7 +320,7 @@ impl<'a> Value<'a> {
                 continue;
             };
             problem.wrong = format!("{cause} {}", problem.wrong);
-            if self.key == "url" && text.starts_with('$') {
+            if self.location.path() == "database.url" && text.starts_with('$') {
                 problem.remedy = Some("Remove this key, and set CRONLATCH_DATABASE_URL instead.".to_owned());
             }
         }

@@ -1,16 +1,19 @@
 //! The keys for notifications, pings and alerts.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use url::Url;
-
 use super::command::{read_argv, read_shell};
-use crate::config::document::{Field, InvalidValue, Section, Value};
+use crate::config::document::{Field, InvalidValue, Located, Section, Value};
 use crate::config::problem::Problem;
+use crate::config::webhooks::{parse_http_url, validate_name};
 use crate::job::{Command, JobNotifications, PingUrl};
 
 /// With a higher threshold the job would effectively be unmonitored.
 const MAX_FAILURES: u32 = 1_000;
+
+/// Each name causes a request for every notification.
+const MAX_WEBHOOKS_PER_JOB: usize = 32;
 
 /// No cron job has to succeed more often than this.
 const MIN_ALERT_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,6 +22,7 @@ const MIN_ALERT_INTERVAL: Duration = Duration::from_secs(1);
 pub struct RawNotifications {
     pub on_failure: Field<NotifyCommand>,
     pub on_recovery: Field<NotifyCommand>,
+    pub notify: Field<Vec<Located<String>>>,
     pub failures_before_notice: Field<u32>,
     pub ping_url: Field<PingUrl>,
     pub alert_if_no_success: Field<Option<Duration>>,
@@ -32,6 +36,8 @@ impl RawNotifications {
         Self {
             on_failure: section.field("on_failure", read_notify_command),
             on_recovery: section.field("on_recovery", read_notify_command),
+            // A URL is a likely mistake here.
+            notify: section.secret_field("notify", read_webhook_names),
             failures_before_notice: section.field("failures_before_notice", |value| value.integer(1..=MAX_FAILURES)),
             ping_url: section.secret_field("ping_url", read_ping_url),
             alert_if_no_success: section.field("alert_if_no_success", read_alert),
@@ -42,13 +48,14 @@ impl RawNotifications {
         Self {
             on_failure: self.on_failure.or(&defaults.on_failure),
             on_recovery: self.on_recovery.or(&defaults.on_recovery),
+            notify: self.notify.or(&defaults.notify),
             failures_before_notice: self.failures_before_notice.or(&defaults.failures_before_notice),
             ping_url: self.ping_url.or(&defaults.ping_url),
             alert_if_no_success: self.alert_if_no_success.or(&defaults.alert_if_no_success),
         }
     }
 
-    /// Returns `None` if the job has no notification command and no ping URL.
+    /// Returns `None` if the job has no notification command, webhook or ping URL.
     pub fn resolve(&self) -> Option<Box<JobNotifications>> {
         let notices = JobNotifications {
             on_failure: self.on_failure.value().flatten(),
@@ -57,21 +64,28 @@ impl RawNotifications {
             ping_url: self.ping_url.value(),
         };
         let is_enabled = notices.on_failure.is_some() || notices.on_recovery.is_some() || notices.ping_url.is_some();
-        is_enabled.then(|| Box::new(notices))
+        (is_enabled || self.has_webhooks()).then(|| Box::new(notices))
     }
 
     /// Returns the names in `notify`, sorted.
     pub fn webhook_names(&self) -> Vec<String> {
-        Vec::new()
+        let names = self.notify.located().into_iter().flat_map(|names| &names.value);
+        names.map(|name| name.value.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Rejects `failures_before_notice` in a job without a notification command.
+    fn has_webhooks(&self) -> bool {
+        self.notify.located().is_some_and(|names| !names.value.is_empty())
+    }
+
+    /// Rejects `failures_before_notice` in a job without a notification command or webhook.
     pub fn validate(&self, keys: &Self) -> Option<Problem> {
         let notices = [&keys.on_failure, &keys.on_recovery];
-        if notices.iter().any(|notice| notice.is_invalid() || notice.value().flatten().is_some()) {
+        let has_command = notices.iter().any(|notice| notice.is_invalid() || notice.value().flatten().is_some());
+        if has_command || keys.notify.is_invalid() || keys.has_webhooks() {
             return None;
         }
-        self.failures_before_notice.ineffective_without("failures_before_notice", "`on_failure` or `on_recovery`")
+        self.failures_before_notice
+            .ineffective_without("failures_before_notice", "`on_failure`, `on_recovery` or `notify`")
     }
 }
 
@@ -93,21 +107,24 @@ fn read_notify_command(value: &Value<'_>) -> Result<NotifyCommand, InvalidValue>
     read_argv(value).map(Some)
 }
 
+fn read_webhook_names(value: &Value<'_>) -> Result<Vec<Located<String>>, InvalidValue> {
+    let names = value.one_or_more(|item| {
+        let name = item.string()?;
+        validate_name(&name, item).map(|()| name)
+    })?;
+    if names.len() > MAX_WEBHOOKS_PER_JOB {
+        return Err(value.reject(format!("A job can have at most {MAX_WEBHOOKS_PER_JOB} webhooks."), "Remove some."));
+    }
+    Ok(names)
+}
+
+/// Removes trailing slashes from the path. The result is hashed into the job's digest, so its form must not change.
 pub fn read_ping_url(value: &Value<'_>) -> Result<PingUrl, InvalidValue> {
-    const REMEDY: &str = "Use `ping_url = \"https://HOST/PATH\"`.";
-    let text = value.string()?;
-    // The parser's error messages never quote the URL, which is a secret.
-    let url = Url::parse(&text).map_err(|error| value.reject(format!("Invalid URL: {error}."), REMEDY))?;
-    if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
-        return Err(value.reject("This is not an HTTP or HTTPS URL.", REMEDY));
-    }
-    if url.query().is_some() || url.fragment().is_some() {
-        let message = "The URL cannot have a query or fragment, because /start and /fail are appended to it.";
-        return Err(value.reject(message, REMEDY));
-    }
+    let url = parse_http_url(&value.string()?).map_err(|error| error.at(value))?;
     if !url.username().is_empty() || url.password().is_some() {
         let message = "The URL cannot contain a user name or password, because they would not be sent.";
-        return Err(value.reject(message, REMEDY));
+        return Err(value.reject(message, "Use `ping_url = \"https://HOST/PATH\"`."));
     }
-    Ok(PingUrl::from_checked(url.as_str().trim_end_matches('/').to_owned()))
+    let query = url.query().filter(|query| !query.is_empty()).map(|query| format!("?{query}")).unwrap_or_default();
+    Ok(PingUrl::from_checked(format!("{}{query}", url[..url::Position::AfterPath].trim_end_matches('/'))))
 }

@@ -12,12 +12,13 @@ use crate::config::main_file::MainFile;
 use crate::config::password_file::read_password;
 use crate::config::problem::Problem;
 use crate::config::raw_job::RawJob;
+use crate::config::webhooks::{read_headers_file, read_url_file};
 use crate::job::{Command, Stdin};
 
 /// Holds the credentials of a systemd unit, which exist only while the unit is running.
 const CREDENTIALS: &str = "/run/credentials";
 
-/// Returns errors, not warnings, for a password or token file that cannot be used.
+/// Returns errors, not warnings, for a file with secrets that cannot be used.
 pub fn check_secret_files(main: &MainFile) -> Vec<Problem> {
     let password = checkable(&main.database.password_file).and_then(|file| {
         let error = read_password(&file.value).err()?;
@@ -27,7 +28,14 @@ pub fn check_secret_files(main: &MainFile) -> Vec<Problem> {
         let error = HttpTokens::read(&file.value).err()?;
         Some(file.location.problem(error.to_string(), error.remedy(&file.value)))
     });
-    password.into_iter().chain(tokens).collect()
+    let webhooks = &main.inherited.webhooks;
+    let urls = webhooks.url_files.iter().filter_map(checkable).map(|file| (file, read_url_file(&file.value).err()));
+    let headers = webhooks.headers_files.iter().filter_map(checkable);
+    let headers = headers.map(|file| (file, read_headers_file(&file.value).err()));
+    let webhooks = urls
+        .chain(headers)
+        .filter_map(|(file, error)| error.map(|error| file.location.problem(error.message, error.remedy)));
+    password.into_iter().chain(tokens).chain(webhooks).collect()
 }
 
 fn checkable(file: &Field<PathBuf>) -> Option<&Located<PathBuf>> {
