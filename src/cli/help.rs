@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Set up", &["demo", "check", "next", "import", "doctor", "selftest"]),
     ("Run", &["daemon", "lock", "run", "env"]),
     ("Inspect", &["status", "runs", "logs", "why", "locks", "contention"]),
-    ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts"]),
+    ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts", "notify"]),
     ("Maintain", &["migrate", "completions"]),
 ];
 

@@ -5,11 +5,12 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use crate::daemon::accounting::unexpected_runs;
-use crate::daemon::job_pings::{HangingService, Service};
+use crate::daemon::job_pings::{HangingService, closed_port};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
+use crate::support::receiver::{Receiver, Response};
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
 
@@ -26,16 +27,21 @@ fn config_with_ping(schedule: &Schedule, url: &str) -> String {
 fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     let mut fleet = Fleet::new();
     let database = Database::postgres();
-    let (service, proxy) = (Service::start(), Proxy::to_port(Cluster::shared().port()));
+    let service = Receiver::start(|_, number| match number {
+        0 => 500.into(),
+        1 => Response { status: 200, body: "OK (not found)", ..Response::default() },
+        _ => 200.into(),
+    });
+    let (url, proxy) = (format!("{}/ping/secret?create=1", service.url), Proxy::to_port(Cluster::shared().port()));
     let schedule = Schedule::new(&fleet, &database).url(proxy.url(database.url())).job("job", NEVER, "true", &[]);
-    fleet.start(&["a"], |_| config_with_ping(&schedule, &service.url));
+    fleet.start(&["a"], |_| config_with_ping(&schedule, &url));
     let pings = || service.requests().len();
     eventually("it pings", WAIT_TIMEOUT, || pings() >= 3);
-    // The service answered 500 to the first one.
+    // The service accepted neither of the first two.
     let failed = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
     assert!(failed["reason"].as_str().unwrap().contains("500"), "{failed}");
-    fleet["a"].wait_for_event("daemon.ping_recovered", |event| event["count"] == 1);
-    assert!(service.requests().iter().all(|(path, body)| path == "/ping/secret" && body.is_empty()));
+    fleet["a"].wait_for_event("daemon.ping_recovered", |event| event["count"] == 2);
+    assert!(service.requests().iter().all(|ping| ping.method == "GET" && ping.path == "/ping/secret?create=1"));
 
     let assert_withheld = |why: &str, mark: usize| {
         let logged = fleet["a"].wait_for_event_after(mark, "daemon.ping_withheld", |_| true);
@@ -51,10 +57,10 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
     let mark = fleet["a"].log().mark();
-    fleet.configure("a", &config_with_ping(&schedule, &service.url).replace(NEVER, "odd"));
+    fleet.configure("a", &config_with_ping(&schedule, &url).replace(NEVER, "odd"));
     fleet["a"].signal(Signal::HUP);
     assert_withheld("the configuration files have problems", mark);
-    fleet.configure("a", &config_with_ping(&schedule, &service.url));
+    fleet.configure("a", &config_with_ping(&schedule, &url));
     fleet["a"].signal(Signal::HUP);
     fleet["a"].wait_for_event_after(mark, "daemon.ping_recovered", |_| true);
 
@@ -67,7 +73,7 @@ fn a_daemon_pings_while_its_database_is_reachable_and_its_config_is_valid() {
 fn a_daemon_that_starts_with_an_invalid_job_file_does_not_ping() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let service = Service::start();
+    let service = Receiver::start(|_, _| 200);
     let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &[]);
     fleet.configure("a", &config_with_ping(&schedule, &service.url));
     let jobs = fleet.config_path("a").with_file_name("jobs.d");
@@ -95,9 +101,10 @@ fn a_hanging_or_unreachable_service_delays_no_run_and_is_logged_once() {
     assert!(odd.is_empty(), "{odd:#?}");
     fleet.drain(WAIT_TIMEOUT);
 
-    fleet.configure("a", &config_with_ping(&schedule, "http://127.0.0.1:9/ping/secret"));
+    let (_socket, address) = closed_port();
+    fleet.configure("a", &config_with_ping(&schedule, &format!("http://{address}/ping/secret")));
     fleet.launch("a");
     let logged = fleet["a"].wait_for_event("daemon.ping_failed", |_| true);
-    assert_eq!(logged["service"], "127.0.0.1:9", "{logged}");
+    assert_eq!(logged["service"], address, "{logged}");
     stays("it is logged once", QUIET_PERIOD, || fleet["a"].log().events("daemon.ping_failed").len() == 1);
 }

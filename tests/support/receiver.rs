@@ -24,6 +24,11 @@ impl Request {
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.body).unwrap()
     }
+
+    /// Returns the path without the query.
+    pub fn endpoint(&self) -> &str {
+        self.path.split('?').next().unwrap()
+    }
 }
 
 #[derive(Default)]
@@ -31,6 +36,12 @@ pub struct Response {
     pub status: u16,
     pub headers: Vec<(&'static str, String)>,
     pub body: &'static str,
+}
+
+impl Response {
+    pub fn redirect(status: u16, location: &str) -> Self {
+        Self { status, headers: vec![("location", location.to_owned())], body: "" }
+    }
 }
 
 impl From<u16> for Response {

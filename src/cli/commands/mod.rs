@@ -20,6 +20,7 @@ mod logs;
 mod man;
 mod migrate;
 mod next;
+mod notify;
 mod pause;
 mod rerun;
 mod run;
@@ -117,6 +118,8 @@ enum Command {
     Resume(pause::Resume),
     /// List the hosts, or drain one so that it starts no new runs
     Hosts(hosts::Hosts),
+    /// Send a test notification to a webhook
+    Notify(notify::Notify),
     /// Upgrade the database schema, or recover after a restore
     Migrate(migrate::Migrate),
     /// Print a shell completion script
@@ -142,6 +145,7 @@ impl Arguments {
             Command::Next(next) => next.run(&path),
             Command::Status(status) => return status.run(&path),
             Command::Hosts(hosts) => hosts.run(&path),
+            Command::Notify(notify) => notify.run(&path),
             Command::Locks(locks) => locks.run(&path),
             Command::Runs(runs) => runs.run(&path),
             Command::Logs(logs) => logs.run(&path),

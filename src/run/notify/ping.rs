@@ -1,18 +1,23 @@
-//! Sends HTTP pings to monitoring services such as healthchecks.io.
+//! Sends HTTP pings to monitoring services, in the format of healthchecks.io or of Uptime Kuma.
 //!
 //! A ping URL is a secret, so error messages never contain it.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use url::Url;
+use uuid::Uuid;
 
+use super::http::{self, Request, Response};
 use super::job_queues::{Enqueued, JobQueues, QueueWorker};
 use crate::clock::Backoff;
 use crate::events;
+use crate::job::webhook::Headers;
 use crate::job::{Job, JobName, PingUrl};
+use crate::trigger::Trigger;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const TRIES: u32 = 3;
@@ -27,7 +32,10 @@ const MAX_PENDING_PINGS: usize = 1_000;
 /// The body size in bytes that the services accept.
 const MAX_BODY: usize = 10_000;
 
-/// Selects the endpoint: `URL/start`, `URL` or `URL/fail`.
+/// Uptime Kuma takes its message in the URL.
+const MAX_PUSH_MESSAGE_CHARS: usize = 200;
+
+/// What a ping reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PingKind {
     Start,
@@ -57,6 +65,7 @@ pub(super) struct Ping {
     url: PingUrl,
     kind: PingKind,
     body: String,
+    run_id: Option<Uuid>,
     requests: Arc<Semaphore>,
     _pending: OwnedSemaphorePermit,
 }
@@ -71,11 +80,12 @@ impl Pings {
     }
 
     /// Queues a ping with the end of `text` as its body. Does nothing if the job has no `ping_url`.
-    pub(super) fn enqueue(&self, job: &Job, _trigger: Option<&crate::trigger::Trigger>, kind: PingKind, text: &str) {
+    pub(super) fn enqueue(&self, job: &Job, trigger: Option<&Trigger>, kind: PingKind, text: &str) {
         let Some(url) = ping_url(job) else { return };
         let ServiceLimits { requests, pending } = self.limits(url);
         let enqueued = pending.try_acquire_owned().ok().map(|_pending| {
-            let ping = Ping { job: job.name.clone(), url: url.clone(), kind, body: body(text), requests, _pending };
+            let (body, run_id) = (body(text), trigger.map(run_id));
+            let ping = Ping { job: job.name.clone(), url: url.clone(), kind, body, run_id, requests, _pending };
             self.queues.enqueue(&job.name, ping)
         });
         let error = match enqueued {
@@ -99,6 +109,14 @@ fn body(text: &str) -> String {
     text[text.ceil_char_boundary(text.len().saturating_sub(MAX_BODY))..].to_owned()
 }
 
+/// Returns the `rid` by which healthchecks.io pairs a start with its result. It depends only on the trigger, because
+/// the result can come from a later attempt, from another host, or from an upgraded daemon.
+fn run_id(Trigger { job, scheduled_at, target, origin }: &Trigger) -> Uuid {
+    let text = format!("{job}\0{}\0{}\0{}", scheduled_at.timestamp_millis(), target.as_str(), origin.as_str());
+    let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+    uuid::Builder::from_random_bytes(std::array::from_fn(|at| digest.as_ref()[at])).into_uuid()
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PingWorker;
 
@@ -106,11 +124,7 @@ impl QueueWorker for PingWorker {
     type Item = Ping;
 
     async fn process(&self, ping: Ping) {
-        let address = match ping.kind {
-            PingKind::Start => format!("{}/start", ping.url.as_secret()),
-            PingKind::Success => ping.url.as_secret().to_owned(),
-            PingKind::Failure => format!("{}/fail", ping.url.as_secret()),
-        };
+        let ping = Arc::new(ping);
         let mut backoff = BACKOFF;
         for attempt in 1..=TRIES {
             if attempt > 1 {
@@ -118,9 +132,9 @@ impl QueueWorker for PingWorker {
             }
             // The semaphore is never closed.
             let Ok(_permit) = ping.requests.acquire().await else { return };
-            let (address, body) = (address.clone(), ping.body.clone());
-            // The request has its own timeout. A panic has already been logged by the panic hook.
-            let Ok(Err(error)) = tokio::task::spawn_blocking(move || post(&address, &body)).await else { return };
+            let sent = ping.clone();
+            let result = http::with_deadline(REQUEST_TIMEOUT, move |deadline| send(&sent, deadline)).await;
+            let Err(error) = result else { return };
             if error.is_permanent || attempt == TRIES {
                 return events::ping_failed(&ping.job, &ping.url.host(), &error.message);
             }
@@ -138,56 +152,109 @@ struct PingError {
     is_permanent: bool,
 }
 
+impl From<String> for PingError {
+    fn from(message: String) -> Self {
+        Self { message, is_permanent: false }
+    }
+}
+
 /// Sends one GET request, without retries. The error message does not contain the URL.
 ///
 /// Cancel safe, but the request may continue on its own thread for up to ten seconds.
 pub async fn ping_once(url: &PingUrl) -> Result<(), String> {
-    let address = url.as_secret().to_owned();
-    match tokio::task::spawn_blocking(move || check_response(AGENT.get(&address).call())).await {
-        Ok(result) => result.map_err(|error| error.message),
-        // The panic hook has already logged the panic.
-        Err(_) => Err("the request was aborted".to_owned()),
+    let request = request(parse(url)?, None);
+    let send = move |deadline| check_response(&http::send(&request, deadline)?);
+    http::with_deadline(REQUEST_TIMEOUT, send).await.map_err(|error| error.message)
+}
+
+fn parse(url: &PingUrl) -> Result<Url, String> {
+    Url::parse(url.as_secret()).map_err(|error| format!("the URL is invalid: {error}"))
+}
+
+/// The URL carries the signal, so a redirect may drop the body.
+fn request(url: Url, body: Option<&str>) -> Request {
+    let content_type = body.map(|_| ("content-type".to_owned(), "text/plain; charset=utf-8".to_owned()));
+    let (body, headers) = (body.map(str::to_owned), content_type.into_iter().collect());
+    Request { url, body, needs_body: false, headers, secret_headers: Headers::new() }
+}
+
+fn send(ping: &Ping, deadline: Instant) -> Result<(), PingError> {
+    let base = parse(&ping.url)?;
+    if is_push_url(&base) {
+        let Some(url) = push_url(base, ping.kind, &ping.body) else { return Ok(()) };
+        // Older versions of Uptime Kuma accept only GET.
+        return check_response(&http::send(&request(url, None), deadline)?);
     }
+    let post = |url| http::send(&request(url, Some(&ping.body)), deadline);
+    let url = endpoint(base, ping.kind);
+    if let Some(id) = ping.run_id.filter(|_| url.query_pairs().all(|(name, _)| name != "rid")) {
+        let mut with_id = url.clone();
+        with_id.query_pairs_mut().append_pair("rid", &id.to_string());
+        let response = post(with_id)?;
+        // A service other than healthchecks.io may reject the parameter.
+        if !is_rejection(response.status) {
+            return check_response(&response);
+        }
+    }
+    check_response(&post(url)?)
 }
 
-fn post(address: &str, body: &str) -> Result<(), PingError> {
-    check_response(AGENT.post(address).header("content-type", "text/plain; charset=utf-8").send(body))
+fn endpoint(mut url: Url, kind: PingKind) -> Url {
+    let suffix = match kind {
+        PingKind::Start => "start",
+        PingKind::Success => return url,
+        PingKind::Failure => "fail",
+    };
+    url.set_path(&format!("{}/{suffix}", url.path().trim_end_matches('/')));
+    url
 }
 
-fn check_response<T>(response: Result<T, ureq::Error>) -> Result<(), PingError> {
-    // Request Timeout and Too Many Requests are the only client errors that a retry can fix.
-    const RETRYABLE: [u16; 2] = [408, 429];
-    let transient = |message: &str| PingError { message: message.to_owned(), is_permanent: false };
-    response.map(drop).map_err(|error| match error {
-        ureq::Error::StatusCode(code) => PingError {
-            message: format!("the service returned HTTP {code}"),
-            is_permanent: (400..500).contains(&code) && !RETRYABLE.contains(&code),
-        },
-        ureq::Error::Io(error) => transient(&error.to_string()),
-        ureq::Error::Timeout(_) => transient("the request timed out"),
-        ureq::Error::HostNotFound => transient("cannot resolve the host name"),
-        ureq::Error::ConnectionFailed => transient("cannot connect"),
-        _ => transient("the request failed"),
-    })
+/// Recognizes Uptime Kuma's `/api/push/TOKEN`.
+fn is_push_url(url: &Url) -> bool {
+    url.path().rsplit_once('/').is_some_and(|(directory, _)| directory.ends_with("/api/push"))
 }
 
-/// Shared and created on first use, because creating it reads the system's root certificates.
-static AGENT: LazyLock<ureq::Agent> = LazyLock::new(|| {
-    let native = rustls_native_certs::load_native_certs();
-    let roots = native.certs.into_iter().map(|certificate| ureq::tls::Certificate::from_der(&certificate).to_owned());
-    let tls = ureq::tls::TlsConfig::builder()
-        .provider(ureq::tls::TlsProvider::Rustls)
-        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .root_certs(ureq::tls::RootCerts::new_with_certs(&roots.collect::<Vec<_>>()))
-        .build();
-    let config = ureq::Agent::config_builder()
-        .timeout_global(Some(REQUEST_TIMEOUT))
-        .max_redirects(3)
-        .user_agent(concat!("cronlatch/", env!("CARGO_PKG_VERSION")))
-        .tls_config(tls)
-        .build();
-    config.into()
-});
+/// Returns `None` for a start, which Uptime Kuma would count as a success.
+fn push_url(mut url: Url, kind: PingKind, text: &str) -> Option<Url> {
+    match kind {
+        PingKind::Start => return None,
+        PingKind::Success => {}
+        PingKind::Failure => {
+            // Without a message, Uptime Kuma shows "OK".
+            let line = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or("failed");
+            let message: String = line.chars().filter(|c| !c.is_control()).take(MAX_PUSH_MESSAGE_CHARS).collect();
+            let others: Vec<_> =
+                url.query_pairs().into_owned().filter(|(name, _)| name != "status" && name != "msg").collect();
+            url.query_pairs_mut()
+                .clear()
+                .append_pair("status", "down")
+                .append_pair("msg", &message)
+                .extend_pairs(others);
+        }
+    }
+    Some(url)
+}
+
+/// Request Timeout and Too Many Requests are the only client errors that a retry can fix.
+fn is_rejection(status: u16) -> bool {
+    (400..500).contains(&status) && !matches!(status, 408 | 429)
+}
+
+fn check_response(response: &Response) -> Result<(), PingError> {
+    // A longer body is a page or document that can contain the same words for other reasons.
+    const MAX_VERDICT_BYTES: usize = 64;
+    if !response.is_success() {
+        return Err(PingError { message: response.describe_status(), is_permanent: is_rejection(response.status) });
+    }
+    // healthchecks.io answers "OK (not found)" and "OK (rate limited)" with status 200.
+    let body = response.body.trim().to_ascii_lowercase();
+    for (verdict, is_permanent) in [("not found", true), ("rate limited", false)] {
+        if body.len() <= MAX_VERDICT_BYTES && body.contains(verdict) {
+            return Err(PingError { message: format!("the service ignored the ping: {verdict}"), is_permanent });
+        }
+    }
+    Ok(())
+}
 
 #[cfg(test)]
 mod tests {
@@ -197,6 +264,44 @@ mod tests {
     fn only_the_host_of_a_url_is_shown() {
         let url = PingUrl::from_checked("https://hc.example.org:8443/ping/secret-key".to_owned());
         assert_eq!(url.host(), "hc.example.org:8443");
+        assert_eq!(PingUrl::from_checked("https://h?key=a/b".to_owned()).host(), "h");
+    }
+
+    #[test]
+    fn the_suffix_goes_before_the_query() {
+        let failure = |url: &str| String::from(endpoint(url.parse().unwrap(), PingKind::Failure));
+        assert_eq!(failure("https://h/key/a%20b?create=1"), "https://h/key/a%20b/fail?create=1");
+        assert_eq!(failure("https://h"), "https://h/fail");
+    }
+
+    #[test]
+    fn the_run_id_is_stable_and_differs_between_triggers() {
+        use crate::trigger::{Origin, Target};
+        let at = "2027-01-01T03:00:00Z".parse().unwrap();
+        let trigger = Trigger::scheduled(JobName::new("a").unwrap(), at);
+        assert_eq!(run_id(&trigger).to_string(), "a875fa81-7b10-410d-ad04-d1e4da8237a7");
+        for other in [
+            Trigger::scheduled(JobName::new("b").unwrap(), at),
+            Trigger { scheduled_at: at + Duration::from_secs(1), ..trigger.clone() },
+            Trigger { target: Target::from_column("web"), ..trigger.clone() },
+            Trigger { origin: Origin::from_column("request"), ..trigger.clone() },
+        ] {
+            assert_ne!(run_id(&other), run_id(&trigger), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_successful_status_with_a_negative_verdict_is_a_failure() {
+        let is_permanent = |body: &str| {
+            let (url, body) = ("https://h".parse().unwrap(), body.to_owned());
+            check_response(&Response { url, status: 200, retry_after: None, body })
+                .err()
+                .map(|error| error.is_permanent)
+        };
+        assert_eq!(is_permanent("OK"), None);
+        assert_eq!(is_permanent("OK (not found)\n"), Some(true));
+        assert_eq!(is_permanent("OK (rate limited)"), Some(false));
+        assert_eq!(is_permanent(&"<p>Recorded: file not found</p>".repeat(3)), None);
     }
 
     #[test]

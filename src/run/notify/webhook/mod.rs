@@ -1,27 +1,160 @@
-//! Posts a notification to a webhook.
+//! Posts a notification to a webhook. Retrying is up to the caller.
+
+mod body;
+mod excerpt;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use url::{Position, Url};
 
-use crate::job::webhook::Webhook;
+use super::http::{self, Request, Response};
+use crate::config::Destination;
+use crate::job::webhook::{BodyTemplate, Headers, Webhook};
 
 /// The time limit of [`post_webhook`], including redirects.
 pub(crate) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Bad Request, Content Too Large and Unprocessable Content. Other statuses concern the URL or the service.
+const REFUSALS: [u16; 3] = [400, 413, 422];
 
 /// Why a notification was not delivered.
 #[derive(Debug)]
 pub(crate) struct DeliveryError {
     /// A lower-case phrase without secrets or control characters.
     pub message: String,
-    /// The delay that the receiver asked for.
+    /// The delay that the receiver asked for, at most a day.
     pub retry_after: Option<Duration>,
     /// Whether the receiver refused this particular notification, and may accept others.
     pub is_refusal: bool,
 }
 
-/// Tries once.
-pub(crate) async fn post_webhook(_webhook: &Arc<Webhook>, _payload: &Value) -> Result<(), DeliveryError> {
-    Ok(())
+impl From<String> for DeliveryError {
+    fn from(message: String) -> Self {
+        Self { message, retry_after: None, is_refusal: false }
+    }
+}
+
+/// Tries once. `payload` is a JSON object.
+///
+/// Cancel safe, but the request may continue on its own thread until [`WEBHOOK_TIMEOUT`] has passed.
+pub(crate) async fn post_webhook(webhook: &Arc<Webhook>, payload: &Value) -> Result<(), DeliveryError> {
+    let (webhook, payload) = (webhook.clone(), payload.clone());
+    http::with_deadline(WEBHOOK_TIMEOUT, move |deadline| post(&webhook, &payload, deadline)).await
+}
+
+fn post(webhook: &Webhook, payload: &Value, deadline: Instant) -> Result<(), DeliveryError> {
+    let Destination { mut url, headers: mut secret_headers } = Destination::of(webhook)?;
+    let credentials = take_credentials(&mut url);
+    if let Some(credentials) = &credentials {
+        secret_headers.entry("authorization".to_owned()).or_insert_with(|| format!("Basic {}", base64(credentials)));
+    }
+    let mut headers = Headers::from([("content-type".to_owned(), "application/json".to_owned())]);
+    headers.extend(payload["notification_id"].as_str().map(|id| ("idempotency-key".to_owned(), id.to_owned())));
+    let body = Some(body::build(webhook.body.as_ref(), payload).to_string());
+    let request = Request { url, body, needs_body: true, headers, secret_headers };
+    let response = http::send(&request, deadline)?;
+    if response.is_success() {
+        return Ok(());
+    }
+    let credentials = String::from_utf8_lossy(credentials.as_deref().unwrap_or_default());
+    Err(DeliveryError {
+        message: describe_failure(&request, &response, &credentials, webhook.body.as_ref()),
+        retry_after: response.retry_after,
+        is_refusal: REFUSALS.contains(&response.status),
+    })
+}
+
+fn describe_failure(
+    request: &Request,
+    response: &Response,
+    credentials: &str,
+    template: Option<&BodyTemplate>,
+) -> String {
+    let mut secrets = vec![&request.url[Position::BeforePath..], &response.url[Position::BeforePath..], credentials];
+    secrets.extend(request.secret_headers.values().map(String::as_str));
+    let mut values = Vec::from_iter(template.map(BodyTemplate::as_secret));
+    while let Some(value) = values.pop() {
+        match value {
+            Value::String(text) => secrets.push(text),
+            Value::Array(items) => values.extend(items),
+            Value::Object(map) => values.extend(map.values()),
+            _ => {}
+        }
+    }
+    let excerpt = excerpt::excerpt(&response.body, &secrets).map(|text| format!(": {text}")).unwrap_or_default();
+    let is_other_origin = response.url.origin() != request.url.origin() && !request.secret_headers.is_empty();
+    let note = if is_other_origin { " after a redirect to another origin, which gets no credentials" } else { "" };
+    format!("{}{note}{excerpt}", response.describe_status())
+}
+
+/// Removes `USER:PASSWORD` from the URL and returns it decoded. ureq would send it still percent-encoded.
+fn take_credentials(url: &mut Url) -> Option<Vec<u8>> {
+    let encoded = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+    url.set_password(None).and_then(|()| url.set_username("")).ok()?;
+    (encoded != ":").then(|| percent_decode_str(&encoded).collect())
+}
+
+fn base64(bytes: &[u8]) -> String {
+    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let mut text = String::new();
+    for chunk in bytes.chunks(3) {
+        let bits = (0..3).fold(0, |bits, at| (bits << 8) | chunk.get(at).map_or(0, |byte| usize::from(*byte)));
+        let digit = |at: usize| char::from(DIGITS[(bits >> (18 - 6 * at)) & 63]);
+        text.extend((0..4).map(|at| if at <= chunk.len() { digit(at) } else { '=' }));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+    use crate::job::webhook::UrlSource;
+
+    #[test]
+    fn base64_pads_every_length() {
+        let encoded = [&b"a"[..], b"ab", b"abc", b"\xfb\xff\xfe:"].map(base64);
+        assert_eq!(encoded, ["YQ==", "YWI=", "YWJj", "+//+Og=="]);
+    }
+
+    /// Posts to a service that writes `response` and then keeps the connection open.
+    fn post_to_service(response: String, timeout: Duration) -> Result<(), DeliveryError> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = UrlSource::Inline(format!("http://{}/", listener.local_addr().unwrap()).parse().unwrap());
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.read_exact(&mut [0]).unwrap();
+            stream.write_all(response.as_bytes()).ok();
+            std::io::copy(&mut stream, &mut std::io::sink()).ok();
+        });
+        let (name, headers) = ("ops".to_owned(), Headers::new());
+        let webhook = Webhook { name, url, headers, headers_file: None, events: Vec::new(), body: None };
+        post(&webhook, &serde_json::json!({}), Instant::now() + timeout)
+    }
+
+    #[test]
+    fn only_a_status_about_the_content_is_a_refusal() {
+        for status in [304, 400, 401, 404, 413, 422, 429, 503] {
+            let response = format!("HTTP/1.1 {status} X\r\nretry-after: 7\r\ncontent-length: 0\r\n\r\n");
+            let error = post_to_service(response, Duration::from_secs(60)).unwrap_err();
+            assert_eq!(error.message, format!("the service returned HTTP {status}"));
+            assert_eq!(error.is_refusal, matches!(status, 400 | 413 | 422), "{status}");
+            assert_eq!(error.retry_after, Some(Duration::from_secs(7)));
+        }
+    }
+
+    #[test]
+    fn a_silent_service_times_out_and_an_endless_or_stalled_body_does_not() {
+        let error = post_to_service(String::new(), Duration::from_millis(100)).unwrap_err();
+        assert_eq!(error.message, "the request timed out");
+        for body in [String::new(), "x".repeat(100_000)] {
+            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: 999999999999\r\n\r\n{body}");
+            post_to_service(response, Duration::from_secs(3_600)).unwrap();
+        }
+    }
 }
