@@ -118,7 +118,7 @@ enum Command {
     Resume(pause::Resume),
     /// List the hosts, or drain one so that it starts no new runs
     Hosts(hosts::Hosts),
-    /// Send a test notification to a webhook
+    /// Test a webhook, or discard undelivered notifications
     Notify(notify::Notify),
     /// Upgrade the database schema, or recover after a restore
     Migrate(migrate::Migrate),

@@ -9,15 +9,16 @@ use uuid::Uuid;
 
 use crate::cli::failure::invalid_config;
 use crate::cli::process::block_on_workers;
-use crate::cli::{Failure, print};
-use crate::clock::human;
+use crate::cli::{Database, Failure, print};
+use crate::clock::{counted, human};
 use crate::config::{self, Destination, Loaded, is_webhook_problem};
 use crate::operator::did_you_mean;
 use crate::run::webhook::post_webhook;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  cronlatch notify test ops")]
+  cronlatch notify test ops
+  cronlatch notify discard backup")]
 pub(super) struct Notify {
     #[command(subcommand)]
     action: Action,
@@ -30,12 +31,18 @@ enum Action {
         /// The name of the webhook, as in its table header in the main configuration file
         name: String,
     },
+    /// Delete a job's undelivered notifications, which `cronlatch status` lists
+    Discard {
+        /// The name of the job, which need not exist any more
+        job: String,
+    },
 }
 
 impl Notify {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         match &self.action {
             Action::Test { name } => send_test(path, name),
+            Action::Discard { job } => discard(path, job),
         }
     }
 }
@@ -58,6 +65,21 @@ fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
         })
     })?;
     print(&format!("Delivered a test notification to {target}.\n"))
+}
+
+fn discard(path: &Path, job: &str) -> Result<(), Failure> {
+    let count = Database::open(path)?.query_checked(async |store| {
+        let Some(outbox) = store.outbox() else { return Ok(0) };
+        let mut count = 0;
+        for queue in outbox.undelivered().await?.iter().filter(|queue| queue.job == job) {
+            count += outbox.discard(job, &queue.destination).await?;
+        }
+        Ok(count)
+    })?;
+    match count {
+        0 => print(&format!("Job {job:?} has no undelivered notifications.\n")),
+        count => print(&format!("Discarded {} of job {job}.\n", counted(count, "notification"))),
+    }
 }
 
 fn unknown_webhook(loaded: &Loaded, name: &str, path: &Path) -> Failure {

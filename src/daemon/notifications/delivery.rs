@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
 use super::sink::OutboxSink;
-use super::turn::{RETRY_PERIOD, Rank, retry_after, retry_delay, wait_for_turn};
+use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
@@ -157,7 +157,7 @@ impl Deliveries {
         };
         let reason: String = error.message.replace(char::is_control, " ").chars().take(MAX_ERROR_CHARS).collect();
         if let Some(gate) = self.gates.lock().get_mut(&head.destination) {
-            gate.closed_until = gate.closed_until.max(Instant::now() + retry_after(&error));
+            gate.closed_until = gate.closed_until.max(Instant::now() + error.retry_after.unwrap_or_default());
         }
         match retry_delay(head, leased.blocks_others, &error, fastrand::f64()) {
             Some(delay) => write(|| outbox.postpone(head, delay, Some(&reason))).await,
@@ -225,11 +225,7 @@ impl Deliveries {
                 ),
             },
             Action::Drop => Tried::Done,
-            Action::Abandon => Tried::Failed(DeliveryError {
-                message: "no running daemon has this job and destination".to_owned(),
-                retry_after: None,
-                is_refusal: false,
-            }),
+            Action::Abandon => Tried::Failed("no running daemon has this job and destination".to_owned().into()),
         })
     }
 }

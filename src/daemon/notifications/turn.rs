@@ -10,7 +10,6 @@ pub(super) const RETRY_PERIOD: Duration = Duration::from_secs(72 * 3_600);
 
 const FIRST_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(300);
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 
 /// A refused notification stops blocking its queue after this many tries, which take about ten minutes.
 const MAX_REFUSALS: i64 = 15;
@@ -36,11 +35,6 @@ pub(super) fn wait_for_turn(head: &QueueHead, rank: Rank) -> Duration {
     (head.due_in + delay).saturating_sub(head.due_for)
 }
 
-/// Returns the delay that a receiver asked for, within reason.
-pub(super) fn retry_after(error: &DeliveryError) -> Duration {
-    error.retry_after.unwrap_or_default().min(MAX_RETRY_AFTER)
-}
-
 /// Returns the delay after the try that began with `head` has failed, or `None` to give up. `jitter` is from 0 to 1.
 pub(super) fn retry_delay(
     head: &QueueHead,
@@ -52,7 +46,7 @@ pub(super) fn retry_delay(
         return None;
     }
     let growth = 1.5_f64.powi(i32::try_from(head.tries.clamp(0, 20)).unwrap_or_default());
-    Some(FIRST_DELAY.mul_f64(growth * (0.75 + jitter / 2.0)).min(MAX_DELAY).max(retry_after(error)))
+    Some(FIRST_DELAY.mul_f64(growth * (0.75 + jitter / 2.0)).min(MAX_DELAY).max(error.retry_after.unwrap_or_default()))
 }
 
 #[cfg(test)]
@@ -90,12 +84,9 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_only_lengthens_the_delay_and_is_limited() {
+    fn retry_after_only_lengthens_the_delay() {
         let delay = |asked| retry_delay(&head(0), false, &DeliveryError { retry_after: Some(asked), ..error() }, 0.5);
-        assert_eq!(
-            [Duration::ZERO, 30 * SECOND, Duration::MAX].map(delay),
-            [SECOND, 30 * SECOND, MAX_RETRY_AFTER].map(Some)
-        );
+        assert_eq!([Duration::ZERO, 900 * SECOND].map(delay), [SECOND, 900 * SECOND].map(Some));
     }
 
     #[test]

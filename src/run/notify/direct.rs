@@ -69,10 +69,6 @@ impl QueueWorker for DirectWorker {
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
-
-    fn supersedes(_: &Self::Item, _: &Self::Item) -> bool {
-        false
-    }
 }
 
 struct CommandSink<'a> {

@@ -15,9 +15,6 @@ pub(super) trait QueueWorker: Clone + Send + 'static {
     type Item: Send + 'static;
 
     fn process(&self, item: Self::Item) -> impl Future<Output = ()> + Send;
-
-    /// Returns whether `newer` makes the last queued item redundant.
-    fn supersedes(newer: &Self::Item, last: &Self::Item) -> bool;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +55,6 @@ impl<W: QueueWorker> JobQueues<W> {
             tasks.spawn(consumer.run(self.worker.clone()));
             return Enqueued::Accepted;
         };
-        if queue.back().is_some_and(|last| W::supersedes(&item, last)) {
-            queue.pop_back();
-        }
         queue.push_back(item);
         if queue.len() > CAPACITY {
             queue.pop_front();
@@ -122,7 +116,7 @@ mod tests {
 
     use super::*;
 
-    /// Processes one word per permit. A word supersedes the previous one if their first letters match.
+    /// Processes one word per permit.
     #[derive(Clone)]
     struct TestWorker {
         allowed: Arc<Semaphore>,
@@ -136,10 +130,6 @@ mod tests {
             self.allowed.acquire().await.unwrap().forget();
             assert_ne!(item, "panic");
             self.processed.send(item).unwrap();
-        }
-
-        fn supersedes(newer: &String, last: &String) -> bool {
-            newer.chars().next() == last.chars().next()
         }
     }
 
@@ -168,16 +158,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn items_are_processed_in_order_and_superseded_ones_are_dropped() {
+    async fn items_are_processed_in_order() {
         let (queues, allowed, inbox) = queues();
-        enqueue(&queues, "job", &["a1"]);
-        // Wait until it is being processed and can no longer be superseded.
-        while queues.queues.lock()[&JobName::new("job").unwrap()].front().is_some() {
-            tokio::task::yield_now().await;
-        }
-        enqueue(&queues, "job", &["a2", "a3", "b4", "a5", "a6"]);
-        allowed.add_permits(9);
-        assert_eq!(finish_and_collect(queues, inbox).await, ["a1", "a3", "b4", "a6"]);
+        enqueue(&queues, "job", &["a", "b", "c"]);
+        allowed.add_permits(3);
+        assert_eq!(finish_and_collect(queues, inbox).await, ["a", "b", "c"]);
     }
 
     #[tokio::test]

@@ -140,11 +140,6 @@ impl QueueWorker for PingWorker {
             }
         }
     }
-
-    /// Pings are never merged, because services measure the time between them.
-    fn supersedes(_: &Ping, _: &Ping) -> bool {
-        false
-    }
 }
 
 struct PingError {

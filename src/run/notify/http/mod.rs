@@ -24,7 +24,7 @@ const MAX_RESPONSE_BYTES: u64 = 4096;
 const RESPONSE_BODY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A longer `Retry-After` is shortened to this.
-const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
 const TIMED_OUT: &str = "the request timed out";
 
@@ -208,7 +208,7 @@ mod tests {
             ("Sunday, 06-Nov-94 08:49:37 GMT", Some(37.0)),
             ("Sun Nov  6 08:49:37 1994", Some(37.0)),
             ("Sat, 05 Nov 1994 08:49:37 GMT", Some(0.0)),
-            ("99999999999999999999999999", Some(86_400.0)),
+            ("99999999999999999999999999", Some(3_600.0)),
             ("-1", None),
             ("NaN", None),
             ("", None),

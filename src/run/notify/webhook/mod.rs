@@ -25,7 +25,7 @@ const REFUSALS: [u16; 3] = [400, 413, 422];
 pub(crate) struct DeliveryError {
     /// A lower-case phrase without secrets or control characters.
     pub message: String,
-    /// The delay that the receiver asked for, at most a day.
+    /// The delay that the receiver asked for, at most an hour.
     pub retry_after: Option<Duration>,
     /// Whether the receiver refused this particular notification, and may accept others.
     pub is_refusal: bool,
