@@ -4,6 +4,7 @@
 //! SQL. `tests/fleet.rs` is the long-running test with three daemons.
 
 pub mod accounting;
+mod after_a_failure;
 mod cancel;
 mod catch_up;
 mod cgroup;

@@ -166,6 +166,7 @@ fn nothing_is_lost_with_kills_and_a_failing_receiver(fleet: &mut Fleet, database
         fleet.configure(host, &config(fleet, host, true));
         fleet.launch(host);
     }
+    fleet.wait_until_up();
     let runs = |state: &str| database.query(&format!("SELECT DISTINCT job FROM runs WHERE state = '{state}'")).len();
     let successes = || database.query("SELECT job FROM runs WHERE state = 'succeeded'").len();
     for kill in 1..=kills {
