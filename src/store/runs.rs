@@ -1,5 +1,7 @@
 //! The life cycle of runs: claim, start, finish, retry, recovery and history.
 
+pub(super) mod chains;
+
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -44,6 +46,9 @@ pub trait Runs: Send + Sync {
     /// A success queues each downstream job whose upstream jobs have all succeeded for the same scheduled time and
     /// target, unless one of them has already queued it. The downstream run is recorded as missed if its job is paused,
     /// and as skipped if another run queued by a success is waiting for the same target.
+    ///
+    /// A manual rerun counts for the scheduled time that it repeats. A downstream run for a time that has been rerun is
+    /// never skipped and waits at least seven days. If the history of that time is pruned, it is recorded as missed.
     ///
     /// Idempotent, except that a repeated call can report a different [`Finished::lock`] and does not report that the
     /// result was late.
@@ -125,6 +130,12 @@ pub trait Runs: Send + Sync {
 
     /// Returns the runs that match the filter, newest first.
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError>;
+
+    /// The dependencies between jobs. Without them, the history does not show blocked downstream jobs.
+    #[doc(hidden)]
+    fn chains(&self) -> Option<&dyn chains::Chains> {
+        None
+    }
 
     /// The stored output of runs. Without it, only the tail in each run's row is shared between hosts.
     #[doc(hidden)]

@@ -132,6 +132,12 @@ impl JobSet {
         self.jobs.values().map(registration).collect()
     }
 
+    /// Returns each job with its upstream jobs. A disabled job has none.
+    pub(crate) fn upstreams(&self) -> Vec<(&JobName, &[JobName])> {
+        let jobs = self.jobs.values().map(|entry| &entry.job);
+        jobs.map(|job| (&job.name, if job.enabled { job.after.as_slice() } else { &[] })).collect()
+    }
+
     /// Returns each job's `alert_if_no_success`, if this host accounts for the job.
     pub(crate) fn watched(&self, host: &Host) -> Vec<WatchedJob> {
         let watched = |Entry { job, .. }: &Entry| WatchedJob {

@@ -1,5 +1,7 @@
 //! Implements [`Runs`]: the life cycle and history of runs.
 
+mod chains;
+
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -24,6 +26,10 @@ use crate::trigger::{RunId, RunState, Trigger};
 #[async_trait]
 impl Runs for SqliteStore {
     fn stored_output(&self) -> Option<&dyn crate::store::output::StoredOutput> {
+        Some(self)
+    }
+
+    fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
         Some(self)
     }
 

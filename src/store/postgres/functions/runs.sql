@@ -116,6 +116,7 @@ DECLARE
     t timestamptz;
     l distributed_locks%ROWTYPE;
     f record;
+    counts_for timestamptz;
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
     SELECT * INTO r FROM runs
@@ -125,6 +126,11 @@ BEGIN
         WHEN r.state = 'lost' AND (p_state <> 'lost' OR r.finished_at <> p_finished_at) THEN 'after_loss'
         WHEN r.state IN ('claimed', 'running') OR r.state = p_state THEN 'yes'
         ELSE 'no' END;
+    IF p_followers IS NOT NULL THEN
+        -- A manual rerun queues the downstream jobs for the time that it repeats.
+        counts_for := coalesce((SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(r.origin)),
+                               r.scheduled_at);
+    END IF;
     IF r.state IN ('claimed', 'running', 'lost') THEN
         UPDATE runs
         SET state = p_state, exit_code = p_exit_code, signal = p_signal,
@@ -149,7 +155,7 @@ BEGIN
                          run uuid, job text, upstreams text[], resource text, start_deadline_ms bigint,
                          reruns_left integer)
                      ORDER BY hashtext(i.job), i.job LOOP
-                PERFORM cronlatch_follow_v1(r.id, r.scheduled_at, r.target, f.run, f.job, f.upstreams, f.resource,
+                PERFORM cronlatch_follow_v1(r.id, counts_for, r.target, f.run, f.job, f.upstreams, f.resource,
                                             f.start_deadline_ms, f.reruns_left);
             END LOOP;
         END IF;
@@ -168,8 +174,9 @@ BEGIN
     IF recorded <> 'no' AND p_followers IS NOT NULL THEN
         SELECT array_agg(a.job ORDER BY a.job), array_agg(a.id ORDER BY a.job) INTO followers, followed
         FROM jsonb_to_recordset(p_followers::jsonb) AS i (job text) JOIN runs a ON a.job = i.job
-        WHERE a.scheduled_at = r.scheduled_at AND a.target = r.target AND a.origin = r.id::text
+        WHERE a.scheduled_at = counts_for AND a.target = r.target AND a.origin = r.id::text
           AND a.trigger = 'after' AND (a.state, a.reason) IS DISTINCT FROM ('missed', 'paused')
+          AND (a.state, a.reason) IS DISTINCT FROM ('missed', 'history_pruned')
           AND (a.state, a.reason) IS DISTINCT FROM ('skipped', 'already_waiting');
     END IF;
     lock := 'gone';

@@ -79,25 +79,88 @@ BEGIN
     RETURN true;
 END $$;
 
+-- Returns the runs of a job that count for a scheduled time. The rows of a manual rerun have the time of its request,
+-- and count for the time that it repeats instead.
+CREATE OR REPLACE FUNCTION cronlatch_runs_for_v1(p_job text, p_scheduled_at timestamptz)
+RETURNS SETOF runs LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN QUERY
+    SELECT r.* FROM runs r
+    WHERE r.job = p_job AND r.scheduled_at = p_scheduled_at
+      AND (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(r.origin)) IS NULL
+    UNION ALL
+    SELECT r.* FROM requests q CROSS JOIN LATERAL (
+        SELECT o.* FROM runs o
+        WHERE o.job = q.job AND o.scheduled_at = coalesce(q.start_at, q.made_at) AND o.origin = q.id::text
+        OFFSET 0) AS r
+    WHERE q.rerun_at = p_scheduled_at AND q.job = p_job;
+END $$;
+
+-- Trigger function on requests. Keeps the request of a rerun from being pruned before its runs, because only the
+-- request has the time that they count for.
+CREATE OR REPLACE FUNCTION cronlatch_keep_rerun_v1() RETURNS trigger LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    IF EXISTS (SELECT FROM runs WHERE job = OLD.job AND scheduled_at = coalesce(OLD.start_at, OLD.made_at)
+               AND origin = OLD.id::text) THEN
+        RETURN NULL;
+    END IF;
+    RETURN OLD;
+END $$;
+
 -- Queues the run of a downstream job once all its upstream jobs have succeeded for the scheduled time and target. The
 -- run is recorded as missed if the job is paused, and as skipped if an earlier one is still waiting. When two upstream
 -- runs finish at once, each records its success before this call, so the second to get the advisory lock sees both.
+--
+-- A run for a time that has been rerun is a repair. Several days may be repaired at once, so a repair is never skipped,
+-- causes no other run to be skipped, and waits for seven days. If pruning has made it unknown whether the job has run
+-- or an upstream job has succeeded, the repair is recorded as missed.
 CREATE OR REPLACE FUNCTION cronlatch_follow_v1(
     p_upstream uuid, p_scheduled_at timestamptz, p_target text, p_run uuid, p_job text, p_upstreams text[],
     p_resource text, p_start_deadline_ms bigint, p_reruns_left integer
-) RETURNS void LANGUAGE plpgsql AS $$
+) RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     t timestamptz;
     until timestamptz;
     v_state text := 'waiting';
     v_reason text := 'after';
+    upstream text;
+    has_succeeded boolean;
+    is_repair boolean;
+    is_pruned boolean := false;
 BEGIN
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
     t := cronlatch_now_v1();
     until := t + p_start_deadline_ms * interval '1 millisecond';
-    IF EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
+    IF EXISTS (SELECT FROM cronlatch_runs_for_v1(p_job, p_scheduled_at) r
+               WHERE r.target = p_target AND (r.trigger = 'after' OR r.scheduled_at <> p_scheduled_at)) THEN
+        RETURN;
+    END IF;
+    FOREACH upstream IN ARRAY p_upstreams LOOP
+        SELECT bool_or(r.state = 'succeeded') INTO has_succeeded
+        FROM cronlatch_runs_for_v1(upstream, p_scheduled_at) r WHERE r.target = p_target;
+        IF has_succeeded IS NULL
+           AND EXISTS (SELECT FROM jobs WHERE name = upstream AND pruned_through >= p_scheduled_at) THEN
+            is_pruned := true;
+        ELSIF has_succeeded IS NOT TRUE THEN
+            RETURN;
+        END IF;
+    END LOOP;
+    is_repair := EXISTS (SELECT FROM requests WHERE rerun_at = p_scheduled_at);
+    IF is_pruned OR EXISTS (SELECT FROM jobs WHERE name = p_job AND pruned_through >= p_scheduled_at) THEN
+        IF NOT is_repair THEN
+            RETURN;
+        END IF;
+        v_state := 'missed';
+        v_reason := 'history_pruned';
+    ELSIF EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
         v_state := 'missed';
         v_reason := 'paused';
+    ELSIF is_repair THEN
+        v_reason := 'repair';
+        until := greatest(until, t + interval '168 hours');
     ELSIF EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
                   AND reason = 'after' AND wait_until > t) THEN
         v_state := 'skipped';
@@ -105,17 +168,9 @@ BEGIN
     END IF;
     INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until,
                       finished_at, resource, start_deadline_ms, start_by, reruns_left)
-    SELECT p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after', v_state, v_reason, t,
-           CASE WHEN v_state = 'waiting' THEN until END, CASE WHEN v_state <> 'waiting' THEN t END, p_resource,
-           p_start_deadline_ms, until, p_reruns_left
-    WHERE NOT EXISTS (
-        SELECT FROM unnest(p_upstreams) AS u (job) WHERE NOT EXISTS (
-            SELECT FROM runs r WHERE r.job = u.job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
-            AND r.state = 'succeeded'))
-      AND NOT EXISTS (
-        SELECT FROM runs r WHERE r.job = p_job AND r.scheduled_at = p_scheduled_at AND r.target = p_target
-        AND r.trigger = 'after')
-      AND NOT EXISTS (SELECT FROM jobs WHERE name = p_job AND pruned_through >= p_scheduled_at)
+    VALUES (p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after', v_state, v_reason, t,
+            CASE WHEN v_state = 'waiting' THEN until END, CASE WHEN v_state <> 'waiting' THEN t END, p_resource,
+            p_start_deadline_ms, until, p_reruns_left)
     ON CONFLICT DO NOTHING;
 END $$;
 

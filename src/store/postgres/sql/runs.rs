@@ -1,5 +1,9 @@
 //! Statements that claim, start, finish and retry runs.
 
+mod chains;
+
+pub use chains::*;
+
 macro_rules! claim_columns {
     () => {
         "c.outcome, c.run, c.host, c.state, c.reason, c.wait_until, c.early_ms, c.read_at, "

@@ -1,5 +1,9 @@
 //! Statements that claim, start, finish and retry runs.
 
+mod chains;
+
+pub use chains::*;
+
 /// The job state that a claim checks before it inserts the run.
 pub const CLAIM_JOB: &str = "
 SELECT c.now, j.pruned_through, p.caught_up_through,
@@ -143,42 +147,6 @@ UPDATE runs SET state = 'cancelled', reason = 'late_success', finished_at = (SEL
 WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND reason = 'rerun' AND EXISTS (
     SELECT 1 FROM runs r WHERE r.id = $1 AND r.job = runs.job AND r.scheduled_at = runs.scheduled_at
     AND r.target = runs.target AND r.origin = runs.origin AND r.attempt < runs.attempt)";
-
-/// Queues a downstream job once, when all its upstream jobs have succeeded for the same scheduled time and target. The
-/// run is skipped if one for an earlier time is still waiting for that target.
-pub const QUEUE_DOWNSTREAM: &str = "
-INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, finished_at,
-                  resource, start_deadline_ms, start_by, reruns_left)
-SELECT $2, $3, f.scheduled_at, f.target, f.id, 'after',
-       CASE WHEN f.paused THEN 'missed' WHEN f.one_waits THEN 'skipped' ELSE 'waiting' END,
-       CASE WHEN f.paused THEN 'paused' WHEN f.one_waits THEN 'already_waiting' ELSE 'after' END,
-       f.now, CASE WHEN f.paused OR f.one_waits THEN NULL ELSE f.until END,
-       CASE WHEN f.paused OR f.one_waits THEN f.now END, $5, $6, f.until, $7
-FROM (
-    SELECT r.id, r.scheduled_at, r.target, c.now, j.pruned_through,
-           strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds') AS until,
-           coalesce(j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now), false) AS paused,
-           EXISTS (SELECT 1 FROM runs w WHERE w.job = $3 AND w.target = r.target
-                   AND w.state IN ('waiting', 'claimed', 'running') AND w.state = 'waiting'
-                   AND w.reason = 'after' AND w.wait_until > c.now) AS one_waits
-    FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 LEFT JOIN jobs j ON j.name = $3
-) f
-WHERE coalesce(f.pruned_through, '') < f.scheduled_at
-  AND NOT EXISTS (
-    SELECT 1 FROM json_each($4) u WHERE NOT EXISTS (
-        SELECT 1 FROM runs r WHERE r.job = u.value AND r.scheduled_at = f.scheduled_at AND r.target = f.target
-        AND r.state = 'succeeded'))
-  AND NOT EXISTS (
-    SELECT 1 FROM runs r WHERE r.job = $3 AND r.scheduled_at = f.scheduled_at AND r.target = f.target
-    AND r.trigger = 'after')
-ON CONFLICT DO NOTHING";
-
-/// Finds the downstream run that this success queued.
-pub const DOWNSTREAM_RUN: &str = "
-SELECT a.id FROM runs r JOIN runs a
-    ON a.job = $2 AND a.scheduled_at = r.scheduled_at AND a.target = r.target AND a.origin = r.id
-WHERE r.id = $1 AND a.trigger = 'after' AND NOT (a.state = 'missed' AND a.reason = 'paused')
-  AND NOT (a.state = 'skipped' AND a.reason = 'already_waiting')";
 
 pub const FINISH_JOB: &str = "
 UPDATE jobs
