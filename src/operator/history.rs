@@ -1,7 +1,12 @@
 //! Looks up runs by job name or abbreviated ID, and lists the history of runs and trigger ranges.
 
+mod blocked;
+pub(crate) mod chain;
+
+use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
+pub(crate) use self::blocked::{UPSTREAM_FAILED, failed_upstream};
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};
@@ -144,7 +149,8 @@ pub enum StateFilter {
 pub enum Entry {
     /// A run.
     Run(Box<RunRow>),
-    /// A range of triggers that ended without a run: missed, paused or blacked out.
+    /// A range of triggers that ended without a run: missed, paused or blacked out. A trigger that an upstream
+    /// failure blocks is a missed range with the reason `upstream_failed; JOB`.
     Range(MissedRow),
 }
 
@@ -158,10 +164,10 @@ pub async fn entries(
     states: &[StateFilter],
 ) -> Result<Vec<Entry>, StoreError> {
     let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
-    if states.is_empty() {
-        return Ok(interleave(store.history(filter).await?, store.missed(filter).await?, limit));
-    }
     let (mut runs, mut ranges) = (Vec::new(), Vec::new());
+    if states.is_empty() {
+        (runs, ranges) = (store.history(filter).await?, store.missed(filter).await?);
+    }
     for state in states {
         match *state {
             StateFilter::Run(state) => {
@@ -181,7 +187,34 @@ pub async fn entries(
         runs.dedup_by_key(|run| run.run);
         runs.truncate(limit);
     }
+    let lists_skipped = match states {
+        [] => filter.state.is_none_or(|state| state == RunState::Skipped),
+        _ => states.contains(&StateFilter::Run(RunState::Skipped)),
+    };
+    if lists_skipped {
+        let within = page_times(store, filter, &runs).await?;
+        ranges.extend(blocked::blocked_triggers(store, filter.job.as_ref(), &within, filter.limit).await?);
+    }
     Ok(interleave(runs, ranges, limit))
+}
+
+/// The start of the year 9999, which both databases can store.
+const END_OF_TIME: DateTime<Utc> = DateTime::from_timestamp(253_370_764_800, 0).expect("the time is in range");
+
+/// Returns the scheduled times for which a line can appear on the page that has `runs`.
+async fn page_times(
+    store: &SharedStore,
+    filter: &RunFilter,
+    runs: &[RunRow],
+) -> Result<std::ops::Range<DateTime<Utc>>, StoreError> {
+    let is_full = runs.len() >= filter.limit as usize;
+    let oldest = runs.iter().map(|run| run.scheduled_at).min().filter(|_| is_full);
+    let previous = match filter.before {
+        Some(run) => run_by_id(store, run).await?,
+        None => None,
+    };
+    let end = previous.map_or(END_OF_TIME, |run| run.scheduled_at + TimeDelta::milliseconds(1));
+    Ok(oldest.max(filter.since).unwrap_or(DateTime::UNIX_EPOCH)..end)
 }
 
 /// Inserts each range before the first run that was scheduled earlier. The runs keep their order, because the last one
@@ -211,8 +244,16 @@ impl Entry {
     }
 }
 
+/// Returns the state that a range is listed with.
+pub(crate) fn range_state(range: &MissedRow) -> &'static str {
+    if failed_upstream(range).is_some() { RunState::Skipped.as_str() } else { range.kind.as_str() }
+}
+
 /// Returns the reason of a range, with the number of triggers if there is more than one.
 pub fn describe_range(missed: &MissedRow) -> String {
+    if let Some(upstream) = failed_upstream(missed) {
+        return format!("{UPSTREAM_FAILED} ({upstream})");
+    }
     if missed.count == 1 {
         return missed.reason.clone();
     }

@@ -1,8 +1,11 @@
 //! Validates and submits manual triggers.
 
+mod rerun;
+
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+pub(crate) use self::rerun::Repetition;
 use super::{Refusal, RefusalKind, did_you_mean, restored, timestamp};
 use crate::fleet::{HostName, HostRow};
 use crate::job::{Job, JobName, validate_parameters};

@@ -120,7 +120,7 @@ pub fn explain_state(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
     let missed = || reason.and_then(MissedReason::from_column).map(describe_missed_reason);
     match row.state {
         RunState::Skipped => skipped.map(str::to_owned),
-        RunState::Missed => missed().map(str::to_owned),
+        RunState::Missed => missed().map(str::to_owned).or_else(|| reason.map(describe_reason)),
         RunState::Waiting => {
             Some(skipped.map_or_else(|| "no host has claimed it yet".to_owned(), |_| "its lock is held".to_owned()))
         }

@@ -10,7 +10,7 @@ use crate::fleet::HostName;
 use crate::job::Job;
 use crate::lock::{FencingToken, Resource};
 use crate::shim::{Program, SpawnRequest};
-use crate::trigger::{ManualDetails, RunId};
+use crate::trigger::{ManualDetails, RerunOf, RunId};
 
 /// The time limit for setting up a process. A name service or file system that takes longer is considered unreachable.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -81,8 +81,8 @@ fn environment(identity: &RunIdentity<'_>) -> Vec<(String, String)> {
     set("CRONLATCH_JOB", job.name.as_str().to_owned());
     set("CRONLATCH_RUN_ID", run.to_string());
     set("CRONLATCH_SCHEDULED_AT", scheduled_at.to_rfc3339_opts(SecondsFormat::AutoSi, true));
-    if let Some(original) = particulars.rerun_of {
-        set("CRONLATCH_RERUN_OF", original.run.to_string());
+    if let Some(original) = particulars.rerun_of.and_then(RerunOf::original) {
+        set("CRONLATCH_RERUN_OF", original.to_string());
     }
     set("CRONLATCH_ATTEMPT", attempt.to_string());
     set("CRONLATCH_HOST", host.as_str().to_owned());

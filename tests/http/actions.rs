@@ -4,6 +4,7 @@ use serde_json::json;
 
 use crate::http::browser::Browser;
 use crate::http::fixtures::{Fixture, WRITE, on_both, tokens};
+use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::NEVER;
@@ -87,4 +88,24 @@ fn a_trigger_without_an_eligible_host_is_refused_with_the_reason() {
     assert!(stage.database.rows("requests").is_empty());
     let refused = browser.send("/actions/reboot", &[]);
     assert_eq!(refused.reply.status, 403, "the CSRF token is checked before the action");
+}
+
+#[test]
+fn a_blocked_job_is_listed_and_runs_after_a_rerun_of_its_upstream() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let stage = Fixture::with(fleet, database, |schedule| {
+        schedule.job("a", NEVER, "! mkdir failed", &[]).bare("one", "true", &["after = \"a\""])
+    });
+    let config = stage.fleet.config_path("web-1");
+    assert_eq!(run_cli(&config, &["trigger", "a", "--wait"]).code, 1);
+    let failed = stage.database.runs_of("a").remove(0);
+    let mut browser = Browser::new(&stage.door);
+    browser.read("/runs?job=one").has("data-state=\"skipped\"").has("</a> did not succeed");
+    let refused = run_cli(&config, &["rerun", "one"]);
+    assert!(refused.code == 64 && refused.stderr.contains("upstream job a failed"), "{refused:?}");
+
+    browser.act(&format!("/runs/{}", failed.id), "rerun", &[]).has("Requested a run of a.");
+    let repaired = stage.database.wait_for_run("one", "succeeds", |run| run.state == "succeeded");
+    assert_eq!(repaired.scheduled_at, failed.scheduled_at);
 }

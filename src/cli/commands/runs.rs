@@ -15,10 +15,11 @@ use crate::clock::human;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::history::{Entry, StateFilter, describe_range, entries, parse_state_filter};
-use crate::operator::history::{find, newest, newest_run};
+use crate::operator::history::{UPSTREAM_FAILED, failed_upstream, find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
 use crate::store::{RunFilter, RunRow, StartedBy};
+use crate::trigger::RerunOf;
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -133,7 +134,7 @@ fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
             missed.job.clone(),
             timestamp::utc(missed.to),
             timestamp::ago(missed.to, now),
-            missed.kind.to_string(),
+            range_state(missed).to_owned(),
             missed.target.as_str().to_owned(),
             String::new(),
             describe_range(missed),
@@ -178,8 +179,9 @@ fn entry_json(entry: &Entry) -> Value {
             "scheduled_until": timestamp::json(missed.to),
             "target": missed.target.as_str(),
             "count": missed.count,
-            "state": missed.kind.as_str(),
-            "reason": missed.reason,
+            "state": range_state(missed),
+            "reason": failed_upstream(missed).map_or(missed.reason.as_str(), |_| UPSTREAM_FAILED),
+            "upstream": failed_upstream(missed),
             "finished_at": timestamp::json(missed.recorded_at),
         }),
     }
@@ -228,6 +230,7 @@ fn run_details(
     let at = |at: DateTime<Utc>| time_with_age(at, now);
     let blocked_by = row.blocked_by.map(|run| blocked_by(run, blocker)).or(held);
     let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
+    let original = |of: RerunOf| of.original().map_or("a trigger without a run".to_owned(), |run| run.to_string());
     let fields = [
         ("id", Some(row.run.to_string())),
         ("job", Some(row.job.clone())),
@@ -235,7 +238,7 @@ fn run_details(
         ("trigger", Some(row.kind.to_string())),
         ("requested by", started_by.map(StartedBy::describe)),
         ("parameters", started_by.map(parameters).filter(|text| !text.is_empty())),
-        ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", of.run, at(of.scheduled_at)))),
+        ("rerun of", rerun_of.map(|of| format!("{}, scheduled for {}", original(of), at(of.scheduled_at)))),
         ("attempt", Some(row.attempt.to_string())),
         ("state", Some(row.state.to_string())),
         ("reason", state_reason(row, now)),
@@ -265,6 +268,6 @@ fn run_details(
 fn add_request_fields(object: &mut Value, started_by: Option<&StartedBy>) {
     let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
     object["parameters"] = started_by.map(|request| json!(request.particulars.parameters)).unwrap_or(json!({}));
-    object["rerun_of"] = rerun_of.map(|of| of.run.to_string()).into();
+    object["rerun_of"] = rerun_of.and_then(RerunOf::original).map(|run| run.to_string()).into();
     object["rerun_scheduled_at"] = rerun_of.map(|of| timestamp::json(of.scheduled_at)).into();
 }

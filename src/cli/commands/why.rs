@@ -15,14 +15,17 @@ use crate::cli::wrap::wrap_line;
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::job::instant::parse;
 use crate::job::{Job, JobName};
+use crate::operator::history::chain::Graph;
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
-use crate::operator::why::{Evidence, Finding, JobContext, local, upstream_attempts};
+use crate::operator::why::{ChainEvidence, Evidence, Finding, JobContext, local};
 use crate::store::{Attempt, Silence};
-use crate::trigger::RunState;
 
 /// The most triggers that are explained at once.
 const MAX_TRIGGERS: usize = 50;
+
+/// The most failures of upstream jobs from which those triggers are chosen.
+const MAX_UPSTREAM_FAILURES: u32 = 1_000;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -65,20 +68,24 @@ impl Why {
         let standing = db.query(async |store| JobContext::gather(store, &name).await)?;
         let attempts = db.query(async |store| store.attempts(&name, &range).await)?;
         let mut attempts = by_scheduled_time(attempts);
-        let mut upstream = by_scheduled_time(db.query(async |store| upstream_attempts(store, job, &range).await)?);
-        let failed_upstream = failure_times(&upstream);
-        let mut times = times_to_explain(job, &range, &attempts, &failed_upstream);
-        let is_truncated = times.len() > MAX_TRIGGERS || failed_upstream.iter().any(|at| !times.contains(at));
+        let mut graph = db.query(Graph::read)?;
+        db.config().jobs.iter().for_each(|job| graph.add_unregistered(job));
+        let mut chain =
+            db.query(async |store| ChainEvidence::gather(store, &graph, &name, &range, MAX_UPSTREAM_FAILURES).await)?;
+        let mut times = times_to_explain(job, &range, &attempts, &chain.failure_times);
+        let is_truncated = times.len() > MAX_TRIGGERS || chain.failure_times.iter().any(|at| !times.contains(at));
         times.truncate(MAX_TRIGGERS);
+        db.query(async |store| chain.load(store, &times).await)?;
         let mut all = Vec::with_capacity(times.len());
         for at in times {
-            let attempts = attempts.remove(&at).unwrap_or_default();
+            let mut attempts = attempts.remove(&at).unwrap_or_default();
+            attempts.extend(chain.reruns(at));
             let evidence =
                 db.query(async |store| Evidence::gather(store, &name, at, attempts, standing.clone()).await)?;
             if job.is_none() && evidence.is_empty() {
                 return Err(unknown_job(&db, &self.job, path));
             }
-            let findings = evidence.findings_with_upstream(job, &upstream.remove(&at).unwrap_or_default());
+            let findings = evidence.findings_with_upstream(job, chain.findings(at));
             let findings = findings.into_iter().chain(earlier_rules_finding(job, at));
             all.push(Explanation { at, findings: findings.collect() });
         }
@@ -104,7 +111,7 @@ impl Explanation {
     }
 
     fn has_same_findings(&self, other: &Self) -> bool {
-        let sentences = |one: &Self| one.findings.iter().map(|finding| finding.sentence.clone()).collect::<Vec<_>>();
+        let sentences = |one: &Self| one.findings.iter().flat_map(Finding::lines).collect::<Vec<_>>();
         sentences(self) == sentences(other)
     }
 }
@@ -117,7 +124,9 @@ fn group_text(group: &[Explanation], name: &JobName, zone: Tz, now: DateTime<Utc
         one => format!("{name} at {}", one.iter().map(at).collect::<String>()),
     };
     let lines = group.iter().take(1).flat_map(|one| &one.findings);
-    let lines = lines.map(|finding| wrap_line(&(None, finding.sentence.clone()), width()));
+    // Only the message is wrapped, so that a command can be copied.
+    let lines = lines.flat_map(|finding| finding.lines().into_iter().enumerate());
+    let lines = lines.map(|(index, line)| wrap_line(&(None, line), width().filter(|_| index == 0)));
     format!("{}{}", wrap_line(&(None, head), width()), lines.collect::<String>())
 }
 
@@ -149,12 +158,6 @@ fn by_scheduled_time(attempts: Vec<Attempt>) -> BTreeMap<DateTime<Utc>, Vec<Atte
         by_scheduled_time.entry(attempt.row.scheduled_at).or_default().push(attempt);
     }
     by_scheduled_time
-}
-
-/// The scheduled times at which an attempt ended without success.
-fn failure_times(attempts: &BTreeMap<DateTime<Utc>, Vec<Attempt>>) -> Vec<DateTime<Utc>> {
-    let has_failed = |attempt: &Attempt| attempt.row.state.is_final() && attempt.row.state != RunState::Succeeded;
-    attempts.iter().filter(|(_, attempts)| attempts.iter().any(has_failed)).map(|(at, _)| *at).collect()
 }
 
 /// Returns the times to explain: those of the schedule, of the job's attempts, and of upstream failures. If there are

@@ -24,9 +24,9 @@ use crate::job::JobName;
 use crate::job::instant::{self, TimeDirection};
 use crate::lock::Resource;
 use crate::operator::history::run_by_id;
-use crate::operator::manual_run::{LocalJob, RunRequest, SubmittedTrigger};
+use crate::operator::manual_run::{LocalJob, Repetition, RunRequest, SubmittedTrigger};
 use crate::operator::{Refusal, cancel, held_locks, parse_reason, pause, timestamp};
-use crate::store::{Cancel, Forced, ForcedReleaseMode, PauseRequest, Paused, Resumed, StoreError};
+use crate::store::{Cancel, Forced, ForcedReleaseMode, PauseRequest, Paused, Resumed, RunRow, StoreError};
 use crate::trigger::{ManualDetails, RunId};
 
 /// How long to wait for a host to claim a manual trigger. Hosts poll once per second.
@@ -86,6 +86,7 @@ pub async fn perform_action(
     let submission = Submission { ui: &ui, fields: &fields, by: viewer.display_name(&ui.host).await };
     let result = match action.as_str() {
         "trigger" => submission.trigger().await,
+        "rerun" => submission.rerun().await,
         "cancel" => submission.cancel().await,
         "take-back" => submission.cancel_request().await,
         "pause" => submission.pause().await,
@@ -135,18 +136,36 @@ impl Submission<'_> {
     }
 
     async fn trigger(&self) -> Result<Success, ActionError> {
-        let (name, store) = (self.job()?, &self.ui.store);
+        let name = self.job()?;
         let host = |name: &str| HostName::new(name).map_err(|error| error.to_string());
         let parameters = self.fields.with_prefix("param.").filter(|(_, value)| !value.is_empty());
         let parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        self.request_run(name, self.optional("host", host)?, ManualDetails { parameters, rerun_of: None }).await
+    }
+
+    async fn rerun(&self) -> Result<Success, ActionError> {
+        let row = self.run_row(RunId::from_uuid(self.id("run")?)).await?;
+        let repetition = Repetition::of_run(&self.ui.store, &row).await??;
+        let warnings = repetition.warnings(&self.ui.store).await?;
+        let success = self.request_run(repetition.job, repetition.host, repetition.particulars).await?;
+        Ok(Success { text: [vec![success.text], warnings].concat().join(" "), ..success })
+    }
+
+    async fn request_run(
+        &self,
+        name: JobName,
+        host: Option<HostName>,
+        particulars: ManualDetails,
+    ) -> Result<Success, ActionError> {
+        let store = &self.ui.store;
         let start = RunRequest {
             job: name.clone(),
-            host: self.optional("host", host)?,
+            host,
             by: self.by.clone(),
             reason: self.reason()?,
             even_if_paused: self.fields.get("even_if_paused").is_some(),
             at: None,
-            particulars: ManualDetails { parameters, ..ManualDetails::default() },
+            particulars,
         };
         let row = store.job(&name).await?.ok_or_else(|| unknown_job(&name))?;
         let (plan, file) = (self.ui.data.plan(), format!("the configuration of {}", self.ui.host));
@@ -178,10 +197,13 @@ impl Submission<'_> {
         self.cancel_run(RunId::from_uuid(self.id("run")?)).await
     }
 
+    async fn run_row(&self, run: RunId) -> Result<RunRow, ActionError> {
+        let row = run_by_id(&self.ui.store, run).await?;
+        Ok(row.ok_or_else(|| Refusal::not_applicable(format!("run {run} is no longer in the history")))?)
+    }
+
     async fn cancel_run(&self, run: RunId) -> Result<Success, ActionError> {
-        let store = &self.ui.store;
-        let row = run_by_id(store, run).await?;
-        let row = row.ok_or_else(|| Refusal::not_applicable(format!("run {run} is no longer in the history")))?;
+        let (row, store) = (self.run_row(run).await?, &self.ui.store);
         let outcome = store.request_cancel(run, &Cancel { by: self.by.clone(), reason: self.reason()? }).await?;
         Ok(cancel::describe_outcome(&row, outcome)?.into())
     }

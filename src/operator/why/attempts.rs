@@ -64,6 +64,7 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> St
             "offline, while the database was unreachable".to_owned()
         }
         TriggerKind::Schedule => describe_rank(evidence, attempt, job).unwrap_or_else(|| "scheduled".to_owned()),
+        TriggerKind::Manual if row.scheduled_at != evidence.at => "rerun manually".to_owned(),
         TriggerKind::Manual => "requested manually".to_owned(),
         TriggerKind::CatchUp => "caught up, because no host could run it on time".to_owned(),
         TriggerKind::Retry => "retried after a failed attempt".to_owned(),
@@ -107,6 +108,10 @@ pub fn describe_reason(reason: &str) -> String {
         "lease_gone" => "its lock had been deleted or released",
         "timeout" => "it exceeded its `timeout`",
         "not_seen_out" => "its daemon or shim was killed during an offline run, so the outcome is unknown",
+        "history_pruned" => {
+            "the history of this time was pruned before an upstream job was rerun, so it is unknown whether the job \
+             still has to run; if it does, rerun it"
+        }
         "drained" => "its daemon was shut down",
         "replaced" => "it was replaced by a newer trigger of the job",
         "restored" => "the database was restored from a backup in which it had not finished, so the outcome is unknown",
@@ -204,6 +209,6 @@ fn describe_missed(evidence: &Evidence, attempt: &Attempt) -> String {
             format!("Missed: the job was paused{}.", details.unwrap_or_default())
         }
         Some(reason) => format!("Missed: {}.", describe_missed_reason(reason)),
-        None => format!("Missed: {}.", attempt.row.reason.as_deref().unwrap_or("no host claimed it")),
+        None => format!("Missed: {}.", describe_reason(attempt.row.reason.as_deref().unwrap_or("no host claimed it"))),
     }
 }

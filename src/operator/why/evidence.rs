@@ -74,18 +74,18 @@ impl Evidence {
 
     /// Explains the trigger. Returns at least one finding.
     pub fn findings(&self, job: Option<&Job>) -> Vec<Finding> {
-        self.findings_with_upstream(job, &[])
+        self.findings_with_upstream(job, Vec::new())
     }
 
-    /// Like [`Self::findings`], but uses the attempts of the job's upstream jobs at the same scheduled time to explain
-    /// why a downstream job has no run.
-    pub(crate) fn findings_with_upstream(&self, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
+    /// Like [`Self::findings`], with the findings about upstream jobs that keep the job from running.
+    pub(crate) fn findings_with_upstream(&self, job: Option<&Job>, upstream: Vec<Finding>) -> Vec<Finding> {
         let mut findings: Vec<_> = self.attempts.iter().map(|attempt| attempts::finding(self, attempt, job)).collect();
         // A trigger can have both a run and a range: it may have run on one host and been missed on another, and
         // catch-up records a range for the triggers before a late run.
         findings.extend(self.ranges.iter().map(|range| unclaimed::range_finding(range, job)));
+        findings.extend(upstream);
         if findings.is_empty() {
-            findings = unclaimed::findings(self, job, upstream);
+            findings = unclaimed::findings(self, job);
         }
         // Host availability is only relevant if the trigger was due to run.
         let was_due = findings.iter().any(|finding| ["missed", "open", "unknown", "ran"].contains(&finding.kind));

@@ -17,7 +17,7 @@ use crate::job::JobName;
 pub use attempts::describe_reason;
 pub use evidence::{Evidence, JobContext};
 pub use unclaimed::describe_missed_reason;
-pub(crate) use upstream::upstream_attempts;
+pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command};
 
 /// One part of the explanation of a trigger.
 #[derive(Clone, Debug)]
@@ -40,6 +40,15 @@ impl Finding {
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.more.insert(name.to_owned(), value.into());
         self
+    }
+
+    /// Returns the message, followed by a line for each command in the `repair` field.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let commands =
+            self.more.get("repair").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+        std::iter::once(self.sentence.clone())
+            .chain(commands.map(|command| format!("To repair it: {command}")))
+            .collect()
     }
 
     /// Returns the finding as a JSON object.

@@ -7,7 +7,7 @@ use crate::fleet::{HostPattern, Label};
 use crate::job::Job;
 use crate::job::schedule::Schedule;
 use crate::operator::timestamp;
-use crate::store::{Attempt, RangeAt};
+use crate::store::RangeAt;
 use crate::trigger::{MissedReason, RangeKind};
 
 /// Returns the user and reason of a pause, as a phrase to follow "paused".
@@ -88,17 +88,20 @@ fn placement_requirements(job: Option<&Job>) -> Option<String> {
 }
 
 /// Explains a trigger for which the database has neither a run nor a range.
-pub(super) fn findings(evidence: &Evidence, job: Option<&Job>, upstream: &[Attempt]) -> Vec<Finding> {
-    if let Some(finding) = job.and_then(|job| unscheduled_finding(evidence.at, job, upstream)) {
+pub(super) fn findings(evidence: &Evidence, job: Option<&Job>) -> Vec<Finding> {
+    let standing = evidence.standing.as_ref();
+    let pruned_through =
+        standing.and_then(|standing| standing.pruned_through).filter(|through| *through >= evidence.at);
+    // Only the history shows when a downstream job was due.
+    let known_times = job.filter(|job| job.after.is_empty() || pruned_through.is_none());
+    if let Some(finding) = known_times.and_then(|job| unscheduled_finding(evidence.at, job)) {
         return vec![finding];
     }
     if evidence.at > evidence.now {
         let pause = pause_finding(evidence).map(|pause| format!(" {}", pause.sentence)).unwrap_or_default();
         return vec![Finding::new("not_due", format!("Not due yet.{pause}"))];
     }
-    let standing = evidence.standing.as_ref();
-    let pruned_through = standing.and_then(|standing| standing.pruned_through);
-    if let Some(through) = pruned_through.filter(|through| *through >= evidence.at) {
+    if let Some(through) = pruned_through {
         let sentence = format!("No record is left: the history has been pruned through {}.", timestamp::utc(through));
         return vec![Finding::new("pruned", sentence).with("pruned_through", timestamp::json(through))];
     }
@@ -130,7 +133,7 @@ pub(super) fn findings(evidence: &Evidence, job: Option<&Job>, upstream: &[Attem
 }
 
 /// Returns a finding if the job is not scheduled to run at `at`.
-fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Option<Finding> {
+fn unscheduled_finding(at: DateTime<Utc>, job: &Job) -> Option<Finding> {
     let schedule = &job.schedule;
     if !job.enabled {
         return Some(Finding::new("disabled", "The job is disabled (`enabled = false`)."));
@@ -138,7 +141,7 @@ fn unscheduled_finding(at: DateTime<Utc>, job: &Job, upstream: &[Attempt]) -> Op
     if schedule.is_manual() {
         let sentence = match job.after.as_slice() {
             [] => "The job has no schedule. It runs only on request.".to_owned(),
-            after => upstream::explain(after, upstream.iter().map(|attempt| &attempt.row)),
+            after => upstream::describe_rule(after),
         };
         return Some(Finding::new("not_an_instant", sentence));
     }

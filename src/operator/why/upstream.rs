@@ -1,54 +1,135 @@
 //! Explains why a downstream job has no run, from the runs of its upstream jobs.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use chrono::{DateTime, Utc};
 
+use super::Finding;
 use super::unclaimed::for_target;
-use crate::job::{Job, JobName};
+use crate::job::JobName;
+use crate::operator::history::chain::{Cause, Graph, Outcome, Records};
+use crate::operator::timestamp;
 use crate::store::{Attempt, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
-/// Reads the attempts of the job's upstream jobs that are scheduled within a time range. Cancel safe.
-pub(crate) async fn upstream_attempts(
-    store: &SharedStore,
-    job: Option<&Job>,
-    within: &Range<DateTime<Utc>>,
-) -> Result<Vec<Attempt>, StoreError> {
-    let mut attempts = Vec::new();
-    for upstream in job.iter().flat_map(|job| &job.after) {
-        attempts.extend(store.attempts(upstream, within).await?);
-    }
-    Ok(attempts)
+/// The records of a job and of all jobs upstream of it, within a range of scheduled times.
+pub(crate) struct ChainEvidence<'a> {
+    graph: &'a Graph,
+    job: &'a str,
+    records: Records,
+    /// The latest scheduled times at which an upstream job failed, even if it has been repaired since.
+    pub failure_times: Vec<DateTime<Utc>>,
 }
 
-/// Names the upstream runs that did not succeed. If `runs` has none, states the rule without claiming a cause.
-pub(super) fn explain<'a>(after: &[JobName], runs: impl Iterator<Item = &'a RunRow>) -> String {
-    let mut triggers: BTreeMap<_, Vec<&RunRow>> = BTreeMap::new();
-    for run in runs {
-        triggers.entry((run.job.as_str(), run.target.as_str())).or_default().push(run);
+impl<'a> ChainEvidence<'a> {
+    /// Finds up to about `limit` failure times. [`Self::load`] then reads the runs. Cancel safe.
+    pub(crate) async fn gather(
+        store: &SharedStore,
+        graph: &'a Graph,
+        job: &'a JobName,
+        within: &Range<DateTime<Utc>>,
+        limit: u32,
+    ) -> Result<Self, StoreError> {
+        let upstream = Vec::from_iter(graph.ancestors([job.as_str()]));
+        let records = Records::read(store, &upstream, within).await?;
+        let failures = records.failures(store, &upstream, within, (limit, limit as usize)).await?;
+        Ok(Self { graph, job: job.as_str(), records, failure_times: failures.into_keys().collect() })
     }
-    let blocking: Vec<&RunRow> = triggers
-        .into_values()
-        .filter(|attempts| attempts.iter().all(|run| run.state != RunState::Succeeded))
-        .filter_map(|attempts| attempts.into_iter().max_by_key(|run| run.attempt))
-        .collect();
-    if blocking.is_empty() {
-        let names = after.iter().map(JobName::as_str).collect::<Vec<_>>().join(" and ");
-        let succeed = if after.len() == 1 { "succeeds" } else { "succeed" };
-        return format!("No run is recorded for this time. The job runs only after {names} {succeed}.");
+
+    /// Reads the runs for the times that are to be explained. Cancel safe.
+    pub(crate) async fn load(&mut self, store: &SharedStore, times: &[DateTime<Utc>]) -> Result<(), StoreError> {
+        let mut jobs: BTreeSet<&str> = self.graph.ancestors([self.job]);
+        jobs.insert(self.job);
+        let triggers: Vec<_> = times.iter().flat_map(|at| jobs.iter().map(|job| (*job, *at))).collect();
+        self.records.load_runs(store, &triggers).await
     }
-    let outcome = if blocking.iter().any(|run| run.state.is_final()) { "Did not run" } else { "Has not run yet" };
-    let causes: Vec<_> = blocking.into_iter().map(cause).collect();
-    format!("{outcome} because {}.", causes.join(" and "))
+
+    /// Returns the job's manual reruns for `at`. Their rows have the time of the request.
+    pub(crate) fn reruns(&self, at: DateTime<Utc>) -> impl Iterator<Item = Attempt> {
+        let reruns = self.records.runs(self.job, at).iter().filter(move |run| run.scheduled_at != at);
+        reruns.map(|run| Attempt { row: run.clone(), instance: None, created_at: run.scheduled_at, held: None })
+    }
+
+    /// Returns a finding for each target on which an upstream job keeps the job from running for `at`.
+    pub(crate) fn findings(&self, at: DateTime<Utc>) -> Vec<Finding> {
+        self.graph.causes(&self.records, self.job, at).iter().map(|causes| blocked_finding(causes, at)).collect()
+    }
 }
 
-fn cause(run: &RunRow) -> String {
+/// States the rule for a time about which the upstream jobs have no record.
+pub(super) fn describe_rule(after: &[JobName]) -> String {
+    let names = after.iter().map(JobName::as_str).collect::<Vec<_>>().join(" and ");
+    let succeed = if after.len() == 1 { "succeeds" } else { "succeed" };
+    format!("No run is recorded for this time. The job runs only after {names} {succeed}.")
+}
+
+/// Names the upstream jobs that have not succeeded for `at`, and the commands that repair them.
+pub(crate) fn blocked_finding(causes: &[Cause<'_>], at: DateTime<Utc>) -> Finding {
+    let is_pending = |cause: &Cause<'_>| matches!(cause.outcome, Outcome::Active(_) | Outcome::Requested);
+    let outcome = if causes.iter().all(is_pending) { "Has not run yet" } else { "Did not run" };
+    let phrases: Vec<_> = causes.iter().map(describe_cause).collect();
+    // If an upstream job was not due at this time, no rerun can start the job.
+    let was_due = !causes.iter().any(|cause| matches!(cause.outcome, Outcome::Absent));
+    let repair: Vec<_> = causes.iter().filter(|_| was_due).filter_map(|cause| repair_command(cause, at)).collect();
+    Finding::new("not_an_instant", format!("{outcome} because {}.", phrases.join(" and ")))
+        .with("upstream", causes.iter().map(|cause| cause.job).collect::<Vec<_>>())
+        .with("repair", repair)
+}
+
+fn describe_cause(cause: &Cause<'_>) -> String {
+    let state = match cause.outcome {
+        Outcome::Succeeded(run) | Outcome::Active(run) | Outcome::Ended(run) => describe_run(run),
+        Outcome::Requested => "is about to be rerun".to_owned(),
+        Outcome::Unrun(range) => format!("was {}", range.kind),
+        Outcome::Absent => "has no run for this time".to_owned(),
+    };
+    format!("upstream job {}{} {state}", cause.job, for_target(cause.target))
+}
+
+fn describe_run(run: &RunRow) -> String {
     let state = match run.state {
         RunState::Waiting | RunState::Claimed | RunState::Running => "has not finished".to_owned(),
         RunState::Succeeded | RunState::Failed => run.state.to_string(),
         RunState::Cancelled | RunState::Lost | RunState::Skipped | RunState::Missed => format!("was {}", run.state),
     };
-    format!("upstream job {}{} {state} (run {})", run.job, for_target(run.target.as_str()), run.run)
+    format!("{state} (run {})", run.run)
+}
+
+fn repair_command(cause: &Cause<'_>, at: DateTime<Utc>) -> Option<String> {
+    match cause.outcome {
+        Outcome::Ended(run) => Some(format!("cronlatch rerun {}", run.run)),
+        Outcome::Unrun(_) => Some(rerun_command(cause.job, at, cause.target)),
+        _ => None,
+    }
+}
+
+/// Returns the command that runs a job for a scheduled time that has no run ID.
+pub(crate) fn rerun_command(job: &str, at: DateTime<Utc>, target: &str) -> String {
+    let host = if target.is_empty() { String::new() } else { format!(" --host {}", shell_word(target)) };
+    let (at, name) = (timestamp::json(at), shell_word(job));
+    if job.starts_with('-') {
+        format!("cronlatch rerun --scheduled-at {at}{host} -- {name}")
+    } else {
+        format!("cronlatch rerun {name} --scheduled-at {at}{host}")
+    }
+}
+
+fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.:/@".contains(c));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rerun_command_passes_the_job_name_as_one_argument() {
+        let command =
+            |job, target| rerun_command(job, DateTime::UNIX_EPOCH, target).replace("1970-01-01T00:00:00Z", "T");
+        assert_eq!(command("load", "web-1"), "cronlatch rerun load --scheduled-at T --host web-1");
+        assert_eq!(command("it's $HOME", ""), r"cronlatch rerun 'it'\''s $HOME' --scheduled-at T");
+        assert_eq!(command("-x", ""), "cronlatch rerun --scheduled-at T -- -x");
+    }
 }

@@ -126,6 +126,20 @@ pub fn cancel(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
     collapsible_form(viewer, "Cancel", ("cancel", ("run", &run.run.to_string())), back, content)
 }
 
+pub fn rerun(viewer: &Viewer, run: &RunRow, back: &str) -> Markup {
+    let content = |submitted: Option<&Fields>| {
+        html! {
+            p.soft {
+                "The job runs again with the same scheduled time and parameters. If it succeeds, the downstream jobs "
+                "that it blocked run for that time."
+            }
+            (reason_input(false, submitted))
+            button.main { "Rerun" }
+        }
+    };
+    collapsible_form(viewer, "Rerun", ("rerun", ("run", &run.run.to_string())), back, content)
+}
+
 pub fn cancel_request(viewer: &Viewer, open: &OpenStart, back: &str) -> Markup {
     form(viewer, ("take-back", ("request", &open.request.to_string())), back, html! { button { "Cancel request" } })
 }

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use maud::{Markup, html};
 
 use super::components::{job_link, relative_time, run_reason, state_link};
-use crate::operator::history::{Entry, describe_range};
+use crate::operator::history::{Entry, describe_range, failed_upstream, range_state};
 use crate::operator::run_details::run_duration;
 use crate::store::{MissedRow, RunRow};
 
@@ -61,12 +61,18 @@ fn run_row(row: &RunRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
 fn range_row(range: &MissedRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
     html! {
         tr {
-            td.first { span.state data-state=(range.kind) { (range.kind) } }
+            td.first { span.state data-state=(range_state(range)) { (range_state(range)) } }
             @if job_column == JobColumn::Shown { td.name { (job_link(&range.job)) } }
             td.at { (relative_time(range.to, now)) }
             td.took {}
             td.host { (range.target.as_str()) }
-            td.why { (describe_range(range)) }
+            td.why {
+                @if let Some(upstream) = failed_upstream(range) {
+                    "upstream job " (job_link(upstream)) " did not succeed"
+                } @else {
+                    (describe_range(range))
+                }
+            }
         }
     }
 }

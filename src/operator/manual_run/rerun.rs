@@ -1,0 +1,149 @@
+//! Works out what a manual rerun repeats, and which downstream jobs it will not start.
+
+use std::collections::BTreeSet;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::fleet::HostName;
+use crate::job::JobName;
+use crate::operator::history::chain::{Graph, Outcome, Records};
+use crate::operator::history::{Entry, entries, newest};
+use crate::operator::why::{blocked_finding, rerun_command};
+use crate::operator::{Refusal, timestamp};
+use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
+use crate::trigger::{ManualDetails, RangeKind, RerunOf};
+
+/// The inputs of a manual trigger that repeats an earlier one.
+#[derive(Clone, Debug)]
+pub(crate) struct Repetition {
+    pub job: JobName,
+    /// The host of a per-host trigger.
+    pub host: Option<HostName>,
+    pub particulars: ManualDetails,
+    scheduled_at: DateTime<Utc>,
+}
+
+type Planned = Result<Result<Repetition, Refusal>, StoreError>;
+
+impl Repetition {
+    /// Repeats a finished run with the same target, scheduled time and parameters. Cancel safe.
+    pub(crate) async fn of_run(store: &SharedStore, row: &RunRow) -> Planned {
+        let job = match JobName::new(row.job.as_str()) {
+            Ok(job) => job,
+            Err(error) => return Ok(Err(Refusal::invalid(error.to_string()))),
+        };
+        let attempts = store.attempts(&job, &(row.scheduled_at..row.scheduled_at + TimeDelta::milliseconds(1))).await?;
+        let is_unfinished =
+            |other: &&RunRow| other.target == row.target && other.origin == row.origin && !other.state.is_final();
+        if let Some(unfinished) = attempts.iter().map(|attempt| &attempt.row).find(is_unfinished) {
+            return Ok(Err(Refusal::invalid(unfinished_message(row, unfinished))));
+        }
+        let original = store.started_by(&row.origin).await?.map(|by| by.particulars).unwrap_or_default();
+        let scheduled_at = original.rerun_of.map_or(row.scheduled_at, |of| of.scheduled_at);
+        Ok(Self::new(job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original))
+    }
+
+    /// Repeats the job's latest trigger if it was missed or blocked, and therefore has no run. Cancel safe.
+    pub(crate) async fn of_latest_without_run(
+        store: &SharedStore,
+        job: &JobName,
+    ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
+        let latest = entries(store, &RunFilter { job: Some(job.clone()), ..newest(1) }, &[]).await?.pop();
+        match latest {
+            Some(Entry::Range(range)) if range.kind == RangeKind::Missed && range.count > 0 => {
+                Self::of_time(store, job, range.to, Some(range.target.as_str())).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Repeats the job's trigger for a scheduled time, even if it was missed, paused or pruned and has no run. `target`
+    /// is needed if the job had triggers on several hosts. Cancel safe.
+    pub(crate) async fn of_time(
+        store: &SharedStore,
+        job: &JobName,
+        at: DateTime<Utc>,
+        target: Option<&str>,
+    ) -> Planned {
+        let (name, graph) = (job.as_str(), Graph::read(store).await?);
+        let jobs = Vec::from_iter(&graph.ancestors([name]) | &BTreeSet::from([name]));
+        let records = Records::read_at(store, &jobs, at).await?;
+        let refuse =
+            |cause: &str| Ok(Err(Refusal::invalid(format!("cannot rerun {job} for {}: {cause}", timestamp::utc(at)))));
+        let targets = Vec::from_iter(records.targets(name, at));
+        let chosen = match (target, targets.as_slice()) {
+            (Some(target), _) | (None, &[target]) => target,
+            (None, []) => "",
+            (None, hosts) => return refuse(&format!("it was due on {}; choose one with `--host`", hosts.join(", "))),
+        };
+        let without_run = || Self::new(job.clone(), chosen, RerunOf::without_run(at), ManualDetails::default());
+        match records.outcome(name, at, chosen) {
+            Outcome::Succeeded(run) | Outcome::Active(run) | Outcome::Ended(run) => Self::of_run(store, run).await,
+            Outcome::Requested => refuse("a rerun has already been requested; wait for it to finish"),
+            Outcome::Unrun(_) => Ok(without_run()),
+            Outcome::Absent => {
+                let mut blocked = graph.causes(&records, name, at);
+                blocked.retain(|causes| causes.iter().all(|cause| target.is_none_or(|it| it == cause.target)));
+                if let Some(finding) = blocked.first().map(|causes| blocked_finding(causes, at)) {
+                    let lines: String = finding.lines().iter().map(|line| format!("\n  {line}")).collect();
+                    return refuse(&format!("it starts by itself once its upstream jobs have succeeded{lines}"));
+                }
+                let pruned_through = store.job_standing(job).await?.and_then(|state| state.pruned_through);
+                if pruned_through.is_some_and(|through| through >= at) {
+                    return Ok(without_run());
+                }
+                let host = target.map(|host| format!(" on host {host}")).unwrap_or_default();
+                refuse(&format!(
+                    "no trigger is recorded for this time{host}; `cronlatch runs` lists the scheduled times"
+                ))
+            }
+        }
+    }
+
+    fn new(job: JobName, target: &str, of: RerunOf, original: ManualDetails) -> Result<Self, Refusal> {
+        let host = (!target.is_empty()).then(|| HostName::new(target)).transpose();
+        let host = host.map_err(|error| Refusal::invalid(error.to_string()))?;
+        Ok(Self {
+            job,
+            host,
+            particulars: ManualDetails { rerun_of: Some(of), ..original },
+            scheduled_at: of.scheduled_at,
+        })
+    }
+
+    /// Returns a sentence for each downstream job that a success of the rerun will not start. Cancel safe.
+    pub(crate) async fn warnings(&self, store: &SharedStore) -> Result<Vec<String>, StoreError> {
+        let graph = Graph::read(store).await?;
+        let downstream = Vec::from_iter(graph.descendants([self.job.as_str()]));
+        if downstream.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (at, target) = (self.scheduled_at, self.host.as_ref().map_or("", HostName::as_str));
+        let (records, time) = (Records::read_at(store, &downstream, at).await?, timestamp::utc(at));
+        let warning = |job: &&str| match records.outcome(job, at, target).run() {
+            Some(RunRow { run, state, .. }) => Some(format!(
+                "Downstream job {job} already has a run for {time} ({state}) and will not be started again. To repeat \
+                 it, run `cronlatch rerun {run}`."
+            )),
+            None => graph.is_pruned(job, at).then(|| {
+                format!(
+                    "Downstream job {job} will not be started, because its history for {time} has been pruned. If it \
+                     has not run for that time, run `{}`.",
+                    rerun_command(job, at, target)
+                )
+            }),
+        };
+        Ok(downstream.iter().filter_map(warning).collect())
+    }
+}
+
+fn unfinished_message(row: &RunRow, unfinished: &RunRow) -> String {
+    let run = format!("{} ({} at {})", row.run, row.job, timestamp::utc(row.scheduled_at));
+    let RunRow { run: id, attempt, state, .. } = unfinished;
+    let reason = if *id == row.run {
+        format!("it has not finished ({state})")
+    } else {
+        format!("it is being retried (attempt {attempt}, run {id}, is {state})")
+    };
+    format!("cannot rerun {run}: {reason}; wait for it to finish, or stop it with `cronlatch cancel {id}`")
+}
