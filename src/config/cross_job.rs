@@ -1,5 +1,7 @@
 //! Checks that involve several jobs: duplicate names, `after` dependencies and shared locks.
 
+mod joins;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use petgraph::algo::kosaraju_scc;

@@ -207,3 +207,70 @@ fn thousands_of_unknown_names_are_reported_quickly() {
     assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
     assert_eq!(load_valid(&unscheduled_job("schedule = \"@daily\"")).jobs.len(), 1);
 }
+
+/// Returns what `check` says about the joins in a configuration.
+fn join_warnings(definitions: &[(&str, &str)]) -> Vec<String> {
+    let all = warnings(&format!("{VALID_CONFIG}{}", jobs(definitions)));
+    all.into_iter().filter(|line| line.contains("same scheduled time")).collect()
+}
+
+#[test]
+fn check_warns_about_a_join_only_if_its_upstreams_share_no_scheduled_time() {
+    const NEVER: Option<&str> = Some("x and y never share a scheduled time.");
+    let cron = |expression: &str, zone: &str| format!("schedule = {expression:?}\ntimezone = {zone:?}");
+    let (utc, berlin) = (|text| cron(text, "UTC"), |text| cron(text, "Europe/Berlin"));
+    let every = |period: &str, offset: &str| format!("every = {period:?}\noffset = {offset:?}");
+    let cases = [
+        (utc("0 1 * * *"), utc("0 2 * * *"), NEVER),
+        (utc("0 1 * * *"), utc("0 * * * *"), None),
+        (utc("*/2 * * * * *"), utc("1-59/2 * * * * *"), NEVER),
+        (utc("0 0 * * MON"), utc("0 0 * * TUE"), NEVER),
+        (utc("@monthly"), utc("@weekly"), None),
+        (utc("0 0 29 2 *"), utc("0 0 * * MON"), None),
+        (
+            utc("*/2 * * * *"),
+            "schedule = [\"1-59/2 * * * *\", \"0 0 0 1 1 * 2090\"]\ntimezone = \"UTC\"".to_owned(),
+            None,
+        ),
+        (utc("H H * * *"), utc("H H * * *"), NEVER),
+        (utc("H H * * *"), utc("* * * * *"), None),
+        (utc("0 5 * * *"), berlin("0 5 * * *"), NEVER),
+        (utc("0 4 * * *"), berlin("0 5 * * *"), None),
+        (berlin("0 4 * * *"), berlin("0 5 * * *"), NEVER),
+        (berlin("0 2 * * *"), berlin("0 3 * * *"), Some("x and y share a scheduled time only when the clocks change.")),
+        (berlin("0 14 * * *"), cron("0 9 * * *", "America/New_York"), None),
+        (every("7m", "0s"), every("14m", "1m"), NEVER),
+        (every("7m", "0s"), every("11m", "1m"), None),
+        (every("1h", "30m"), utc("@hourly"), NEVER),
+        (every("7m", "0s"), utc("@yearly"), None),
+        ("at = 2090-01-01T01:00:00Z".to_owned(), utc("0 1 * * *"), None),
+        ("at = 2090-01-01T01:00:00Z".to_owned(), utc("0 1 2 * *"), NEVER),
+        ("at = 2020-01-01T01:00:00Z".to_owned(), utc("0 1 * * *"), None),
+        ("schedule = []".to_owned(), utc("0 1 * * *"), Some("x has no schedule")),
+        (format!("{}\nenabled = false", utc("0 1 * * *")), utc("0 2 * * *"), None),
+    ];
+    for (x, y, expected) in cases {
+        let found = join_warnings(&[("x", &x), ("y", &y), ("join", "after = [\"x\", \"y\"]")]);
+        assert_eq!(found.len(), usize::from(expected.is_some()), "{x} and {y}: {found:?}");
+        assert!(found.concat().contains(expected.unwrap_or_default()), "{x} and {y}: {found:?}");
+    }
+}
+
+#[test]
+fn a_join_is_checked_against_the_schedules_at_the_start_of_its_chains() {
+    let diamond = [("x", ""), ("left", "after = \"x\""), ("join", "after = [\"left\", \"x\"]")];
+    assert_eq!(join_warnings(&diamond), [""; 0]);
+    // Any two of these schedules share a time, but not all three.
+    let found = join_warnings(&[
+        ("join", "after = [\"xy\", \"z\"]"),
+        ("x", "schedule = \"0 4,5 * * *\""),
+        ("y", "schedule = \"0 5,6 * * *\""),
+        ("z", "schedule = \"0 4,6 * * *\""),
+        ("xy", "after = [\"x\", \"y\"]"),
+        ("later", "after = [\"join\", \"x\"]"),
+    ]);
+    let expected = "cronlatch.toml:8:16: jobs.join.after[1] = \"z\": Job join needs all its upstream jobs to succeed for \
+                    the same scheduled time, but x, y and z never share a scheduled time. Give them a common scheduled \
+                    time, or make one of them run after the other.";
+    assert_eq!(found, [expected]);
+}

@@ -32,6 +32,7 @@
 
 mod advice;
 mod blackout;
+pub(crate) mod coincidence;
 mod count;
 mod describe;
 mod dst;
