@@ -45,7 +45,7 @@ END $$;
 
 GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_schema, cronlatch_silences_v1, database_identity, distributed_locks, forced_releases,
-    grant_log, holds, host_drains, hosts, job_definitions, job_progress, jobs, notices, outages, pauses, requests, restores, runs,
+    grant_log, holds, host_drains, hosts, job_definitions, job_progress, job_upstreams, jobs, notices, outages, pauses, requests, restores, runs,
     scheduled_jobs, schedules_read, silences, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
@@ -53,7 +53,7 @@ GRANT INSERT, UPDATE, DELETE ON
     distributed_locks, holds, host_drains, hosts, job_progress, notices, pauses, requests, runs, schedules_read, silences
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
-GRANT INSERT, DELETE ON forced_releases, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
+GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 
 GRANT SELECT ON notifications, subscriptions TO cronlatch_reader;

@@ -30,6 +30,9 @@ impl Registrar {
         self.zones.synchronize().await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
+        if let Some(chains) = self.db.store.chains() {
+            chains.register_upstreams(&new.upstreams()).await?;
+        }
         subscribe(&self.db.store, new).await?;
         self.db.store.watch(&new.watched(host)).await
     }

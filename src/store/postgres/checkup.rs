@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 26] = [
+pub(super) const PRIVILEGES: [(&str, &str); 27] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -22,6 +22,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 26] = [
     ("hosts", "SELECT INSERT UPDATE DELETE"),
     ("job_definitions", "SELECT"),
     ("job_progress", "SELECT INSERT UPDATE DELETE"),
+    ("job_upstreams", "SELECT INSERT DELETE"),
     ("jobs", "SELECT INSERT UPDATE"),
     ("notices", "SELECT INSERT UPDATE DELETE"),
     ("notifications", "SELECT INSERT UPDATE DELETE"),
