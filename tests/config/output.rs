@@ -137,3 +137,18 @@ fn check_warns_about_unwritable_output_paths() {
     let own = warnings(&job(&format!("user = \"@daemon\"\noutput = \"{}\"", at("closed/{job}.log"))));
     assert_eq!(own, [""; 0], "the user who runs the check can write there");
 }
+
+#[test]
+fn the_limits_of_stored_output_are_checked() {
+    load_valid(&job(
+        "store_output = false\n[output]\nstore = true\nmax_per_run = \"64M\"\nmax_total = \"64M\"\nkeep = \"1h\"",
+    ));
+    for (keys, expected) in [
+        ("max_per_run = \"1K\"", "The size must be at least 64K."),
+        ("max_per_run = \"65M\"", "The size must be at most 64M."),
+        ("max_per_run = \"2M\"\nmax_total = \"1M\"", "Raise `max_total` or lower `max_per_run`."),
+    ] {
+        let problems = problems_of(&job(&format!("[output]\n{keys}")));
+        assert!(problems.len() == 1 && problems[0].contains(expected), "{problems:?}");
+    }
+}
