@@ -60,6 +60,10 @@ GRANT SELECT ON notifications, subscriptions TO cronlatch_reader;
 GRANT SELECT, INSERT, UPDATE, DELETE ON notifications TO cronlatch_daemon;
 GRANT SELECT, INSERT, DELETE ON subscriptions TO cronlatch_daemon;
 
+-- Job output can contain secrets, and both roles can read it.
+GRANT SELECT ON run_output_chunks, run_outputs TO cronlatch_daemon, cronlatch_reader;
+GRANT INSERT, UPDATE, DELETE ON run_output_chunks, run_outputs TO cronlatch_daemon;
+
 -- Daemons issue fencing tokens. Readers can only see the latest value.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;
 GRANT SELECT ON SEQUENCE fencing_tokens TO cronlatch_reader;

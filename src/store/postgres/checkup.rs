@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 27] = [
+pub(super) const PRIVILEGES: [(&str, &str); 29] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -30,6 +30,8 @@ pub(super) const PRIVILEGES: [(&str, &str); 27] = [
     ("pauses", "SELECT INSERT UPDATE DELETE"),
     ("requests", "SELECT INSERT UPDATE DELETE"),
     ("restores", "SELECT INSERT"),
+    ("run_output_chunks", "SELECT INSERT UPDATE DELETE"),
+    ("run_outputs", "SELECT INSERT UPDATE DELETE"),
     ("runs", "SELECT INSERT UPDATE DELETE"),
     ("scheduled_jobs", "SELECT INSERT DELETE"),
     ("schedules_read", "SELECT INSERT UPDATE DELETE"),
