@@ -76,3 +76,4 @@ pub use sys::{is_clock_synchronised, trim_heap};
 pub(crate) use wire::STOP_REQUESTED;
 pub use wire::{Ended, Exit, Program, ShimStopCause, SpawnRequest, Survivors, VerbatimCommand};
 pub use wire::{VERSION as WIRE_VERSION, reencode_message};
+pub(crate) use writer::{Span, WRITER_RUN_VARIABLE, spans_of};

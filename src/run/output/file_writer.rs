@@ -12,7 +12,7 @@ use crate::clock::BootInstant;
 use crate::events;
 use crate::fleet::HostName;
 use crate::job::{OutputTo, ProcessSetup};
-use crate::shim::{Child, ChildEvent, ChildSnapshot, Descriptors, Program, SpawnRequest, Spawner};
+use crate::shim::{Child, ChildEvent, ChildSnapshot, Descriptors, Program, SpawnRequest, Spawner, WRITER_RUN_VARIABLE};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -57,7 +57,7 @@ impl FileWriter {
         let request = SpawnRequest {
             program: Program::WriteFiles(path.clone(), file.keep),
             base_env: Vec::new(),
-            env: Vec::new(),
+            env: vec![(WRITER_RUN_VARIABLE.to_owned(), source.assignment.run.to_string())],
             directory: Some("/".into()),
             setup: ProcessSetup { user, group, umask: job.process.umask, ..ProcessSetup::default() },
             // The writer exits when its input is closed or the daemon exits.
@@ -80,7 +80,7 @@ impl FileWriter {
         from: &mut Descriptors,
     ) -> io::Result<Self> {
         let child = spawner.adopt(&snapshot.child, from)?;
-        let errors = snapshot.errors.map(|reader| Pump::restore(reader, source.clone(), from)).transpose()?;
+        let errors = snapshot.errors.map(|reader| Pump::restore(reader, source.clone(), None, from)).transpose()?;
         Ok(Self { source, child, errors })
     }
 

@@ -83,7 +83,7 @@ pub(super) fn main(spawn: &SpawnMessage, streams: &Streams, setup_socket: OwnedF
             signals::ignore(&[SIGTERM, SIGPIPE]).ok();
             // Closing the socket tells the shim that the program has started.
             drop(setup_socket);
-            run_writer(path, keep)
+            run_writer(path, keep, &spawn.request.env)
         }
         Err(failure) => {
             // If this fails, the shim is gone and this process is about to be killed.
@@ -120,8 +120,9 @@ fn launch<'a>(
     }
 }
 
-fn run_writer(path: &Path, keep: &OutputRetention) -> i32 {
-    match write_files(io::stdin().lock(), path, keep) {
+fn run_writer(path: &Path, keep: &OutputRetention, env: &[(String, String)]) -> i32 {
+    let run = env.iter().find(|(name, _)| name == super::WRITER_RUN_VARIABLE).map(|(_, run)| run.as_str());
+    match write_files(io::stdin().lock(), path, keep, run) {
         Ok(_) => 0,
         Err(error) => {
             // The daemon reads standard error. If it is gone, there is nowhere to report to.

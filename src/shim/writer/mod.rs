@@ -14,12 +14,17 @@
 mod lock;
 mod output_file;
 mod rotation;
+mod spans;
 
 use std::io::{self, Read, Write};
 use std::path::Path;
 
 use crate::job::OutputRetention;
 use output_file::OutputFile;
+pub(crate) use spans::{Span, spans_of};
+
+/// The entry of a writer's [`SpawnRequest::env`](super::SpawnRequest::env) that holds the run ID.
+pub(crate) const WRITER_RUN_VARIABLE: &str = "CRONLATCH_RUN_ID";
 
 /// The longest line that is guaranteed to be written in one piece.
 const MAX_LINE_LEN: usize = 64 * 1024;
@@ -33,6 +38,8 @@ pub(super) struct Written {
 
 struct Writer<'a, W> {
     file: OutputFile<'a>,
+    /// The run to which the written bytes are attributed.
+    run: Option<&'a str>,
     written: Written,
     first_error: Option<String>,
     has_reported_rotation_error: bool,
@@ -44,14 +51,20 @@ struct Writer<'a, W> {
 ///
 /// # Errors
 /// Fails only if the input cannot be read. Bytes that cannot be written are counted as lost.
-pub(super) fn write_files(input: impl Read, path: &Path, keep: &OutputRetention) -> io::Result<Written> {
-    Writer::new(path, keep, io::stderr()).drain(input)
+pub(super) fn write_files(
+    input: impl Read,
+    path: &Path,
+    keep: &OutputRetention,
+    run: Option<&str>,
+) -> io::Result<Written> {
+    Writer { run, ..Writer::new(path, keep, io::stderr()) }.drain(input)
 }
 
 impl<'a, W: Write> Writer<'a, W> {
     fn new(path: &'a Path, keep: &'a OutputRetention, stderr: W) -> Self {
         Self {
             file: OutputFile::new(path, keep),
+            run: None,
             written: Written::default(),
             first_error: None,
             has_reported_rotation_error: false,
@@ -81,6 +94,8 @@ impl<'a, W: Write> Writer<'a, W> {
         }
         self.write(&buffer[..buffered]);
         if let Some(first_error) = self.first_error.take() {
+            // An empty span tells readers that the bytes before it are missing.
+            self.attribute(0);
             self.report(&format!("{} bytes of output were lost: {first_error}", self.written.lost));
         }
         Ok(self.written)
@@ -90,6 +105,7 @@ impl<'a, W: Write> Writer<'a, W> {
         while !bytes.is_empty() {
             match self.file.append(bytes) {
                 Ok(size) => {
+                    self.attribute(size);
                     self.written.bytes += size as u64;
                     bytes = &bytes[size..];
                 }
@@ -107,6 +123,14 @@ impl<'a, W: Write> Writer<'a, W> {
             && !std::mem::replace(&mut self.has_reported_rotation_error, true)
         {
             self.report(&format!("cannot rotate the file, so it will exceed its size limit: {error}"));
+        }
+    }
+
+    /// Attributes the last `size` bytes that were appended to the run.
+    fn attribute(&self, size: usize) {
+        if let (Some(run), Some(file)) = (self.run, &self.file.file) {
+            // Readers report bytes that are not attributed as missing.
+            spans::record(file, run, self.written.bytes + self.written.lost, size as u64).ok();
         }
     }
 

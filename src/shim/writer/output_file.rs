@@ -22,7 +22,7 @@ const MAX_REOPENS: u32 = 8;
 pub(super) struct OutputFile<'a> {
     pub(super) path: &'a Path,
     keep: &'a OutputRetention,
-    file: Option<File>,
+    pub(super) file: Option<File>,
     is_mid_line: bool,
     /// Whether the file ends with an incomplete line that the next write does not continue.
     needs_newline: bool,

@@ -207,7 +207,7 @@ fn limited_to_64_kib(path: &Path) -> Child {
 #[ignore = "subprocess of another test"]
 fn as_a_process() {
     let path = PathBuf::from(std::env::var_os("WRITER_TEST_PATH").expect("`limited_to_64_kib` starts this process"));
-    write_files(io::stdin(), &path, &OutputRetention::default()).unwrap();
+    write_files(io::stdin(), &path, &OutputRetention::default(), None).unwrap();
 }
 
 #[test]
