@@ -5,8 +5,10 @@ use std::path::Path;
 use super::run::{RunLabel, run_event};
 use super::wording::{count_of, with_period};
 use super::{at, event};
+use crate::job::JobName;
 use crate::lock::FencingToken;
 use crate::telemetry::OUTPUT_TARGET;
+use crate::trigger::RunId;
 
 /// Why a run's output was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,5 +65,13 @@ pub fn run_output_unwritten(label: RunLabel<'_>, why: &str) {
     run_event!(
         warn, "run.output_unwritten", label, { reason = why, },
         "Output of job {} may be missing from its output file: {}", label.trigger.job, with_period(why)
+    );
+}
+
+/// Some or all of the run's output has not reached the database.
+pub(crate) fn run_output_unstored(job: &JobName, run: RunId, why: &str) {
+    event!(
+        warn, "run.output_unstored", { job = job.as_str(), run = %run, reason = why, },
+        "Cannot store the output of job {job} in the database: {}", with_period(why)
     );
 }

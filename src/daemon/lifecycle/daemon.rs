@@ -1,9 +1,11 @@
 //! The daemon's public entry point and its main sequence: start, run, stop.
 
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, io};
 
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::components::Components;
@@ -21,9 +23,12 @@ use crate::daemon::options::Options;
 use crate::events;
 use crate::fleet::InstanceId;
 use crate::lease::LeaseRenewer;
-use crate::run::LiveOutputs;
+use crate::run::{LiveOutputs, Runner, StopLevel};
 use crate::shim::{Executable, InheritedState, Spawner};
 use crate::store::{SharedStore, StoreError};
+
+/// How much longer a shutdown waits for output to be stored. It overlaps with the wait for notifications.
+const OUTPUT_WAIT: Duration = Duration::from_secs(3);
 
 /// Why a daemon could not continue.
 #[derive(Debug, thiserror::Error)]
@@ -83,6 +88,7 @@ impl Daemon {
         let blocked = BlockedRuns::from_snapshot(state.blocked);
         let parts = Components::new(ctx, store, jobs, spawner, renewer.handle(), blocked);
         let inherited = Some((state.scheduling, state.runs.len()));
+        parts.runner.outputs.recordings.restore(state.recordings);
         adopt_runs(&parts, state.runs, descriptors);
         Ok(Self { parts, renewer, inherited })
     }
@@ -126,6 +132,9 @@ impl Daemon {
         mut reloads: mpsc::Receiver<Arc<JobSet>>,
     ) -> Result<DaemonExit, DaemonError> {
         let Self { parts, mut renewer, inherited } = self;
+        // A task of its own, which also runs while inherited and offline runs do and the daemon is not connected.
+        let mut output = JoinSet::new();
+        output.spawn(store_output(parts.runner.clone(), parts.jobs.watch()));
         let mut shutdown = Shutdown::new(&parts.ctx, &parts.slots, &parts.status, &mut control);
         let connected = tokio::select! {
             connected = startup::connect(&parts) => connected.map(Some).map_err(DaemonError::from),
@@ -153,12 +162,28 @@ impl Daemon {
             Err(error) => (shutdown.abort().await, Err(error)),
         };
         leave_cluster(&parts, exit_by).await;
+        let may_wait = parts.db.health.is_reachable() && parts.ctx.stop_level() != StopLevel::Kill;
+        let output = parts.runner.outputs.recordings.finish(if may_wait { exit_by + OUTPUT_WAIT } else { exit_by });
         let notifications = async { tokio::join!(parts.outbox.flush(), parts.runner.notices.finish()) };
-        shutdown.flush_notifications(notifications, exit_by).await;
+        tokio::join!(output, shutdown.flush_notifications(notifications, exit_by));
         events::flush_repeated_failures();
         events::daemon_stopped(parts.slots.in_use());
         drop(renewer);
         result
+    }
+}
+
+/// Writes job output to the database, with the settings of the latest reload.
+async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>>) {
+    let (Some(store), recordings) = (runner.store.stored_output(), &runner.outputs.recordings) else { return };
+    let apply_reloads = async {
+        while jobs.changed().await.is_ok() {
+            recordings.configure(jobs.borrow().settings.output);
+        }
+    };
+    tokio::select! {
+        () = apply_reloads => {}
+        never = recordings.upload(store, &runner.handover) => match never {},
     }
 }
 

@@ -17,7 +17,7 @@ use crate::daemon::scheduler::DueTrigger;
 use crate::events;
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
-use crate::run::{DetachedRun, RunSnapshot};
+use crate::run::{DetachedRun, RecordingsSnapshot, RunSnapshot};
 use crate::shim::{DescriptorNumber, Descriptors, InheritedState, SpawnerSnapshot, Successor};
 
 /// The format version of [`HandoverState`]. Raise it whenever an older or a newer daemon could not read the state. Daemons
@@ -36,6 +36,9 @@ pub struct HandoverState {
     pub(super) blocked: BlockedRunsSnapshot,
     pub(super) spawner: SpawnerSnapshot,
     pub(super) runs: Vec<RunSnapshot>,
+    /// The output that has not reached the database, including that of finished runs.
+    #[serde(default)]
+    pub(super) recordings: RecordingsSnapshot,
     /// The HTTP listener's address and socket.
     #[serde(default, rename = "door")]
     listener: Option<(String, DescriptorNumber)>,
@@ -100,6 +103,7 @@ impl PreparedUpgrade {
         let (ctx, jobs, mut descriptors) = (&parts.ctx, parts.jobs.current(), Descriptors::default());
         // This is the only step that can fail, so it comes before anything is taken from the components.
         let spawner = parts.runner.spawner.snapshot(&mut descriptors)?;
+        let recordings = parts.runner.outputs.recordings.take_snapshot();
         let runs = ctx
             .handover
             .take_detached_runs()
@@ -119,7 +123,8 @@ impl PreparedUpgrade {
         };
         let (host, instance, clock) = (ctx.host.name.clone(), ctx.instance, ctx.clock.snapshot());
         let blocked = parts.claimer.blocked.snapshot();
-        let state = HandoverState { host, instance, clock, scheduling, blocked, spawner, runs, listener: None };
+        let state =
+            HandoverState { host, instance, clock, scheduling, blocked, spawner, runs, recordings, listener: None };
         Ok(Self { successor, state: InheritedState { told: state, descriptors } })
     }
 

@@ -14,7 +14,7 @@ use super::shutdown::{ControlMessage, Shutdown};
 use super::startup::Start;
 use super::upgrade;
 use crate::daemon::jobs::JobSet;
-use crate::daemon::maintenance::{CatchUp, OfflineRecorder, Recovery, index_history, prune_history};
+use crate::daemon::maintenance::{CatchUp, OfflineRecorder, Recovery, index_history, prune_history, prune_stored_output};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
 use crate::daemon::notifications::watch_jobs;
@@ -113,6 +113,7 @@ async fn run_background_tasks(
         parts.outbox.run(),
         send_health_pings(ctx, status),
         prune_history(ctx, db, jobs, membership),
+        prune_stored_output(ctx, db, jobs, membership, runner.outputs.recordings.watch_uploaded()),
         zones.poll(),
         index_history(ctx, db),
         registrar.apply_reloads(reloads, || status.systemd.ready()),

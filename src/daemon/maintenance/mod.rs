@@ -8,5 +8,5 @@ mod recovery;
 pub(crate) use catch_up::CatchUp;
 pub use catch_up::unknown_triggers;
 pub(crate) use offline_runs::OfflineRecorder;
-pub(crate) use pruning::{index_history, prune_history};
+pub(crate) use pruning::{index_history, prune_history, prune_stored_output};
 pub(crate) use recovery::Recovery;

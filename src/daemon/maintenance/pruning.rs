@@ -1,6 +1,8 @@
-//! Prunes and indexes the run history.
+//! Prunes and indexes the run history, and prunes stored output.
 
 use std::time::Duration;
+
+use tokio::sync::watch;
 
 use super::catch_up::MAX_FULL_SCAN_INTERVAL;
 use crate::daemon::context::Context;
@@ -8,6 +10,7 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
 use crate::daemon::membership::Membership;
 use crate::store::Retention;
+use crate::store::output::{OutputPruned, prune_output};
 
 const INTERVAL: Duration = Duration::from_secs(600);
 
@@ -35,6 +38,46 @@ pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegist
             }
             resume_after = pruned.next;
         }
+    }
+}
+
+/// Prunes stored output in small steps. The leader does so at the same interval as for the history. Any daemon does so
+/// when its own writes, whose total size is `uploaded`, have used half of what was left of the budget. Cancel safe.
+pub(crate) async fn prune_stored_output(
+    ctx: &Context,
+    db: &Database,
+    jobs: &JobRegistry,
+    membership: &Membership,
+    mut uploaded: watch::Receiver<u64>,
+) {
+    let Some(store) = db.store.stored_output() else { return };
+    let (mut last, mut uploaded_before, mut reloads) = (None::<OutputPruned>, 0, jobs.watch());
+    let mut settings = jobs.current().settings.output;
+    loop {
+        if !last.is_some_and(|last| last.has_more) {
+            let allowance = last.map_or(0, |last| settings.max_total.saturating_sub(last.total) / 2);
+            tokio::select! {
+                () = tokio::time::sleep(INTERVAL.mul_f64(0.75 + fastrand::f64() / 2.0)) => {
+                    if !membership.is_leader() {
+                        // Other hosts have written meanwhile, so the next write has to check the budget.
+                        last = last.map(|last| OutputPruned { total: u64::MAX, ..last });
+                        continue;
+                    }
+                }
+                true = async { uploaded.wait_for(|total| *total > uploaded_before + allowance).await.is_ok() } => {}
+                true = async { reloads.wait_for(|jobs| jobs.settings.output != settings).await.is_ok() } => {}
+            }
+        }
+        let work = ctx.handover.begin_work().await;
+        let after = last.take().and_then(|last| last.after);
+        (settings, uploaded_before) = (jobs.current().settings.output, *uploaded.borrow());
+        // After a restore, runs may be missing whose output is still wanted.
+        if !db.restore.is_behind() {
+            let pruned = prune_output(store, &settings, after).await;
+            last = pruned.inspect_err(|error| tracing::debug!("Cannot prune stored output: {error}")).ok();
+        }
+        drop(work);
+        tokio::time::sleep(BUSY_INTERVAL).await;
     }
 }
 

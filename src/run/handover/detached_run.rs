@@ -132,7 +132,7 @@ impl Runner {
         let assignment = Arc::new(run.assignment);
         let source = || OutputSource::new(&assignment, token);
         let child = self.spawner.adopt(&run.child, from)?;
-        let pump = run.reader.map(|reader| Pump::restore(reader, source(), from)).transpose()?;
+        let pump = run.reader.map(|reader| Pump::restore(reader, source(), Some(&self.outputs), from)).transpose()?;
         let writer = run.writer.map(|writer| FileWriter::restore(&self.spawner, writer, source(), from)).transpose()?;
         Ok(DetachedRun {
             assignment,

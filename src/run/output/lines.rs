@@ -54,6 +54,19 @@ impl LineBuffer {
         }
     }
 
+    /// Reads what is in the pipe, without waiting.
+    pub(super) fn fill_now(&mut self, pipe: &pipe::Receiver) {
+        let from = self.bytes.len();
+        self.bytes.resize(from + unread_len(pipe), 0);
+        let size = rustix::io::read(pipe, &mut self.bytes[from..]).unwrap_or(0);
+        self.bytes.truncate(from + size);
+    }
+
+    /// Returns the bytes that have not been returned in a block.
+    pub(super) fn pending(&self) -> &[u8] {
+        &self.bytes[self.taken..]
+    }
+
     /// Consumes the complete lines, or everything if the stream has ended.
     pub(super) fn take(&mut self, is_last: bool) -> Block<'_> {
         let rest = &self.bytes[self.taken..];
@@ -89,6 +102,11 @@ impl<'a> Block<'a> {
         let is_unterminated = self.is_last && self.bytes.last().is_some_and(|byte| *byte != b'\n');
         Amount { lines: amount.lines + u64::from(is_unterminated), ..amount }
     }
+}
+
+/// Returns the number of bytes in the pipe.
+pub(super) fn unread_len(pipe: &pipe::Receiver) -> usize {
+    rustix::io::ioctl_fionread(pipe).ok().and_then(|size| usize::try_from(size).ok()).unwrap_or(0)
 }
 
 /// Returns the length of the prefix that consists of whole lines and full pieces of an overlong line.

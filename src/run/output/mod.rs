@@ -1,8 +1,9 @@
-//! Reads a job's output and forwards it to the log or to a file.
+//! Reads a job's output and forwards it to the log or to a file, and to the database.
 //!
 //! ```text
 //!  stdout, stderr --> reader --> lines --+--> tail       the last 8 KiB, kept for every destination
-//!                (task owned by pump)    +--> sink --+--> log_sink
+//!                (task owned by pump)    +--> stored     head and tail in the database, whatever the sink drops
+//!                                        +--> sink --+--> log_sink
 //!                                                    +--> file_sink --> file_writer (a separate process)
 //! ```
 //! Output moves in *blocks*: whole lines of one stream, at most 32 KiB. Memory use is bounded, and the daemon never
@@ -21,6 +22,8 @@ mod log_sink;
 mod pump;
 mod reader;
 mod sink;
+mod stderr_end;
+mod stored;
 mod tail;
 
 use std::sync::Arc;
@@ -31,7 +34,10 @@ use crate::lock::FencingToken;
 pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
 pub(super) use pump::Pump;
 pub(super) use reader::ReaderSnapshot;
+pub(super) use stored::Recorder;
+pub(crate) use stored::{RecordingsSnapshot, Transcript, missing_output};
 pub use tail::LiveOutputs;
+pub(crate) use tail::is_whole_tail;
 
 const STDOUT: &str = "stdout";
 const STDERR: &str = "stderr";

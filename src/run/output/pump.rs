@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::reader::{Reader, ReaderControl, StoppedReader};
 use super::sink::Sink;
 use super::tail::SharedTail;
-use super::{FileOutput, OutputSource, ReaderSnapshot};
+use super::{FileOutput, LiveOutputs, OutputSource, ReaderSnapshot, Recorder};
 use crate::shim::{Descriptors, Output};
 
 /// A handle to a [`Reader`] that runs in its own task, so that heavy output cannot delay the run's deadlines. Dropping
@@ -22,12 +22,21 @@ pub(in crate::run) struct Pump {
     /// The reader, once its task has been joined.
     stopped: Option<StoppedReader>,
     tail: SharedTail,
+    recorder: Option<Recorder>,
 }
 
 impl Pump {
     /// Starts forwarding a job's output. `file` is the input of the job's file writer, if it has one.
-    pub(in crate::run) fn start(output: Output, source: OutputSource, file: Option<FileOutput>) -> Self {
-        Self::spawn(Reader::new(output.stdout, Some(output.stderr), Sink::for_job(source, file)))
+    pub(in crate::run) fn start(
+        output: Output,
+        source: OutputSource,
+        file: Option<FileOutput>,
+        outputs: &LiveOutputs,
+    ) -> Self {
+        let recorder = outputs.recordings.start(&source.assignment);
+        let mut reader = Reader::new(output.stdout, Some(output.stderr), Sink::for_job(source, file));
+        reader.recorder = recorder;
+        Self::spawn(reader)
     }
 
     /// Starts reading one stream only to keep its last lines.
@@ -40,18 +49,19 @@ impl Pump {
         Self::spawn(Reader::new(output.stdout, Some(output.stderr), Sink::WriterErrors(source)))
     }
 
-    /// Continues reading where the previous daemon version paused.
+    /// Continues reading where the previous daemon version paused. `outputs` is given for the output of a job.
     pub(in crate::run) fn restore(
         snapshot: ReaderSnapshot,
         source: OutputSource,
+        outputs: Option<&LiveOutputs>,
         from: &mut Descriptors,
     ) -> io::Result<Self> {
-        Reader::restore(snapshot, source, from).map(Self::spawn)
+        Reader::restore(snapshot, source, outputs, from).map(Self::spawn)
     }
 
     fn spawn(reader: Reader) -> Self {
         let (control, tail) = (watch::Sender::new(ReaderControl::Read), reader.tail.clone());
-        let mut pump = Self { task: JoinSet::new(), control, stopped: None, tail };
+        let mut pump = Self { task: JoinSet::new(), control, stopped: None, tail, recorder: reader.recorder.clone() };
         pump.spawn_task(reader);
         pump
     }
@@ -62,6 +72,10 @@ impl Pump {
 
     pub(in crate::run) fn tail(&self) -> SharedTail {
         self.tail.clone()
+    }
+
+    pub(in crate::run) fn recorder(&self) -> Option<Recorder> {
+        self.recorder.clone()
     }
 
     /// Waits until the reader has stopped. Unread output stays in the pipes.

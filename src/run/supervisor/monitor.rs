@@ -14,7 +14,7 @@ use super::{
 };
 use crate::clock::BootInstant;
 use crate::events::{self, RunLabel};
-use crate::run::output::Pump;
+use crate::run::output::{Pump, is_whole_tail};
 use crate::run::{Assignment, HandoverPhase};
 use crate::shim::{Child, ChildEvent, Ended, Exit, ShimStopCause};
 use crate::store::{RunKey, RunResult};
@@ -91,10 +91,15 @@ impl Monitor<'_> {
                 return AttemptOutcome::Detach(Box::new(process));
             }
         };
+        let recorder = self.pump.as_ref().and_then(Pump::recorder);
         let output_tail = match self.pump.take() {
             Some(pump) => pump.finish().await,
             None => None,
         };
+        if let Some(recorder) = recorder {
+            // A run whose shim has vanished gets no result, and therefore no tail.
+            recorder.end(ended.is_some() && output_tail.as_deref().is_some_and(is_whole_tail));
+        }
         match ended {
             Some(ended) => AttemptOutcome::Ended(self.result(&ended, finished_at, output_tail)),
             None => AttemptOutcome::Vanished,

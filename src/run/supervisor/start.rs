@@ -155,7 +155,7 @@ impl Runner {
             context.start_ping_sent = self.notices.ping_start(&assignment.job, &assignment.trigger);
         }
         let source = OutputSource::new(assignment, context.token);
-        let pump = child.take_output().map(|output| Pump::start(output, source, file));
+        let pump = child.take_output().map(|output| Pump::start(output, source, file, &self.outputs));
         let process = JobProcess { child, pump, started_at, started: BootInstant::now(), start_recorded: false };
         self.monitor(assignment, context, cancel, process).await
     }

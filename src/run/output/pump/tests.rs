@@ -54,7 +54,7 @@ fn start(output: OutputTo, file: Option<FileOutput>) -> Piped {
     let [(out_reader, stdout), (err_reader, stderr)] = ends;
     let receiver = |reader: PipeReader| pipe::Receiver::from_owned_fd(OwnedFd::from(reader)).unwrap();
     let output_of_job = Output { stdout: receiver(out_reader), stderr: receiver(err_reader) };
-    let pump = Pump::start(output_of_job, source(output), file);
+    let pump = Pump::start(output_of_job, source(output), file, &LiveOutputs::default());
     Piped { stdout, stderr, pump }
 }
 
@@ -175,6 +175,36 @@ async fn finish_times_out_on_an_open_pipe_and_keeps_the_unterminated_line() {
 }
 
 #[tokio::test]
+async fn an_error_message_follows_the_output_that_was_waiting_in_the_pipe() {
+    for _ in 0..10 {
+        let Piped { mut stdout, mut stderr, pump } = start(OutputTo::Discard, None);
+        stdout.write_all(&b"line\n".repeat(12_000)).unwrap();
+        stderr.write_all(b"FATAL\n").unwrap();
+        drop((stdout, stderr));
+        assert!(pump.finish().await.unwrap().ends_with("line\nFATAL\n"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_a_slow_sink_leaves_in_the_pipes_reaches_the_tail() {
+    let (file, mut reader) = writer();
+    file.stdin.writable().await.unwrap();
+    while file.stdin.try_write(&[b'\n'; 4_096]).is_ok() {}
+    let Piped { mut stdout, mut stderr, pump } = start(to_file(), Some(file));
+    stdout.write_all(&[b"line\n".repeat(12_000), b"last\n".to_vec()].concat()).unwrap();
+    stderr.write_all(b"FATAL\n").unwrap();
+    drop((stdout, stderr));
+    let read_slowly = async {
+        loop {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            io::Read::read_exact(&mut reader, &mut [0; 4_096]).unwrap();
+        }
+    };
+    let tail = tokio::select! { biased; tail = pump.finish() => tail.unwrap(), () = read_slowly => unreachable!() };
+    assert!(tail.ends_with("line\nlast\nFATAL\n"), "{tail}");
+}
+
+#[tokio::test]
 async fn no_output_is_lost_across_a_pause_and_a_handover() {
     let (file, read) = writer();
     let Piped { mut stdout, stderr, mut pump } = start(to_file(), Some(file));
@@ -198,7 +228,7 @@ async fn no_output_is_lost_across_a_pause_and_a_handover() {
     let snapshot: ReaderSnapshot = serde_json::from_str(&snapshot).unwrap();
     stdout.write_all(b"ur\n").unwrap();
     drop(stdout);
-    let next = Pump::restore(snapshot, source(to_file()), &mut descriptors).unwrap();
+    let next = Pump::restore(snapshot, source(to_file()), None, &mut descriptors).unwrap();
     assert_eq!(next.finish().await.as_deref(), Some("one\ntwo\nthree\nfour\n"));
     assert_eq!(lines.recv().await.unwrap(), "four");
 }
