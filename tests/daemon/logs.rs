@@ -40,7 +40,7 @@ fn assert_tail_is_read_from_the_database(fleet: &mut Fleet, database: &Database)
     }
     let shown = output_of(logs(fleet, "exit 1", &["speaks"]));
     assert_eq!((shown.code, shown.stdout.as_str()), (0, "one\ntwo\n"), "{shown:?}");
-    assert!(shown.stderr.contains("ran on b; showing at most the last 8 KiB, see that host's log"), "{shown:?}");
+    assert_eq!(shown.stderr, "", "the output is complete");
     let id = &database.runs_of("speaks")[0].id;
     assert_eq!(output_of(logs(fleet, "exit 1", &[id, "-f"])).stdout, "one\ntwo\n");
     let silent = output_of(logs(fleet, "exit 1", &["silent"]));
@@ -90,10 +90,10 @@ fn a_local_output_file_is_followed_until_the_run_ends() {
 }
 
 #[test]
-fn a_local_runs_output_is_read_from_the_journal() {
+fn a_local_runs_unstored_output_is_read_from_the_journal() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "echo from the table", &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "seq 1000", &["store_output = false"]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job", "--wait"]).code, 0);
@@ -105,8 +105,10 @@ fn a_local_runs_output_is_read_from_the_journal() {
     assert_eq!(shown.stdout, "from the \u{fffd}[1mjournal\n", "{shown:?}");
     let journalctl_args = fs::read_to_string(fleet.folder().join("asked")).unwrap();
     assert!(journalctl_args.contains(&format!("CRONLATCH_RUN={id} CRONLATCH_EVENT=run.output")), "{journalctl_args}");
+    assert!(shown.stderr.contains("the journal, which lacks any lines that were dropped"), "{shown:?}");
     for without in ["exit 1", "true"] {
-        assert_eq!(output_of(logs(&fleet, without, &["job"])).stdout, "from the table\n");
+        let tail: String = (1..=1_000).map(|n| format!("{n}\n")).collect();
+        assert_eq!(output_of(logs(&fleet, without, &["job"])).stdout, tail);
     }
 }
 
@@ -140,7 +142,7 @@ fn the_journal_is_followed_from_the_last_cursor() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let shell = "until test -e end; do sleep 0.02; done";
-    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, shell, &[]);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, shell, &["store_output = false"]);
     fleet.start(&["a"], |host| schedule.on(host));
     fleet.wait_until_up();
     assert_eq!(cronlatch(&fleet.config_path("a"), &["start", "job"]).code, 0);

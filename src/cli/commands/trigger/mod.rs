@@ -15,13 +15,14 @@ use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::lookup::unregistered_job;
 use crate::cli::output::output_tail;
 use crate::cli::process::requester;
-use crate::cli::{Database, Failure, print, print_json, timestamp};
+use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::manual_run::{LocalJob, RunRequest};
 use crate::operator::{parse_reason, restored};
+use crate::run::is_whole_tail;
 use crate::store::TokenCounter;
 use crate::trigger::{ManualDetails, RunState};
 
@@ -180,7 +181,13 @@ impl Trigger {
         }
         if self.options.wait {
             for request in requests.iter().filter(|_| !self.options.json) {
-                print(&request.run.as_ref().and_then(output_tail).unwrap_or_default())?;
+                let Some((row, tail)) = request.run.as_ref().and_then(|row| Some((row, output_tail(row)?))) else {
+                    continue;
+                };
+                print(&tail)?;
+                if !is_whole_tail(&tail) {
+                    print_notice(&format!("showing at most the last 8 KiB; see `cronlatch logs {}`", row.run));
+                }
             }
             return requests.iter().try_for_each(Request::to_result);
         }
