@@ -3,7 +3,7 @@
 
 mod access;
 mod actions;
-mod browser;
+pub mod browser;
 mod chromium;
 mod conformity;
 mod contract;

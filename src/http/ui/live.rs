@@ -1,5 +1,5 @@
 //! Live updates through server-sent events. A `changed` event makes the browser fetch its page again. Output changes
-//! too often for that, so `output` events carry the text itself.
+//! too often for that, so `output` events carry the text itself, which replaces or extends what the page shows.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -13,7 +13,7 @@ use axum::response::Sse;
 use axum::response::sse::{Event, KeepAlive};
 use serde_json::json;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use uuid::Uuid;
@@ -26,9 +26,11 @@ use super::state::UiState;
 use crate::http::auth::{Peer, request_peer};
 use crate::http::problem::Problem;
 use crate::job::JobName;
+use crate::run::Transcript;
+use crate::store::SharedStore;
 use crate::trigger::{RunId, RunState};
 
-/// How often to check for new output. This reads memory, not the database.
+/// How often to check for new output.
 const OUTPUT_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Pages are reloaded at least this often, because some of their text depends on the current time.
@@ -36,6 +38,37 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The maximum number of runs whose output one stream carries.
 const MAX_OUTPUT_RUNS: usize = 30;
+
+/// The most stored output that a page loads at once, and how long the database may take for it.
+const MAX_OUTPUT_TEXT: usize = 2 << 20;
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Stored output is extended while the page has this much. Less is sent whole, and more starts again from the database.
+const APPEND_BETWEEN: std::ops::Range<usize> = 16 << 10..2 * MAX_OUTPUT_TEXT;
+
+/// How long stored output is still polled when its run is no longer active.
+const LATE_OUTPUT_WAIT: Duration = Duration::from_secs(30);
+
+/// Reads the stored output after the position of `transcript`. Returns `None` if the database does not answer.
+pub(super) async fn read_stored_output(store: &SharedStore, run: RunId, transcript: &mut Transcript) -> Option<String> {
+    let read = async {
+        let (mut text, mut is_cut) = (String::new(), false);
+        loop {
+            let has_more = transcript.read(store, run).await.ok()?;
+            text += &transcript.take_text();
+            is_cut |=
+                text.drain(..text.ceil_char_boundary(text.len().saturating_sub(MAX_OUTPUT_TEXT))).next().is_some();
+            if !has_more {
+                return Some(if is_cut {
+                    format!("[... use `cronlatch logs {run}` for more ...]\n{text}")
+                } else {
+                    text
+                });
+            }
+        }
+    };
+    timeout(OUTPUT_TIMEOUT, read).await.ok().flatten()
+}
 
 /// The changes that a page subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,6 +142,10 @@ pub async fn event_stream(
         fingerprint: fields.parsed("since"),
         last_reload: Instant::now(),
         written: HashMap::new(),
+        stored: StoredOutput {
+            poll_until: fields.get("stored").map(|_| Instant::now() + LATE_OUTPUT_WAIT),
+            ..StoredOutput::default()
+        },
         events,
         _guards: (permit, subscription),
     };
@@ -125,9 +162,20 @@ struct EventSender {
     last_reload: Instant,
     /// The amount of output that each run had written when it was last sent.
     written: HashMap<RunId, u64>,
+    stored: StoredOutput,
     /// Has a capacity of one, so a slow client receives fewer events instead of a backlog.
     events: mpsc::Sender<Event>,
     _guards: (OwnedSemaphorePermit, Subscription),
+}
+
+/// The stored output that a run's page has received.
+#[derive(Default)]
+struct StoredOutput {
+    transcript: Transcript,
+    /// The length of the text.
+    size: usize,
+    /// `None` if no more output is expected.
+    poll_until: Option<Instant>,
 }
 
 impl EventSender {
@@ -147,6 +195,7 @@ impl EventSender {
             let current = latest.borrow().clone();
             self.send_changes(&current).await?;
             if viewer.sees_output {
+                self.send_stored_output(&ui, current.snapshot.as_deref()).await?;
                 self.send_output(&ui, current.snapshot.as_deref()).await?;
             }
             tokio::select! {
@@ -169,9 +218,36 @@ impl EventSender {
         self.events.send(Event::default().event("changed").data("page")).await.ok()
     }
 
-    /// Sends the output of runs that have written more. The overview receives only the last few lines of each.
+    /// Sends the new stored output of the page's run, on whichever host it is.
+    async fn send_stored_output(&mut self, ui: &UiState, snapshot: Option<&Snapshot>) -> Option<()> {
+        let (stored, now) = (&mut self.stored, Instant::now());
+        let (&Topic::Run(run), Some(until)) = (&self.topic, stored.poll_until) else { return Some(()) };
+        let is_open = snapshot.is_none_or(|snapshot| snapshot.situation.open.iter().any(|open| open.run == run));
+        stored.poll_until =
+            if is_open { Some(now + LATE_OUTPUT_WAIT) } else { Some(until).filter(|until| now < *until) };
+        let append = APPEND_BETWEEN.contains(&stored.size);
+        let mut next = if append { stored.transcript.clone() } else { Transcript::default() };
+        let Some(text) = read_stored_output(&ui.store, run, &mut next).await else { return Some(()) };
+        let is_complete = |transcript: &Transcript| transcript.state().map(|state| state.is_complete);
+        if is_complete(&next) != is_complete(&stored.transcript) {
+            // The page's notes about the output have changed.
+            self.fingerprint = None;
+            stored.poll_until.take_if(|_| is_complete(&next) == Some(true));
+        }
+        let has_grown = next.position() > stored.transcript.position();
+        stored.transcript = next;
+        if !has_grown {
+            return Some(());
+        }
+        stored.size = text.len() + if append { stored.size } else { 0 };
+        let data = json!({ "run": run.to_string(), "text": text, "append": append }).to_string();
+        self.events.send(Event::default().event("output").data(data)).await.ok()
+    }
+
+    /// Sends the tail of this host's runs that have written more. The overview receives only the last few lines of each.
     async fn send_output(&mut self, ui: &UiState, snapshot: Option<&Snapshot>) -> Option<()> {
         let runs: Vec<RunId> = match &self.topic {
+            Topic::Run(_) if self.stored.size > 0 => Vec::new(),
             Topic::Run(run) => vec![*run],
             Topic::All => snapshot.map(active_runs).unwrap_or_default(),
             Topic::Job(_) => Vec::new(),

@@ -52,9 +52,16 @@ const isInUse = part =>
   part.querySelector("details[open], input:focus, select:focus, .selection") !== null ||
   (!getSelection().isCollapsed && part.contains(getSelection().anchorNode));
 
+// The output of each run, as the events have sent it.
+const texts = new Map();
+
 const replace = (part, fresh) => {
   const focused = part.contains(document.activeElement) ? document.activeElement : null;
   part.replaceWith(fresh);
+  // The next event extends the text that the events have sent, which may differ from the text in the fresh page.
+  for (const output of fresh.querySelectorAll("pre.output[data-output]")) {
+    if (texts.has(output.dataset.output)) output.textContent = texts.get(output.dataset.output);
+  }
   const isSame = other => (focused.id ? other.id === focused.id : other.isEqualNode(focused));
   if (focused) [...fresh.querySelectorAll("a, button, summary, pre, figure")].find(isSame)?.focus();
   fresh.querySelectorAll("pre.output").forEach(output => (output.scrollTop = output.scrollHeight));
@@ -81,11 +88,16 @@ const readAgain = async () => {
 
 // One after the other, and no more often than once a second.
 let reading = null;
+let isStale = false;
 const changed = () => {
+  isStale = reading !== null;
   reading ??= readAgain()
     .catch(() => {})
     .then(() => new Promise(rest => setTimeout(rest, 1000)))
-    .then(() => (reading = null));
+    .then(() => {
+      reading = null;
+      if (isStale) changed();
+    });
 };
 
 // --- The server says when.
@@ -95,10 +107,12 @@ const say = text => {
 };
 
 const write = ({ data }) => {
-  const { run, text } = JSON.parse(data);
+  const { run, text, append } = JSON.parse(data);
+  if (document.getElementById("output")) texts.set(run, append ? texts.get(run) + text : text);
   for (const output of document.querySelectorAll(`[data-output="${CSS.escape(run)}"]`)) {
     const isAtEnd = output.scrollHeight - output.scrollTop - output.clientHeight < 40;
-    output.textContent = text;
+    if (append) output.append(text);
+    else output.textContent = text;
     if (isAtEnd) output.scrollTop = output.scrollHeight;
   }
 };

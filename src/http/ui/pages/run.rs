@@ -18,13 +18,14 @@ use crate::http::ui::html::components::{
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, redirect};
 use crate::http::ui::html::run_table::{JobColumn, run_table};
-use crate::http::ui::live::Topic;
+use crate::http::ui::live::{Topic, read_stored_output};
 use crate::http::ui::paths::run_path;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::health::Severity;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
+use crate::run::{Transcript, missing_output};
 use crate::store::{RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
 
@@ -62,12 +63,16 @@ pub async fn run_page(
     let row = &details.row;
     let title = format!("{} {}", row.job, row.state);
     let path = run_path(row.run);
-    let page = Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot));
+    let shown =
+        if viewer.sees_output { Some(ShownOutput::load(&ui, row, latest.outage.is_none()).await) } else { None };
+    let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
+    let page =
+        Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
     Ok(page.severity(severity(row.state)).render(html! {
         (outage_banner(&latest, now))
         #run .columns data-part {
             div {
-                (output(&ui, &viewer, row))
+                (output(row, shown.as_ref()))
                 (trigger_outcome(details))
                 (attempts(details, now))
             }
@@ -88,33 +93,57 @@ fn severity(state: RunState) -> Option<Severity> {
     }
 }
 
-/// Output up to this length is certain to be complete.
-const UNTRUNCATED_BYTES: usize = 4 * 1024;
+struct ShownOutput {
+    text: String,
+    /// Clauses that explain what the text lacks.
+    notes: Vec<String>,
+    may_grow: bool,
+}
 
-/// Shows the end of the output, live if the run is active on this host.
-fn output(ui: &UiState, viewer: &Viewer, row: &RunRow) -> Markup {
-    let live = ui.data.outputs.last_lines(row.run);
-    let length = live.as_deref().or(row.output_tail.as_deref()).map_or(0, str::len);
-    let remote_host = row.host.as_deref().filter(|host| *host != ui.host.as_str());
+impl ShownOutput {
+    /// Loads the stored output. Without any, uses the tail: from memory if the run is active here, else from its row.
+    async fn load(ui: &UiState, row: &RunRow, is_reachable: bool) -> Self {
+        let mut transcript = Transcript::default();
+        let stored = if is_reachable { read_stored_output(&ui.store, row.run, &mut transcript).await } else { None };
+        let live = ui.data.outputs.last_lines(row.run);
+        let is_live = live.is_some();
+        let tail = live.or_else(|| row.output_tail.as_deref().map(printable));
+        let may_grow = !row.state.is_final() || transcript.awaits_end_of(row);
+        let Some(mut text) = stored else {
+            let notes = vec!["the database did not answer; showing at most the last 8 KiB".to_owned()];
+            return Self { text: tail.unwrap_or_default(), notes, may_grow: true };
+        };
+        if row.state.is_final() {
+            transcript.finish();
+            text += &transcript.take_text();
+        }
+        let mut notes = missing_output(&RunRow { output_tail: tail.clone(), ..row.clone() }, &transcript);
+        if text.is_empty() && !is_live && matches!(row.state, RunState::Claimed | RunState::Running) {
+            notes.push(
+                "no output is stored so far; if the job stores none, its end appears when the run finishes".to_owned(),
+            );
+        }
+        Self { text: if text.is_empty() { tail.unwrap_or_default() } else { text }, notes, may_grow }
+    }
+}
+
+fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     html! {
         section #output .part aria-labelledby="output-title" {
-            h2 #output-title {
-                "Output"
-                @if viewer.sees_output && length > UNTRUNCATED_BYTES { small.soft { " up to the last 8 KiB" } }
-            }
-            @if !viewer.sees_output {
-                p.soft { "Viewing output requires a token. Configure tokens in " code { "[http] token_file" } "." }
-            } @else if let Some(lines) = live {
-                pre.output data-output=(row.run) tabindex="0" role="region" aria-label="End of the output" { (lines) }
-            } @else if let Some(tail) = row.output_tail.as_deref().filter(|tail| !tail.is_empty()) {
-                pre.output tabindex="0" role="region" aria-label="End of the output" { (printable(tail)) }
-            } @else if let (false, Some(host)) = (row.state.is_final(), remote_host) {
-                p.soft {
-                    "To follow the output, run " code { "cronlatch logs -f " (row.run.short()) }
-                    " on " strong { (host) } ". The end of the output appears here when the run finishes."
+            h2 #output-title { "Output" }
+            @if let Some(ShownOutput { text, notes, may_grow }) = shown {
+                @for note in notes { p.soft { "Note: " (note) "." } }
+                @if *may_grow || !text.is_empty() {
+                    // HTML parsers drop a line feed directly after the start tag.
+                    pre.output data-output=[may_grow.then_some(row.run)] tabindex="0" role="region" aria-label="Job output" {
+                        @if text.starts_with('\n') { "\n" }
+                        (text)
+                    }
+                } @else if notes.is_empty() {
+                    p.soft { "No output." }
                 }
             } @else {
-                p.soft { "No output." }
+                p.soft { "Viewing output requires a token. Configure tokens in " code { "[http] token_file" } "." }
             }
         }
     }
