@@ -136,6 +136,7 @@ impl Loader {
         self.problems.extend(self.index.problems(all_files_parsed));
         if self.purpose == Purpose::Check {
             self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
+            self.warnings.extend(self.index.join_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
             self.check_webhooks(&main.inherited, all_files_parsed);
         }
         if self.purpose != Purpose::Read || !main_file_is_optional(path) {

@@ -78,7 +78,7 @@ pub async fn run_page(
             }
             section.part aria-label="Run details" {
                 (detail_list(&viewer, details, now))
-                @if !row.state.is_final() { (forms::cancel(&viewer, row, &path)) }
+                @if row.state.is_final() { (forms::rerun(&viewer, row, &path)) } @else { (forms::cancel(&viewer, row, &path)) }
             }
         }
     }))
@@ -191,7 +191,7 @@ fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, no
         ("Trigger", text(Some(row.kind.to_string()))),
         ("Requested by", text(started_by.map(StartedBy::describe))),
         ("Parameters", text(parameter_text)),
-        ("Rerun of", rerun_of.map(|of| run_link(of.run))),
+        ("Rerun of", rerun_of.and_then(|of| of.original()).map(run_link)),
         ("Attempt", text(Some(row.attempt.to_string()))),
         ("Host", text(row.host.clone())),
         ("Lock", text(Some(row.resource.clone()))),
