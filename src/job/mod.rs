@@ -16,6 +16,7 @@ pub mod instant;
 mod moment;
 mod name;
 mod notifications;
+pub(crate) mod outline;
 mod output;
 pub(crate) mod output_storage;
 mod parameter;

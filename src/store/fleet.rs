@@ -50,8 +50,8 @@ pub trait Hosts: Send + Sync {
     /// Records a heartbeat of this daemon and returns the live daemons. Idempotent.
     async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError>;
 
-    /// Records that this daemon is stopping. Drop its [`Listener`](super::Listener) first, because this call waits for
-    /// that connection to close.
+    /// Records that this daemon is stopping, and deletes the dead daemons that it replaced on its host. Drop its
+    /// [`Listener`](super::Listener) first, because this call waits for that connection to close.
     async fn leave(&self, instance: InstanceId) -> Result<(), StoreError>;
 
     /// Returns the live daemons without recording a heartbeat.

@@ -13,6 +13,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::notifications::subscribe;
 use crate::events;
+use crate::job::outline::JobOutline;
 use crate::store::StoreError;
 
 #[derive(Clone, Debug)]
@@ -34,10 +35,15 @@ impl Registrar {
             chains.register_upstreams(&new.upstreams()).await?;
         }
         subscribe(&self.db.store, new).await?;
+        if let Some(records) = self.db.store.health_records() {
+            let jobs = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));
+            let outlines = jobs.collect();
+            records.set_host_jobs(&host.name, &new.digest, &outlines).await?;
+        }
         self.db.store.watch(&new.watched(host)).await
     }
 
-    /// Registers all jobs again, because a restored database may have forgotten them.
+    /// Registers all jobs again, because the database was restored or has forgotten this daemon.
     pub(crate) async fn register_after_restore(&self) -> Result<(), StoreError> {
         let jobs = self.jobs.current();
         self.register(&jobs, &jobs, BootInstant::now()).await?;

@@ -15,6 +15,7 @@ use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, Registrar};
 use crate::daemon::slots::RunSlots;
+use crate::fleet::HostRow;
 use crate::job::tzdata;
 use crate::store::{HostHeartbeat, StoreError};
 use crate::{events, telemetry};
@@ -34,6 +35,8 @@ pub(crate) struct Heartbeat {
     slots: Arc<RunSlots>,
     /// Locked during each heartbeat.
     warnings: Mutex<FleetWarnings>,
+    /// When this daemon's row in `hosts` was created, as of the last heartbeat.
+    row_created_at: parking_lot::Mutex<Option<DateTime<Utc>>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +49,7 @@ pub(crate) struct HeartbeatReply {
 impl Heartbeat {
     pub(crate) fn new(registrar: Registrar, membership: Arc<Membership>, slots: Arc<RunSlots>) -> Self {
         let Registrar { ctx, db, jobs, .. } = registrar.clone();
-        Self { ctx, db, jobs, registrar, membership, slots, warnings: Mutex::default() }
+        Self { ctx, db, jobs, registrar, membership, slots, warnings: Mutex::default(), row_created_at: None.into() }
     }
 
     /// Sends heartbeats until dropped. Cancel safe.
@@ -117,6 +120,7 @@ impl Heartbeat {
             events::clock_stepped(step_ms, longest_ttl);
         }
         db.restore.check_counter(&fleet.counter, token_floor, self.registrar.register_after_restore()).await?;
+        self.register_if_forgotten(&fleet.live).await?;
         db.record_outages().await?;
         if self.jobs.current().jobs().any(|job| job.may_run_offline() && ctx.host.may_run(job)) {
             self.jobs.set_pauses(db.store.paused_jobs().await?);
@@ -131,5 +135,18 @@ impl Heartbeat {
         self.slots.log_if_freed();
         let is_only_daemon = fleet.live.iter().all(|host| host.instance == ctx.instance);
         Ok(HeartbeatReply { database_time: fleet.sample.at, is_only_daemon })
+    }
+
+    /// Pruning and `hosts forget` delete the row of a daemon that seems dead, and its jobs follow. If the daemon was only
+    /// frozen or disconnected, its next heartbeat creates a new row.
+    async fn register_if_forgotten(&self, live: &[HostRow]) -> Result<(), StoreError> {
+        let created_at = live.iter().find(|host| host.instance == self.ctx.instance).map(|host| host.started_at);
+        let previous = *self.row_created_at.lock();
+        // A database that is behind must not be written to. Its repair registers the jobs.
+        if previous.is_some() && previous != created_at && !self.db.restore.is_behind() {
+            self.registrar.register_after_restore().await?;
+        }
+        *self.row_created_at.lock() = created_at;
+        Ok(())
     }
 }

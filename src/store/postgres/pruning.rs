@@ -19,6 +19,7 @@ impl PostgresStore {
         {
             self.fetch_all("prune the history", query).await?;
         }
+        self.fetch_all("prune the history", self.query(sql::PRUNE_HOST_JOBS)).await?;
         let query = self.query(sql::PRUNE_JOBS).bind(retention.after.as_ref().map(JobName::as_str));
         let jobs = self.fetch_all("prune the history", query).await?;
         let mut next = None;

@@ -1,4 +1,4 @@
-//! Implements [`Reports`] and [`Timelines`]: reports, outage records and the lock timeline.
+//! Implements [`Reports`], [`HealthRecords`] and [`Timelines`]: reports, outage records and the lock timeline.
 
 use std::ops::Range;
 
@@ -9,13 +9,14 @@ use super::decode::lock_use;
 use super::{PostgresStore, Statement, sql};
 use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
+use crate::job::outline::{HostJobs, JobOutlines};
 use crate::lock::Resource;
-use crate::store::reports::scan_start;
+use crate::store::reports::{HealthRecords, scan_start};
 use crate::store::rows::{self, column};
 use crate::store::timeline::TimelineParams;
 use crate::store::{
-    Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState, Timeline,
-    TimelineQuery, Timelines,
+    Attempt, HoldRow, LastSuccess, LockUse, MissedRow, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState,
+    Timeline, TimelineQuery, Timelines,
 };
 use crate::trigger::MissedReason;
 
@@ -81,6 +82,37 @@ impl Reports for PostgresStore {
             .bind(outage.from)
             .bind(outage.to);
         self.fetch_all("record an outage", query).await.map(drop)
+    }
+
+    fn health_records(&self) -> Option<&dyn HealthRecords> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl HealthRecords for PostgresStore {
+    async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError> {
+        let jobs = serde_json::to_string(jobs).expect("outlines serialize to JSON");
+        let query = self.query(sql::SET_HOST_JOBS).bind(host.as_str()).bind(digest).bind(jobs);
+        self.fetch_all("record this host's jobs", query).await.map(drop)
+    }
+
+    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
+        rows::host_jobs(&self.fetch_all("read the hosts' jobs", self.query(sql::HOST_JOBS)).await?)
+    }
+
+    async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError> {
+        let query = self.unprepared_query(sql::LATEST_RUNS).bind(i64::from(streak));
+        self.stream_map("read the latest job results", query, rows::attempt).await
+    }
+
+    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
+        let query = self.unprepared_query(sql::LATEST_MISSED_RANGES);
+        self.fetch_map("read the latest missed triggers", query, rows::missed_row).await
+    }
+
+    async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
+        Ok(!self.fetch_all("forget a host", self.query(sql::FORGET_HOST).bind(host.as_str())).await?.is_empty())
     }
 }
 

@@ -1,11 +1,14 @@
-//! Decodes hosts, drains, outages, time zone rules and the schema version.
+//! Decodes hosts and their jobs, drains, outages, time zone rules and the schema version.
 
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{Row, column};
+use super::{Row, column, first};
 use crate::fleet::HostRow;
+use crate::job::outline::{HostJobs, JobOutlines};
 use crate::store::fleet::labels;
 use crate::store::schema::SchemaRow;
 use crate::store::{HostDrain, HostTzdata, Outage, RulesRow, RulesStamp, StoreError, StoredRules};
@@ -23,6 +26,30 @@ pub fn host(row: &impl Row) -> Result<HostRow, StoreError> {
         seen_at: column(row, "seen_at")?,
         stale_after: column(row, "stale_after_ms")?,
     })
+}
+
+/// Decodes the rows of `HOST_JOBS`, in which one row for each digest has the jobs. Hosts whose jobs this version cannot
+/// decode are left out, like those that recorded none.
+pub fn host_jobs(rows: &[impl Row]) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
+    let mut by_digest: HashMap<&str, Arc<JobOutlines>> = HashMap::new();
+    for row in rows {
+        if let Some(jobs) = column::<Option<&str>>(row, "jobs")?.and_then(|json| serde_json::from_str(json).ok()) {
+            by_digest.insert(row.text("schedule_digest")?, Arc::new(jobs));
+        }
+    }
+    let mut hosts = Vec::new();
+    for row in rows {
+        if let Some(jobs) = column::<Option<&str>>(row, "schedule_digest")?.and_then(|digest| by_digest.get(digest)) {
+            hosts.push(HostJobs {
+                host: column(row, "host")?,
+                schedule_digest: column(row, "schedule_digest")?,
+                jobs: jobs.clone(),
+                seen_at: column(row, "seen_at")?,
+                is_forgotten: column(row, "forgotten")?,
+            });
+        }
+    }
+    Ok((hosts, column(first(rows)?, "now")?))
 }
 
 pub fn host_drain(row: &impl Row) -> Result<HostDrain, StoreError> {

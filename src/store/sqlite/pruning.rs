@@ -70,6 +70,8 @@ impl SqliteStore {
         transaction.all(sqlx::query(sql::CLOSE_REQUESTS)).await?;
         transaction.all(sqlx::query(sql::PRUNE_REQUESTS).bind(keep)).await?;
         transaction.all(sqlx::query(sql::PRUNE_HOSTS)).await?;
+        transaction.all(sqlx::query(sql::HOST_JOBS_SEEN)).await?;
+        transaction.all(sqlx::query(sql::PRUNE_HOST_JOBS)).await?;
         transaction.all(sqlx::query(sql::TARGETS_SEEN)).await?;
         transaction.all(sqlx::query(sql::PRUNE_TARGETS).bind(keep)).await?;
         transaction.all(sqlx::query(sql::PRUNE_NOTICES)).await?;

@@ -1,4 +1,4 @@
-//! Implements [`Reports`] and [`Timelines`]: reports, outage records and the lock timeline.
+//! Implements [`Reports`], [`HealthRecords`] and [`Timelines`]: reports, outage records and the lock timeline.
 
 use std::ops::Range;
 
@@ -10,13 +10,14 @@ use super::encoding::{failures, json, timestamp};
 use super::{SqliteStore, Statement, sql};
 use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
+use crate::job::outline::{HostJobs, JobOutlines};
 use crate::lock::Resource;
-use crate::store::reports::scan_start;
+use crate::store::reports::{HealthRecords, scan_start};
 use crate::store::rows::{self, column};
 use crate::store::timeline::TimelineParams;
 use crate::store::{
-    Attempt, HoldRow, LastSuccess, LockUse, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState, Timeline,
-    TimelineQuery, Timelines,
+    Attempt, HoldRow, LastSuccess, LockUse, MissedRow, Outage, RangeAt, Reports, RunRow, StoreError, StoredJobState,
+    Timeline, TimelineQuery, Timelines,
 };
 
 #[async_trait]
@@ -87,6 +88,44 @@ impl Reports for SqliteStore {
         let extend = sqlx::query(sql::EXTEND_DEADLINES).bind(timestamp(outage.from)).bind(timestamp(outage.to));
         transaction.all(extend).await?;
         transaction.commit().await
+    }
+
+    fn health_records(&self) -> Option<&dyn HealthRecords> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl HealthRecords for SqliteStore {
+    async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError> {
+        let query = sqlx::query(sql::SET_HOST_JOBS).bind(host.as_str()).bind(digest).bind(json(jobs));
+        self.write("record this host's jobs", query).await.map(drop)
+    }
+
+    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
+        rows::host_jobs(&self.fetch_all("read the hosts' jobs", sqlx::query(sql::HOST_JOBS)).await?)
+    }
+
+    async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError> {
+        let query = sqlx::query(sql::LATEST_RUNS).bind(i64::from(streak));
+        self.fetch_map("read the latest job results", query, rows::attempt).await
+    }
+
+    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
+        let query = sqlx::query(sql::LATEST_MISSED_RANGES);
+        self.fetch_map("read the latest missed triggers", query, rows::missed_row).await
+    }
+
+    async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError> {
+        let mut transaction = self.begin("forget a host").await?;
+        let live = transaction.all(sqlx::query(sql::HOSTS)).await?;
+        let is_live = live.iter().any(|row| column::<&str>(row, "name").is_ok_and(|name| name == host.as_str()));
+        if !is_live {
+            for statement in [sql::FORGET_DAEMONS, sql::FORGET_HOST_JOBS, sql::UNDRAIN] {
+                transaction.all(sqlx::query(statement).bind(host.as_str())).await?;
+            }
+        }
+        transaction.commit_and_return(!is_live).await
     }
 }
 

@@ -41,7 +41,10 @@ FROM swift CROSS JOIN live CROSS JOIN (",
 ORDER BY live.instance"
 );
 
-pub const DELETE_HOST: &str = "DELETE FROM hosts WHERE instance = $1";
+/// Also deletes the crashed daemons that this one replaced, which would otherwise count as dead again.
+pub const DELETE_HOST: &str = "
+DELETE FROM hosts
+WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)";
 
 pub const HOSTS: &str = concat!(
     "SELECT ",
@@ -82,3 +85,30 @@ WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY ho
 pub const ACTIVE_RUNS: &str = "
 SELECT host AS name, count(*) AS running FROM runs
 WHERE state IN ('claimed', 'running') AND host IS NOT NULL GROUP BY host";
+
+pub const SET_HOST_JOBS: &str = "
+INSERT INTO host_jobs (host, schedule_digest, jobs, seen_at) VALUES ($1, $2, $3, cronlatch_now_v1())
+ON CONFLICT (host) DO UPDATE
+SET schedule_digest = excluded.schedule_digest, jobs = excluded.jobs, seen_at = excluded.seen_at, forgotten = false";
+
+/// Returns the jobs once for each digest, because most hosts have the same. There is always a row with the time.
+pub const HOST_JOBS: &str = "
+SELECT c.now, j.host, j.schedule_digest, j.seen_at, j.forgotten,
+       CASE WHEN j.host IN (SELECT min(host) FROM host_jobs GROUP BY schedule_digest) THEN j.jobs END AS jobs
+FROM (SELECT cronlatch_now_v1() AS now) c LEFT JOIN host_jobs j ON true";
+
+/// The deletion checks the heartbeat again, in case one arrives meanwhile.
+pub const FORGET_HOST: &str = "
+WITH host AS MATERIALIZED (
+    SELECT $1::text AS name WHERE NOT EXISTS (
+        SELECT FROM hosts WHERE name = $1 AND seen_at > cronlatch_now_v1() - stale_after_ms * interval '1 millisecond')
+), daemons AS (
+    DELETE FROM hosts
+    WHERE name = (SELECT name FROM host) AND seen_at <= cronlatch_now_v1() - stale_after_ms * interval '1 millisecond'
+), jobs AS (
+    UPDATE host_jobs SET forgotten = true WHERE host = (SELECT name FROM host)
+), drain AS (
+    UPDATE host_drains SET drained_to = greatest(drained_from, cronlatch_now_v1())
+    WHERE host = (SELECT name FROM host) AND drained_to IS NULL
+)
+SELECT name FROM host";

@@ -6,3 +6,14 @@ pub const PRUNE_BY_AGE: &str = "SELECT cronlatch_prune_age_v3($1, $2) AS gone";
 pub const PRUNE_JOBS: &str = "SELECT name FROM jobs WHERE $1::text IS NULL OR name > $1 ORDER BY name LIMIT 50";
 
 pub const PRUNE_BY_COUNT: &str = "SELECT cronlatch_prune_count_v3($1, $2, $3, $4) AS gone";
+
+/// Refreshes, once a day, the jobs of hosts that have a daemon, and deletes those of hosts that had none for a week.
+pub const PRUNE_HOST_JOBS: &str = "
+WITH due AS MATERIALIZED (
+    SELECT host, seen_at, host IN (SELECT name FROM hosts) AS has_daemon FROM host_jobs
+    WHERE seen_at < cronlatch_now_v1() - interval '1 day' FOR UPDATE SKIP LOCKED
+), seen AS (
+    UPDATE host_jobs SET seen_at = cronlatch_now_v1() WHERE host IN (SELECT host FROM due WHERE has_daemon)
+)
+DELETE FROM host_jobs
+WHERE host IN (SELECT host FROM due WHERE NOT has_daemon AND seen_at < cronlatch_now_v1() - interval '7 days')";

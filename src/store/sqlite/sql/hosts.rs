@@ -14,7 +14,10 @@ DELETE FROM hosts
 WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
                          '-' || max(86400, stale_after_ms * 2 / 1000.0) || ' seconds')";
 
-pub const DELETE_HOST: &str = "DELETE FROM hosts WHERE instance = $1";
+/// Also deletes the crashed daemons that this one replaced, which would otherwise count as dead again.
+pub const DELETE_HOST: &str = "
+DELETE FROM hosts
+WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)";
 
 pub const HOSTS: &str = "
 SELECT instance, name, version, labels, schedule_digest, clock_offset_ms, draining, started_at, seen_at, stale_after_ms
@@ -80,3 +83,18 @@ WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY ho
 pub const ACTIVE_RUNS: &str = "
 SELECT host AS name, count(*) AS running FROM runs
 WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND host IS NOT NULL GROUP BY host";
+
+pub const SET_HOST_JOBS: &str = "
+INSERT INTO host_jobs (host, schedule_digest, jobs, seen_at) VALUES ($1, $2, $3, (SELECT now FROM cronlatch_now_v1))
+ON CONFLICT (host) DO UPDATE
+SET schedule_digest = excluded.schedule_digest, jobs = excluded.jobs, seen_at = excluded.seen_at, forgotten = false";
+
+/// Returns the jobs once for each digest, because most hosts have the same. There is always a row with the time.
+pub const HOST_JOBS: &str = "
+SELECT c.now, j.host, j.schedule_digest, j.seen_at, j.forgotten,
+       CASE WHEN j.host IN (SELECT min(host) FROM host_jobs GROUP BY schedule_digest) THEN j.jobs END AS jobs
+FROM cronlatch_now_v1 c LEFT JOIN host_jobs j ON true";
+
+pub const FORGET_DAEMONS: &str = "DELETE FROM hosts WHERE name = $1";
+
+pub const FORGET_HOST_JOBS: &str = "UPDATE host_jobs SET forgotten = true WHERE host = $1";

@@ -94,3 +94,12 @@ pub const PRUNE_DEFINITIONS: &str = "
 DELETE FROM job_definitions
 WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 hour')
   AND NOT EXISTS (SELECT 1 FROM hosts h WHERE h.instance = job_definitions.instance)";
+
+/// Refreshes, once a day, the jobs of hosts that have a daemon.
+pub const HOST_JOBS_SEEN: &str = "
+UPDATE host_jobs SET seen_at = (SELECT now FROM cronlatch_now_v1)
+WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 day')
+  AND host IN (SELECT name FROM hosts)";
+
+pub const PRUNE_HOST_JOBS: &str = "
+DELETE FROM host_jobs WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-7 days')";

@@ -1,4 +1,4 @@
-//! Statements for reports and outage records.
+//! Statements for reports, health and outage records.
 
 /// Runs created or finished since `$2`, and older ones that are still open. `$1` bounds the creation time of long runs.
 /// The unary `+` keeps the planner from using the creation time index for open runs.
@@ -25,17 +25,27 @@ UNION ALL ",
 WHERE h.ended_at IS NULL AND (e.ended_at IS NULL OR e.ended_at >= $2) AND ($3 IS NULL OR h.resource = $3)"
 );
 
-pub const ATTEMPTS: &str = "
+/// Selects the run `r`, the run `b` that blocked it and the hold `h` that did.
+macro_rules! attempt_columns {
+    () => {
+        "
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
        r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason,
        r.blocked_by, NULL AS output_tail, r.cpu_ms, r.memory_peak_kib, r.instance, r.created_at,
        b.job AS held_job, b.host AS held_host, coalesce(r.held_lock, b.resource) AS held_lock,
        r.held_by, coalesce(r.held_since, b.claimed_at) AS held_since, r.held_left_ms,
-       h.host AS hold_host, h.made_by AS hold_user, h.command AS hold_command, h.pid AS hold_pid
+       h.host AS hold_host, h.made_by AS hold_user, h.command AS hold_command, h.pid AS hold_pid"
+    };
+}
+
+pub const ATTEMPTS: &str = concat!(
+    attempt_columns!(),
+    "
 FROM runs r LEFT JOIN runs b ON b.id = r.blocked_by
 LEFT JOIN holds h ON r.blocked_by IS NULL AND h.resource = r.held_lock AND h.acquired_at = r.held_since
 WHERE r.job = $1 AND r.scheduled_at >= $2 AND r.scheduled_at < $3
-ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000";
+ORDER BY r.scheduled_at, r.target, r.origin, r.attempt LIMIT 1000"
+);
 
 pub const RANGES_AT: &str = "
 SELECT job, target, kind, range_from, range_to, count, reason, recorded_at, paused_by, paused_reason
@@ -110,3 +120,51 @@ WHERE runs.id = w.id";
 pub const LOCK_NAMES: &str = "
 SELECT resource FROM distributed_locks WHERE resource = $1
 UNION SELECT resource FROM (SELECT resource FROM distributed_locks ORDER BY resource LIMIT 1000) AS others";
+
+/// Each job's latest outcome, and up to `$1` skipped or replaced runs since then. `CASE` keeps the planner on the trigger
+/// index, which it reads from the newest run to the outcome. A run can be recorded just before its scheduled time.
+pub const LATEST_RUNS: &str = concat!(
+    "
+WITH clock AS MATERIALIZED (
+    SELECT strftime('%Y-%m-%dT%H:%M:%fZ', now, '+1 minute') AS until FROM cronlatch_now_v1
+), latest AS MATERIALIZED (
+    SELECT p.job, p.target, (
+        SELECT q.id FROM runs q
+        WHERE q.job = p.job AND q.target = p.target AND q.scheduled_at <= (SELECT until FROM clock)
+          AND CASE q.state WHEN 'missed' THEN coalesce(q.reason, '') NOT IN ('paused', 'blackout')
+                           WHEN 'cancelled' THEN q.reason LIKE 'drained%'
+                           WHEN 'skipped' THEN q.reason = 'upstream_failed'
+                           ELSE q.state IN ('succeeded', 'failed', 'lost') END
+          AND NOT EXISTS (
+              SELECT 1 FROM runs o
+              WHERE o.job = q.job AND o.scheduled_at = q.scheduled_at AND o.target = q.target AND o.origin = q.origin
+                AND o.attempt > q.attempt AND o.state IN ('waiting', 'claimed', 'running'))
+        ORDER BY q.scheduled_at DESC, q.created_at DESC, q.attempt DESC LIMIT 1) AS id
+    FROM job_progress p WHERE p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))
+), wanted AS MATERIALIZED (
+    SELECT id FROM latest WHERE id IS NOT NULL
+    UNION ALL
+    SELECT s.id FROM latest l CROSS JOIN runs s WHERE s.rowid IN (
+        SELECT q.rowid FROM runs q
+        WHERE q.job = l.job AND q.target = l.target
+          AND q.scheduled_at >= coalesce((SELECT scheduled_at FROM runs WHERE id = l.id), '')
+          AND q.scheduled_at <= (SELECT until FROM clock)
+          AND CASE q.state WHEN 'skipped' THEN coalesce(q.reason, '') <> 'upstream_failed'
+                           WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
+        ORDER BY q.scheduled_at DESC LIMIT $1)
+)",
+    attempt_columns!(),
+    "
+FROM wanted w CROSS JOIN runs r ON r.id = w.id LEFT JOIN runs b ON b.id = r.blocked_by
+LEFT JOIN holds h ON h.id = (
+    SELECT id FROM holds WHERE r.blocked_by IS NULL AND resource = r.held_lock AND acquired_at = r.held_since)"
+);
+
+pub const LATEST_MISSED_RANGES: &str = "
+SELECT t.job, t.target, t.kind, t.range_from, t.range_to, t.count, t.reason, t.recorded_at
+FROM job_progress p CROSS JOIN trigger_ranges t ON t.id = (
+    SELECT id FROM trigger_ranges
+    WHERE job = p.job AND target = p.target AND kind = 'missed' AND reason NOT IN ('paused', 'blackout')
+      AND range_to <= (SELECT now FROM cronlatch_now_v1)
+    ORDER BY range_to DESC LIMIT 1)
+WHERE p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))";

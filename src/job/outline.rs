@@ -1,0 +1,53 @@
+//! The parts of job definitions that health depends on. Daemons store them in the database, because the machine that
+//! judges health may have other job files, or none.
+//!
+//! The types are `pub` only because a hidden store trait names them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+use serde::{Deserialize, Serialize};
+
+use super::{ExpectedDuration, Job, Placement};
+use crate::fleet::HostName;
+
+/// Default values are not stored, so most jobs take only a few bytes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobOutline {
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) disabled: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) placement: Placement,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) expect_duration: ExpectedDuration,
+}
+
+/// The outlines of a set of jobs, by job name.
+pub type JobOutlines = BTreeMap<String, JobOutline>;
+
+impl JobOutline {
+    pub(crate) fn of(job: &Job) -> Self {
+        Self {
+            disabled: !job.enabled,
+            placement: job.placement.clone(),
+            expect_duration: job.extra_keys().expect_duration.unwrap_or_default(),
+        }
+    }
+}
+
+/// The jobs that a host registered last.
+#[derive(Clone, Debug)]
+pub struct HostJobs {
+    pub(crate) host: HostName,
+    pub(crate) schedule_digest: String,
+    pub(crate) jobs: Arc<JobOutlines>,
+    /// When the host last had a daemon, to within a day.
+    pub(crate) seen_at: DateTime<Utc>,
+    pub(crate) is_forgotten: bool,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
