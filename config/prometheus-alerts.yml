@@ -46,16 +46,32 @@ groups:
           description: >-
             The lock expired or was force-released. Run `cronlatch contention` to see its previous and current holders.
 
-      # Does not fire for a job that has also succeeded in the last hour, for example on a retry.
+      # The problems of jobs that `cronlatch status --check` reports: failed, missed, starved, without a host, and so on.
+      # Overdue jobs have their own rule. A job that an upstream failure blocks is covered by the alert for that failure.
       - alert: CronlatchJobFailing
-        expr: >-
-          sum by (job_name) (increase(cronlatch_runs_total{outcome=~"failed|timed_out|missed"}[1h])) > 0
-          unless sum by (job_name) (increase(cronlatch_runs_total{outcome="succeeded"}[1h])) > 0
+        expr: max by (job_name, kind) (cronlatch_job_problem{kind!~"overdue|upstream_failed"}) == 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "Job {{ $labels.job_name }} is failing and has not succeeded in the last hour."
-          description: "Run `cronlatch logs {{ $labels.job_name }}` to see its output."
+          summary: "Job {{ $labels.job_name }} has a problem: {{ $labels.kind }}."
+          description: "Run `cronlatch status --check --job {{ $labels.job_name }}` to see the cause and what to do."
+
+      - alert: CronlatchAllHostsDrained
+        expr: max(cronlatch_problems{kind="all_drained"}) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "Every live cronlatch host is drained or stopping, so no runs start."
+          description: "Run `cronlatch hosts undrain HOST`."
+
+      # Covers the problems that have no rule of their own, such as a dead host. Remove it if the other rules suffice.
+      - alert: CronlatchUnhealthy
+        expr: max(cronlatch_health_status) > 0
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The cronlatch cluster has had a problem for 30 minutes."
+          description: "Run `cronlatch status --check` to list the problems and what to do."
 
       # With the default lock timing, running jobs survive a database outage of up to 1m 50s.
       - alert: CronlatchDatabaseAway

@@ -1,5 +1,6 @@
 //! Snapshots of the values that are exported as gauges.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 /// A snapshot of this host.
@@ -45,4 +46,15 @@ pub struct JobState {
     pub last_success: Option<Duration>,
     /// Whether the job is overdue. `None` if it has no `alert_if_no_success`.
     pub is_overdue: Option<bool>,
+}
+
+/// The result of a health check.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct HealthState {
+    /// The exit code of `status --check`.
+    pub status: u8,
+    /// The number of problems of each kind, including kinds that have none.
+    pub problems: Vec<(&'static str, usize)>,
+    /// The jobs that have a problem, with its kind.
+    pub job_problems: BTreeSet<(String, &'static str)>,
 }

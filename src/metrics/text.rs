@@ -17,7 +17,7 @@ pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 
 use super::counters::{COUNTERS, Counters};
 use super::jobs::{JobCounters, Outcome};
-use super::{ClusterState, HostState};
+use super::{ClusterState, HealthState, HostState};
 
 type Label = (&'static str, Arc<str>);
 
@@ -43,6 +43,14 @@ impl<M: EncodeMetric + TypedMetric, const LABELS: usize> EncodeMetric for Labell
 ///
 /// This takes a few milliseconds per thousand jobs.
 pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String {
+    text_with_health(host, cluster, None)
+}
+
+pub(crate) fn text_with_health(
+    host: Option<&HostState>,
+    cluster: Option<&ClusterState>,
+    health: Option<&HealthState>,
+) -> String {
     let mut all = Registry::with_prefix("cronlatch");
     let counts = &*COUNTERS;
     let jobs = counts.jobs.all();
@@ -55,6 +63,9 @@ pub fn text(host: Option<&HostState>, cluster: Option<&ClusterState>) -> String 
     }
     if let Some(cluster) = cluster {
         add_cluster(&mut all, cluster);
+    }
+    if let Some(health) = health {
+        add_health(&mut all, health);
     }
     let mut text = String::new();
     encode(&mut text, &all).expect("writing to a String cannot fail");
@@ -146,8 +157,22 @@ fn add_cluster(all: &mut Registry, cluster: &ClusterState) {
     let help = "1 if the job has not succeeded within its `alert_if_no_success` period in the cluster, \
                 or on this host if the job runs on every host";
     all.register("job_overdue", help, Labelled(overdue.collect()));
-    let help = "Unix time at which last successes and overdue jobs were last read from the database";
+    let help = "Unix time at which last successes, overdue jobs and problems were last read from the database";
     gauge(all, "tables_read_timestamp_seconds", help, unix_time(cluster.read_at).as_secs_f64());
+}
+
+fn add_health(all: &mut Registry, health: &HealthState) {
+    let help = "The state that `cronlatch status --check` reports: 0 OK, 1 warning, 2 critical, 3 unknown";
+    gauge(all, "health_status", help, u32::from(health.status));
+    let counts = health.problems.iter().map(|(kind, count)| ([label("kind", kind)], ConstGauge::new(*count)));
+    all.register("problems", "Problems that `cronlatch status --check` reports", Labelled(counts.collect()));
+    let labels = |(job, kind): &(String, &str)| [label("job_name", job), label("kind", kind)];
+    let jobs = health.job_problems.iter().map(|problem| (labels(problem), ConstGauge::new(1_u32)));
+    all.register(
+        "job_problem",
+        "1 while the job has a problem of this kind; otherwise absent",
+        Labelled(jobs.collect()),
+    );
 }
 
 fn gauge<N>(all: &mut Registry, name: &str, help: &str, value: N)

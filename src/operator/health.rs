@@ -1,13 +1,30 @@
-//! Finds the problems that need an operator's attention. Pauses and drains are intentional and are not problems, unless
-//! they leave no host to start runs.
+//! The one definition of health, used by `status`, the web UI and the metrics.
+//!
+//! `HealthInputs::read` reads what [`ClusterStatus`] lacks, and `problems` judges both. To add a check, read its input
+//! there and call it here. `local_problems` adds what only the reporting host can know.
+//!
+//! Pauses, blackouts and drains are intentional and are not problems, unless they leave a job without a host.
 
+mod cluster;
+mod inputs;
+mod placement;
+mod runs;
+mod starvation;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 use chrono::{DateTime, Utc};
 
-use super::{ClusterStatus, HostRoster, describe_clock_offset, overdue, restored, timestamp};
-use crate::fleet::HostRow;
-use crate::store::{RunRow, Silence};
+pub(crate) use self::inputs::HealthInputs;
+use self::placement::Definitions;
+use super::ClusterStatus;
+use super::time_zones::mismatches;
+use crate::clock::counted;
+use crate::job::Job;
+use crate::store::RunRow;
 use crate::trigger::{RunId, RunState};
 
 /// The severity of a finding. The highest one is the severity of the cluster.
@@ -21,6 +38,32 @@ pub enum Severity {
     Unknown,
     /// Needs attention now.
     Critical,
+}
+
+impl Severity {
+    /// The highest severity among `problems`.
+    pub(crate) fn of(problems: &[Problem]) -> Self {
+        problems.iter().map(|problem| problem.finding.severity).max().unwrap_or(Self::Ok)
+    }
+
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Warning => "WARNING",
+            Self::Critical => "CRITICAL",
+            Self::Unknown => "UNKNOWN",
+        }
+    }
+
+    /// The exit code of a monitoring plugin, which is also the value of the health metric.
+    pub(crate) fn code(self) -> u8 {
+        match self {
+            Self::Ok => 0,
+            Self::Warning => 1,
+            Self::Critical => 2,
+            Self::Unknown => 3,
+        }
+    }
 }
 
 /// A problem in the cluster.
@@ -43,91 +86,154 @@ impl Finding {
     pub fn new(severity: Severity, short: impl Into<String>, text: impl Into<String>) -> Self {
         Self { severity, short: short.into(), text: text.into(), job: None, run: None }
     }
+}
 
-    fn with_job(self, job: &str) -> Self {
-        Self { job: Some(job.to_owned()), ..self }
+macro_rules! kinds {
+    ($($variant:ident = $name:literal, $severity:ident;)+) => {
+        /// The kinds of problem, in the order in which they are listed: by severity, and causes before their effects.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Kind { $($variant),+ }
+
+        impl Kind {
+            pub(crate) const ALL: &[Self] = &[$(Self::$variant),+];
+
+            /// The name in JSON and in metric labels. It is a stable interface.
+            pub(crate) fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $name),+ }
+            }
+
+            fn severity(self) -> Severity {
+                match self { $(Self::$variant => Severity::$severity),+ }
+            }
+        }
+    };
+}
+
+kinds! {
+    NoDaemon = "no_daemon", Critical;
+    AllDrained = "all_drained", Critical;
+    DatabaseBehind = "database_behind", Critical;
+    Overdue = "overdue", Critical;
+    StartsHeld = "starts_held", Warning;
+    DeadHost = "dead_host", Warning;
+    ClockSkew = "clock_skew", Warning;
+    NoHost = "no_host", Warning;
+    Failed = "failed", Warning;
+    Interrupted = "interrupted", Warning;
+    Missed = "missed", Warning;
+    TooLong = "too_long", Warning;
+    TooShort = "too_short", Warning;
+    Starved = "starved", Warning;
+    Replaced = "replaced", Warning;
+    Disagreement = "disagreement", Warning;
+    InvalidConfig = "invalid_config", Warning;
+    OutdatedTzdata = "outdated_tzdata", Warning;
+    UpstreamFailed = "upstream_failed", Warning;
+}
+
+/// A finding and its kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Problem {
+    pub kind: Kind,
+    pub finding: Finding,
+}
+
+impl Problem {
+    /// `text` states the problem and what to do next.
+    fn new(kind: Kind, short: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { kind, finding: Finding::new(kind.severity(), short, text) }
+    }
+
+    fn of_job(mut self, job: &str) -> Self {
+        self.finding.job = Some(job.to_owned());
+        self
+    }
+
+    fn of_run(mut self, run: &RunRow) -> Self {
+        self.finding.run = Some(run.run);
+        self.of_job(&run.job)
     }
 }
 
-/// Returns all problems, most severe first. `outcomes` holds the latest outcome of each job.
+/// Returns the problems that the database shows, most severe first. `now` is by the database's clock.
+pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateTime<Utc>) -> Vec<Problem> {
+    let definitions = Definitions::new(status, inputs);
+    let mut of_jobs = definitions.jobs_without_host();
+    of_jobs.extend(runs::problems(status, inputs, &definitions, now));
+    // An operator who paused or disabled a job does not expect it to run. A run that hangs still needs attention.
+    let paused = paused_jobs(status);
+    let is_suspended = |job: &str| paused.contains(job) || definitions.is_disabled(job);
+    of_jobs
+        .retain(|problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended));
+    with(cluster::problems(status, now), of_jobs)
+}
+
+/// Merges two lists of problems, most severe first.
+pub(crate) fn with(mut problems: Vec<Problem>, more: Vec<Problem>) -> Vec<Problem> {
+    problems.extend(more);
+    problems.sort_by_key(|problem| problem.kind);
+    problems
+}
+
+/// The state of the reporting host's configuration files.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LocalFiles {
+    /// A command read the files and found this many problems.
+    Read { problems: usize },
+    /// A daemon has loaded the files, or refused to.
+    Loaded { is_valid: bool },
+}
+
+/// Returns the problems that depend on the reporting host's files and on `jobs`, the jobs that they define.
+pub(crate) fn local_problems<'a>(
+    files: LocalFiles,
+    jobs: impl Iterator<Item = &'a Job>,
+    inputs: &HealthInputs,
+    now: DateTime<Utc>,
+) -> Vec<Problem> {
+    let invalid = match files {
+        LocalFiles::Read { problems: 0 } | LocalFiles::Loaded { is_valid: true } => None,
+        LocalFiles::Read { problems } => Some(counted(problems, "problem")),
+        LocalFiles::Loaded { is_valid: false } => Some("problems".to_owned()),
+    };
+    let invalid = invalid.map(|problems| {
+        let text = format!("The configuration on this host has {problems}. Run `cronlatch check` for details.");
+        Problem::new(Kind::InvalidConfig, format!("configuration has {problems}"), text)
+    });
+    let outdated = mismatches(jobs, &inputs.tzdata, now).into_iter().map(|mismatch| {
+        let short = format!("outdated time zone rules for {}", mismatch.zone);
+        Problem::new(Kind::OutdatedTzdata, short, mismatch.to_string())
+    });
+    invalid.into_iter().chain(outdated).collect()
+}
+
+/// Returns the problems that `status` and `outcomes`, the latest outcome of each job, show, most severe first.
+///
+/// `cronlatch status --check` reads more than these two inputs, and so can find more.
 pub fn findings(status: &ClusterStatus, outcomes: &[RunRow], now: DateTime<Utc>) -> Vec<Finding> {
-    let mut findings = host_findings(status, now);
-    findings.extend(restored::behind_with_fix(&status.counter).map(|behind| {
-        Finding::new(Severity::Critical, "database is behind", format!("The database needs repair: {behind}."))
-    }));
-    findings.extend(status.overdue().map(overdue_finding));
-    findings.extend(failed(status, outcomes).map(|run| failure_finding(run, now)));
-    for found in &status.disagreements {
-        let text = format!(
-            "The definition of job {} differs between hosts. Copy the same configuration to every host and reload.",
-            found.job
-        );
-        let finding = Finding::new(Severity::Warning, format!("{} differs between hosts", found.job), text);
-        findings.push(finding.with_job(&found.job));
-    }
-    // The sort is stable, so findings of equal severity keep their order.
-    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    findings
+    let inputs = HealthInputs { outcomes: outcomes.to_vec(), ..HealthInputs::default() };
+    problems(status, &inputs, now).into_iter().map(|problem| problem.finding).collect()
 }
 
 /// Returns the unsuccessful outcomes, except those of paused jobs, which the operator already knows about.
 pub fn failed<'a>(status: &'a ClusterStatus, outcomes: &'a [RunRow]) -> impl Iterator<Item = &'a RunRow> {
-    let paused: HashSet<&str> = status.paused.iter().map(|paused| paused.job.as_str()).collect();
+    let paused = paused_jobs(status);
     outcomes.iter().filter(move |run| run.state != RunState::Succeeded && !paused.contains(run.job.as_str()))
 }
 
-fn host_findings(status: &ClusterStatus, now: DateTime<Utc>) -> Vec<Finding> {
-    let HostRoster { live, gone } = &status.roll;
-    let mut findings = Vec::new();
-    let takes_runs = |host: &HostRow| !host.draining && !status.drains.iter().any(|drain| drain.host == host.name);
-    if live.is_empty() {
-        let text = "No daemon is running, so no jobs will run. Start one with `systemctl start cronlatch`.";
-        findings.push(Finding::new(Severity::Critical, "no daemon is running", text));
-    } else if !live.iter().any(takes_runs) {
-        let text = "Every live host is drained or stopping, so no new runs will start. \
-                    To undrain one, run `cronlatch hosts undrain HOST`.";
-        findings.push(Finding::new(Severity::Critical, "every host is drained", text));
-    }
-    for host in gone {
-        let seen = timestamp::relative(host.seen_at.min(now), now);
-        let text = format!("The daemon on {} stopped sending heartbeats. It was last seen {seen}.", host.name);
-        findings.push(Finding::new(Severity::Warning, format!("{} is dead", host.name), text));
-    }
-    for host in live.iter().filter(|host| host.clock_offset_ms.is_some_and(|ms| ms.abs() >= 1_000)) {
-        let text = format!("The clock on {} is {}.", host.name, describe_clock_offset(host.clock_offset_ms));
-        findings.push(Finding::new(Severity::Warning, format!("clock skew on {}", host.name), text));
-    }
-    findings
+fn paused_jobs(status: &ClusterStatus) -> HashSet<&str> {
+    status.paused.iter().map(|paused| paused.job.as_str()).collect()
 }
 
-fn overdue_finding(silence: &Silence) -> Finding {
-    let short = format!("{} is overdue", overdue::subject(silence));
-    Finding::new(Severity::Critical, short, overdue::sentence(silence)).with_job(&silence.job)
+/// Names the job, and the host if the job runs on every host.
+fn subject(job: &str, target: &str) -> String {
+    if target.is_empty() { job.to_owned() } else { format!("{job} on {target}") }
 }
 
-fn failure_finding(run: &RunRow, now: DateTime<Utc>) -> Finding {
-    let host = run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default();
-    let ended = timestamp::relative(run.finished_at.unwrap_or(run.scheduled_at).min(now), now);
-    let reason = match (run.exit_code, run.signal, run.reason.as_deref()) {
-        (_, _, Some(reason)) => format!(": {reason}"),
-        (Some(code), ..) => format!(": exit code {code}"),
-        (None, Some(signal), None) => format!(": signal {signal}"),
-        (None, None, None) => String::new(),
-    };
-    let text = format!(
-        "The last run of {}{host} {} {ended} (run {}){reason}.",
-        run.job,
-        failure_verb(run.state),
-        run.run.short()
-    );
-    let finding = Finding::new(Severity::Warning, format!("{} {}", run.job, failure_verb(run.state)), text);
-    Finding { run: Some(run.run), ..finding.with_job(&run.job) }
-}
-
-fn failure_verb(state: RunState) -> &'static str {
-    match state {
-        RunState::Lost => "was lost",
-        RunState::Missed => "was missed",
-        _ => "failed",
+/// Quotes a name for a suggested command, so that pasting it into a shell passes exactly that name.
+fn argument(name: &str) -> Cow<'_, str> {
+    if name.chars().all(|c| c.is_alphanumeric() || "-_.:/".contains(c)) {
+        return name.into();
     }
+    format!("'{}'", name.replace('\'', r"'\''")).into()
 }

@@ -1,6 +1,6 @@
 //! The queries, actions and messages that the command line and the web interface share.
 //!
-//! - Cluster state: [`ClusterStatus`], [`HostRoster`] and [`JobOutcomes`] read it, and [`health`] finds its problems.
+//! - Cluster state: [`ClusterStatus`] and [`HostRoster`] read it, and [`health`] finds its problems.
 //! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
 //! - Actions: [`manual_run`], [`cancel`], [`pause`] and [`held_locks`].

@@ -1,4 +1,4 @@
-//! `cronlatch hosts`: lists, drains and undrains hosts.
+//! `cronlatch hosts`: lists, drains, undrains and forgets hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,8 +13,8 @@ use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::RunOn;
-use crate::operator::parse_reason;
 use crate::operator::time_zones::host_versions;
+use crate::operator::{did_you_mean, parse_reason};
 use crate::store::{DrainRequest, Drained, HostDrain, SharedStore, StoreError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -33,7 +33,8 @@ const COLUMNS: [Column<'static>; 6] = [
 #[command(after_help = "Examples:
   cronlatch hosts                                          # List the hosts
   cronlatch hosts drain web-1 --reason \"new disks\" --wait  # Prepare a host for maintenance
-  cronlatch hosts undrain web-1                            # Return it to service")]
+  cronlatch hosts undrain web-1                            # Return it to service
+  cronlatch hosts forget web-2                             # Remove a host that will not return")]
 pub(super) struct Hosts {
     #[command(subcommand)]
     action: Option<Action>,
@@ -49,6 +50,12 @@ enum Action {
     /// Let a drained host claim runs again
     Undrain {
         /// The host name, as shown by `hosts`
+        #[arg(value_parser = |name: &str| HostName::new(name))]
+        host: HostName,
+    },
+    /// Remove a dead or stopped host, and the warnings that it causes. Its runs stay in the history
+    Forget {
+        /// The host name, as shown by `hosts` or `status`
         #[arg(value_parser = |name: &str| HostName::new(name))]
         host: HostName,
     },
@@ -84,6 +91,7 @@ impl Hosts {
             None => self.list(&db),
             Some(Action::Drain(drain)) => drain.run(&db),
             Some(Action::Undrain { host }) => undrain(&db, host),
+            Some(Action::Forget { host }) => forget(&db, host),
         }
     }
 
@@ -104,7 +112,7 @@ impl Drain {
     fn run(&self, db: &Database) -> Result<(), Failure> {
         let known = db.query_checked(read_hosts)?;
         let Some(host) = known.iter().find(|host| host.name == self.host) else {
-            return Err(unknown_host(&self.host, &known));
+            return Err(unknown_host(&self.host, known.iter().map(|known| &known.name)));
         };
         let draining = DrainRequest { host: self.host.clone(), by: requester(), reason: self.reason.clone() };
         let drained = db.query(async |store| store.drain(&draining).await)?;
@@ -150,9 +158,37 @@ fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
             if known.iter().any(|known| known.name == *host) {
                 return print(&format!("Host {host} is not drained.\n"));
             }
-            Err(unknown_host(host, &known))
+            Err(unknown_host(host, known.iter().map(|known| &known.name)))
         }
     }
+}
+
+fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
+    let known = db.query_checked(read_hosts)?;
+    // A host that was stopped has no daemon, but its jobs are still recorded.
+    let recorded = db.query(async |store| match store.health_records() {
+        Some(records) => Ok(records.host_jobs().await?.0),
+        None => Ok(Vec::new()),
+    })?;
+    let state = known.iter().find(|known| known.name == *host);
+    if state.is_none() && recorded.iter().all(|recorded| recorded.host != *host) {
+        let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
+        return Err(unknown_host(host, known.iter().map(|known| &known.name).chain(stopped)));
+    }
+    let is_forgotten = db.query(async |store| match store.health_records() {
+        Some(records) => records.forget_host(host).await,
+        None => Ok(false),
+    })?;
+    if !is_forgotten {
+        return Err(Failure::nothing_to_do(format!(
+            "cannot forget host {host} because it is alive; stop its daemon first, \
+             or wait three heartbeats if it has just crashed"
+        )));
+    }
+    let drain = if state.is_some_and(|state| state.drain.is_some()) { " and no longer drained" } else { "" };
+    print(&format!(
+        "Host {host} is forgotten{drain}. Its runs stay in the history, and it rejoins if its daemon returns.\n"
+    ))
 }
 
 /// Returns every host that has a registered daemon or is drained.
@@ -238,10 +274,11 @@ fn jobs_without_fallback(db: &Database, host: &HostState, known: &[HostState]) -
     jobs.map(|job| job.name.to_string()).collect()
 }
 
-fn unknown_host(host: &HostName, known: &[HostState]) -> Failure {
-    let names: Vec<_> = known.iter().map(|known| known.name.as_str()).collect();
+fn unknown_host<'a>(host: &HostName, known: impl Iterator<Item = &'a HostName>) -> Failure {
+    let names: Vec<_> = known.map(HostName::as_str).collect::<BTreeSet<_>>().into_iter().collect();
     let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-    Failure::usage(format!("no host {:?}; known hosts: {known}", host.as_str()))
+    let suggestion = did_you_mean(host.as_str(), names);
+    Failure::usage(format!("no host {:?}; known hosts: {known}{suggestion}", host.as_str()))
 }
 
 fn drained_message(host: &HostName, drained: Drained) -> String {

@@ -1,4 +1,4 @@
-//! Caches the job metrics that come from the database.
+//! Caches the job and health metrics that come from the database.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,8 +9,11 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
+use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
-use crate::metrics::{ClusterState, JobState};
+use crate::metrics::{ClusterState, HealthState, JobState};
+use crate::operator::ClusterStatus;
+use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
 use crate::store::{SharedStore, StoreError};
 
 /// How long a result is reused, regardless of the number of scrapes.
@@ -22,6 +25,8 @@ const REFRESH_WAIT: Duration = Duration::from_secs(1);
 /// A cache of the cluster-wide job metrics. Concurrent scrapes share one database query.
 #[derive(Debug, Default)]
 pub struct MetricsCache {
+    /// This host's jobs and the state of its files.
+    local: Option<(watch::Receiver<Arc<JobSet>>, ConfigValidity)>,
     cached: watch::Sender<Cached>,
     /// Held by the refresh task.
     refreshing: Arc<Mutex<()>>,
@@ -31,26 +36,42 @@ pub struct MetricsCache {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Cached {
+pub(in crate::http) struct Cached {
     /// `None` until the first successful refresh.
-    state: Option<Arc<ClusterState>>,
+    state: Option<Arc<(ClusterState, HealthState)>>,
     /// When the last refresh started.
     refreshed_at: Option<Instant>,
     refresh_failed: bool,
 }
 
+impl Cached {
+    pub(in crate::http) fn cluster(&self) -> Option<&ClusterState> {
+        self.state.as_deref().map(|(cluster, _)| cluster)
+    }
+
+    /// A database that cannot be read is critical, whatever it showed before.
+    pub(in crate::http) fn health(&self, is_database_up: bool) -> HealthState {
+        let unknown = || HealthState { status: Severity::Unknown.code(), ..HealthState::default() };
+        let mut health = self.state.as_deref().map_or_else(unknown, |(_, health)| health.clone());
+        if self.refresh_failed || !is_database_up {
+            health.status = Severity::Critical.code();
+        }
+        health
+    }
+}
+
 impl MetricsCache {
-    /// Returns the cluster state and refreshes it if it is stale. Waits briefly for the refresh unless the last one
+    pub(crate) fn new(daemon: &Daemon) -> Self {
+        Self { local: Some((daemon.schedule(), daemon.config_validity())), ..Self::default() }
+    }
+
+    /// Returns the cached values and refreshes them if they are stale. Waits briefly for the refresh unless the last one
     /// failed.
-    pub(in crate::http) async fn cluster_state(
-        self: &Arc<Self>,
-        store: &SharedStore,
-        host: &HostName,
-    ) -> Option<Arc<ClusterState>> {
+    pub(in crate::http) async fn get(self: &Arc<Self>, store: &SharedStore, host: &HostName) -> Cached {
         let mut updates = self.cached.subscribe();
         let cached = updates.borrow_and_update().clone();
         if cached.refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < TTL) {
-            return cached.state;
+            return cached;
         }
         if let Ok(guard) = self.refreshing.clone().try_lock_owned() {
             let (cache, store, host) = (self.clone(), store.clone(), host.clone());
@@ -63,12 +84,12 @@ impl MetricsCache {
             // `self` owns the sender, so the only possible error is the timeout.
             tokio::time::timeout(REFRESH_WAIT, updates.changed()).await.ok();
         }
-        self.cached.borrow().state.clone()
+        self.cached.borrow().clone()
     }
 
     async fn refresh(&self, store: &SharedStore, host: &HostName) {
         let refreshed_at = Some(Instant::now());
-        let result = read_cluster_state(store, host).await;
+        let result = self.read(store, host).await;
         self.cached.send_modify(|cached| match result {
             Ok(state) => *cached = Cached { state: Some(Arc::new(state)), refreshed_at, refresh_failed: false },
             Err(error) => {
@@ -77,10 +98,36 @@ impl MetricsCache {
             }
         });
     }
+
+    async fn read(&self, store: &SharedStore, host: &HostName) -> Result<(ClusterState, HealthState), StoreError> {
+        let read_at = SystemTime::now();
+        let (status, inputs) = (ClusterStatus::read(store).await?, HealthInputs::read(store).await?);
+        let jobs = job_states(store, host, &status, &inputs).await?;
+        let local = self.local.as_ref().map(|(jobs, validity)| {
+            let (jobs, files) = (jobs.borrow().clone(), LocalFiles::Loaded { is_valid: validity.get() });
+            health::local_problems(files, jobs.jobs().map(|job| &**job), &inputs, inputs.read_at)
+        });
+        let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local.unwrap_or_default());
+        Ok((ClusterState { read_at, jobs }, health_state(&problems)))
+    }
 }
 
-async fn read_cluster_state(store: &SharedStore, host: &HostName) -> Result<ClusterState, StoreError> {
-    let read_at = SystemTime::now();
+fn health_state(problems: &[Problem]) -> HealthState {
+    let count = |kind: &Kind| (kind.as_str(), problems.iter().filter(|problem| problem.kind == *kind).count());
+    let of_job = |problem: &Problem| Some((problem.finding.job.clone()?, problem.kind.as_str()));
+    HealthState {
+        status: Severity::of(problems).code(),
+        problems: Kind::ALL.iter().map(count).collect(),
+        job_problems: problems.iter().filter_map(of_job).collect(),
+    }
+}
+
+async fn job_states(
+    store: &SharedStore,
+    host: &HostName,
+    status: &ClusterStatus,
+    inputs: &HealthInputs,
+) -> Result<Vec<JobState>, StoreError> {
     let mut jobs: BTreeMap<String, JobState> = BTreeMap::new();
     let mut merge = |name: String, last_success: Option<DateTime<Utc>>, is_overdue: Option<bool>| {
         let unknown = || JobState { name: name.clone(), last_success: None, is_overdue: None };
@@ -88,21 +135,20 @@ async fn read_cluster_state(store: &SharedStore, host: &HostName) -> Result<Clus
         job.last_success = job.last_success.max(last_success.map(since_epoch));
         job.is_overdue = job.is_overdue.max(is_overdue);
     };
-    let former = store.former_jobs().await?;
     for success in store.last_successes(host).await? {
         // Skip jobs that no host has any more: their time since the last success would grow forever.
-        if former.iter().all(|name| name.as_str() != success.job) {
+        if inputs.has_job(&success.job) {
             merge(success.job, Some(success.at), None);
         }
     }
-    for silence in store.silences().await? {
+    for silence in &status.silences {
         // Other hosts report their own per-host jobs.
         if ["", host.as_str()].contains(&silence.target.as_str()) {
             let is_overdue = Some(silence.is_overdue());
-            merge(silence.job, silence.last_success, is_overdue);
+            merge(silence.job.clone(), silence.last_success, is_overdue);
         }
     }
-    Ok(ClusterState { read_at, jobs: jobs.into_values().collect() })
+    Ok(jobs.into_values().collect())
 }
 
 fn since_epoch(at: DateTime<Utc>) -> Duration {

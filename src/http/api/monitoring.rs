@@ -50,11 +50,15 @@ pub async fn readyz(State(api): State<Arc<ApiState>>) -> Response {
     (status = 200, description = "Prometheus text format 0.0.4.", content_type = "text/plain", body = String),
 ))]
 pub async fn metrics(State(api): State<Arc<ApiState>>) -> Result<Response, Problem> {
-    let cluster = api.metrics.cluster_state(&api.store, &api.host).await;
+    let cached = api.metrics.get(&api.store, &api.host).await;
     let host = api.vitals.state();
     // Encoding many jobs takes milliseconds, so do it one scrape at a time and off the thread that runs heartbeats.
     let guard = api.metrics.encoding.lock().await;
-    let text = tokio::task::spawn_blocking(move || crate::metrics::text(host.as_ref(), cluster.as_deref())).await;
+    let encode = move || {
+        let health = cached.health(host.as_ref().is_none_or(|host| host.is_database_up));
+        crate::metrics::text_with_health(host.as_ref(), cached.cluster(), Some(&health))
+    };
+    let text = tokio::task::spawn_blocking(encode).await;
     drop(guard);
     let text = text.map_err(|_| Problem::internal())?;
     Ok(([(CONTENT_TYPE, crate::metrics::CONTENT_TYPE), (CACHE_CONTROL, "no-store")], text).into_response())

@@ -28,7 +28,7 @@ impl HttpTask {
             call_timeout: CALL_TIMEOUT,
             readiness: http::Readiness::default(),
             pages: http::PageData::new(daemon),
-            tables: http::MetricsCache::default(),
+            tables: http::MetricsCache::new(daemon),
         };
         let (stop, stopped) = oneshot::channel();
         let mut task = JoinSet::new();

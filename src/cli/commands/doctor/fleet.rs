@@ -59,7 +59,8 @@ fn check_dead_hosts(gone: &[HostRow], now: DateTime<Utc>) -> Finding {
         .iter()
         .map(|host| format!("{} (last seen {})", host.name, timestamp::relative(host.seen_at.min(now), now)));
     let found = format!("These hosts stopped unexpectedly: {}.", listed.collect::<Vec<_>>().join(", "));
-    let remedy = "Restart their daemons, or check their database connections. Dead hosts are listed for one day.";
+    let remedy = "Restart their daemons, or check their database connections. \
+                  If a host is gone for good, run `cronlatch hosts forget HOST`.";
     Finding::warn("dead hosts", found, remedy)
 }
 

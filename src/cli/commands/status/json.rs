@@ -2,20 +2,22 @@
 
 use serde_json::{Value, json};
 
-use super::{host_names, state_since};
+use super::{Report, host_names, state_since};
 use crate::cli::output::millis;
 use crate::cli::timestamp;
 use crate::fleet::{HostName, HostRow};
 use crate::lock::FencingToken;
-use crate::operator::ClusterStatus;
 use crate::operator::drift::Drift;
+use crate::operator::health::{Finding, Problem, Severity};
 use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
-pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, drift: Option<&Drift>) -> Vec<Value> {
-    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift));
-    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata, None)))
+pub(super) fn render(report: &Report) -> Vec<Value> {
+    let Report { status, tzdata, drift, .. } = report;
+    let health = Severity::of(&report.problems);
+    let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift.as_ref(), health));
+    live.chain(status.roll.gone.iter().map(|host| host_json("dead_host", host, tzdata, None, health)))
         .chain(status.open.iter().map(run_json))
         .chain(status.asked.iter().map(request_json))
         .chain(status.overdue().map(overdue_json))
@@ -27,7 +29,24 @@ pub(super) fn render(status: &ClusterStatus, tzdata: &TzdataReport, drift: Optio
         .collect()
 }
 
-fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport, drift: Option<&Drift>) -> Value {
+/// The output of `--check --json`. [`render`] does not list problems: it must keep returning the same objects as earlier
+/// releases do for the same cluster.
+pub(super) fn problems(problems: &[Problem]) -> Vec<Value> {
+    problems.iter().map(|it| problem(it.kind.as_str(), &it.finding)).collect()
+}
+
+pub(super) fn problem(kind: &str, finding: &Finding) -> Value {
+    json!({
+        "kind": kind,
+        "severity": finding.severity.label().to_lowercase(),
+        "job": finding.job,
+        "run": finding.run.map(|run| run.to_string()),
+        "summary": finding.short,
+        "message": finding.text,
+    })
+}
+
+fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport, drift: Option<&Drift>, health: Severity) -> Value {
     json!({
         "kind": kind,
         "host": host.name.as_str(),
@@ -41,6 +60,7 @@ fn host_json(kind: &str, host: &HostRow, tzdata: &TzdataReport, drift: Option<&D
         "draining": host.draining,
         "started_at": timestamp::json(host.started_at),
         "seen_at": timestamp::json(host.seen_at),
+        "cluster_health": health.label().to_lowercase(),
     })
 }
 

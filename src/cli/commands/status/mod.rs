@@ -18,6 +18,7 @@ use crate::config::Loaded;
 use crate::fleet::HostName;
 use crate::operator::ClusterStatus;
 use crate::operator::drift::Drift;
+use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
 use crate::operator::time_zones::TzdataReport;
 use crate::store::{RunRow, SharedStore, StoreError};
 
@@ -34,8 +35,8 @@ pub(super) struct Status {
     #[arg(long, conflicts_with = "json")]
     watch: bool,
     /// Act as a monitoring plugin: print a summary line with performance data, list any problems, and exit with 0 (OK),
-    /// 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)
-    #[arg(long, conflicts_with_all = ["json", "watch"])]
+    /// 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN). With `--json`, print only the problems
+    #[arg(long, conflicts_with = "watch")]
     check: bool,
     /// With `--check`, check only this job and the hosts (repeatable)
     #[arg(long = "job", value_name = "JOB", requires = "check")]
@@ -45,36 +46,60 @@ pub(super) struct Status {
 impl Status {
     pub(super) fn run(&self, path: &Path) -> Result<ExitCode, Failure> {
         if self.check {
-            return Ok(check::run(path, &self.jobs));
+            return Ok(check::run(path, &self.jobs, self.json));
         }
         self.show(path).map(|()| ExitCode::SUCCESS)
     }
 
     fn show(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let read = async |store: &SharedStore| -> Result<_, StoreError> {
-            let situation = ClusterStatus::read(store).await?;
-            let drift = find_drift(path, db.config(), &situation);
-            Ok((situation, TzdataReport::read(store, &db.config().jobs).await?, drift))
-        };
+        let read = async |store: &SharedStore| Report::read(store, path, db.config(), &[]).await;
         if self.watch {
-            return watch(&db, async |store| {
-                read(store)
-                    .await
-                    .map(|(situation, tzdata, drift)| text::render(&situation, &tzdata, drift.as_ref(), Utc::now()))
-            });
+            return watch(&db, async |store| read(store).await.map(|report| text::render(&report, Utc::now())));
         }
-        let (situation, tzdata, drift) = db.query_checked(read)?;
+        let report = db.query_checked(read)?;
         if self.json {
-            return print_json(&json::render(&situation, &tzdata, drift.as_ref()));
+            return print_json(&json::render(&report));
         }
-        print(&text::render(&situation, &tzdata, drift.as_ref(), Utc::now()))
+        print(&text::render(&report, Utc::now()))
     }
 }
 
-/// Reads the files again, because they can change during `--watch`.
-fn find_drift(path: &Path, loaded: &Loaded, status: &ClusterStatus) -> Option<Drift> {
-    detect_drift(path, loaded.settings.as_ref()?, &status.roll.live)
+/// What every form of `status` shows.
+struct Report {
+    status: ClusterStatus,
+    inputs: HealthInputs,
+    problems: Vec<Problem>,
+    tzdata: TzdataReport,
+    drift: Option<Drift>,
+}
+
+impl Report {
+    /// Unless `jobs` is empty, leaves out the problems, runs and pauses of other jobs.
+    async fn read(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Self, StoreError> {
+        let is_selected = |job: &str| jobs.is_empty() || jobs.iter().any(|name| name == job);
+        let mut status = ClusterStatus::read(store).await?;
+        let mut inputs = HealthInputs::read(store).await?;
+        let tzdata = TzdataReport::read(store, &loaded.jobs).await?;
+        let local_jobs = loaded.jobs.iter().map(|job| &**job).filter(|job| is_selected(job.name.as_str()));
+        let (files, now) = (LocalFiles::Read { problems: count_file_problems(loaded, &status) }, inputs.read_at);
+        let local = health::local_problems(files, local_jobs, &inputs, now);
+        let mut problems = health::with(health::problems(&status, &inputs, now), local);
+        problems.retain(|problem| problem.finding.job.as_deref().is_none_or(is_selected));
+        inputs.names.retain(|job| is_selected(job.as_str()));
+        status.open.retain(|run| is_selected(&run.job));
+        status.paused.retain(|paused| is_selected(&paused.job));
+        // This reads the files again, because they can change during `--watch`.
+        let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
+        Ok(Self { status, inputs, problems, tzdata, drift })
+    }
+}
+
+/// Only a daemon needs jobs, so files without any are no problem on a machine that just monitors the cluster.
+fn count_file_problems(loaded: &Loaded, status: &ClusterStatus) -> usize {
+    let host = loaded.settings.as_ref().map(|settings| &settings.daemon.host);
+    let has_daemon = status.roll.live.iter().any(|daemon| Some(&daemon.name) == host);
+    loaded.problems.iter().filter(|problem| has_daemon || problem.wrong != "No jobs are defined.").count()
 }
 
 /// Returns when the run entered its current state.

@@ -2,17 +2,18 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{host_names, state_since};
+use super::{Report, host_names, state_since};
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::timestamp;
 use crate::clock::human;
 use crate::fleet::{HostName, HostRow};
+use crate::operator::describe_clock_offset;
 use crate::operator::drift::Drift;
+use crate::operator::health::{Kind, Problem};
 use crate::operator::overdue::subject;
 use crate::operator::restored::{REMEDY, behind, describe_repair_wait};
 use crate::operator::run_details::state_reason_with_attempt;
 use crate::operator::time_zones::TzdataReport;
-use crate::operator::{ClusterStatus, describe_clock_offset};
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, StartedBy, TokenCounter};
 use crate::trigger::RunId;
 
@@ -60,33 +61,44 @@ const OVERDUE: [Column<'static>; 4] = [
 const ZONES: [Column<'static>; 3] =
     [("TIME ZONE", Overflow::Wrap), ("TZDATA", Overflow::Keep), ("EFFECTIVE FROM", Overflow::Keep)];
 
-pub(super) fn render(
-    status: &ClusterStatus,
-    tzdata: &TzdataReport,
-    drift: Option<&Drift>,
-    now: DateTime<Utc>,
-) -> String {
+/// `--check` lists all problems.
+const MAX_PROBLEMS: usize = 20;
+
+pub(super) fn render(report: &Report, now: DateTime<Utc>) -> String {
+    let Report { status, tzdata, drift, problems, .. } = report;
     let live = status.roll.live.iter().map(|host| host_cells(host, tzdata, now));
     let dead = status.roll.gone.iter().map(|host| dead_host_cells(host, tzdata, now));
     let requests = status.asked.iter().map(|request| request_cells(request, now));
     let runs = status.open.iter().map(|run| run_cells(run, now)).chain(requests);
-    let disagreements = optional_table(&DISAGREEMENTS, status.disagreements.iter().flat_map(disagreement_cells));
-    let warning = "\nThe definitions of these jobs differ between hosts. \
-                   Copy the same configuration to every host and reload.\n";
     let parts = [
         restore_warning(&status.counter, now),
         if status.roll.live.is_empty() { "No daemon is running.\n".to_owned() } else { String::new() },
         optional_table(&HOSTS, live.chain(dead)).unwrap_or_default(),
+        problem_section(problems),
         "\n".to_owned(),
         optional_table(&RUNS, runs).unwrap_or_else(|| "No runs are active or waiting.\n".to_owned()),
         section(&OVERDUE, status.overdue().map(|overdue| overdue_cells(overdue, now))),
         section(&PAUSED, status.paused.iter().map(|paused| paused_cells(paused, now))),
         section(&DRAINED, status.drains.iter().map(|drain| drain_cells(drain, now))),
         time_zone_section(tzdata),
-        disagreements.map(|table| format!("{warning}{table}")).unwrap_or_default(),
-        drift.and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
+        section(&DISAGREEMENTS, status.disagreements.iter().flat_map(disagreement_cells)),
+        drift.as_ref().and_then(Drift::warning).map(|warning| format!("\n{warning}\n")).unwrap_or_default(),
     ];
     parts.concat()
+}
+
+/// Leaves out the problems that the first lines of the output state.
+fn problem_section(problems: &[Problem]) -> String {
+    let is_below =
+        |problem: &&Problem| !matches!(problem.kind, Kind::NoDaemon | Kind::DatabaseBehind | Kind::StartsHeld);
+    let findings: Vec<_> = problems.iter().filter(is_below).map(|problem| &problem.finding).collect();
+    let listed = findings.iter().take(MAX_PROBLEMS);
+    let lines: String = listed.map(|finding| format!("{}: {}\n", finding.severity.label(), finding.text)).collect();
+    match findings.len() {
+        0 => lines,
+        1..=MAX_PROBLEMS => format!("\n{lines}"),
+        all => format!("\n{lines}Run `cronlatch status --check` to list all {all} problems.\n"),
+    }
 }
 
 /// Returns `None` if there are no rows.
@@ -201,12 +213,8 @@ fn time_zone_section(report: &TzdataReport) -> String {
         let latest = history.latest();
         vec![history.zone().to_string(), latest.rules.version.to_string(), timestamp::utc(latest.switch_from)]
     });
-    let mut text = section(&ZONES, rows);
     let outdated = report.outdated_hosts().join(", ");
     let newest = report.newest_version().filter(|_| !outdated.is_empty());
-    let outdated = newest.map(|newest| format!("The tzdata on these hosts is older than {newest}: {outdated}."));
-    for line in outdated.into_iter().chain(report.mismatches.iter().map(ToString::to_string)) {
-        text += &format!("\n{line}\n");
-    }
-    text
+    let outdated = newest.map(|newest| format!("\nThe tzdata on these hosts is older than {newest}: {outdated}.\n"));
+    section(&ZONES, rows) + &outdated.unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! Combines the snapshot with the local configuration into a filtered, paginated list of jobs. Does no I/O.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::snapshot::Snapshot;
@@ -8,6 +8,7 @@ use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
 use crate::job::{Job, JobName};
 use crate::operator::did_you_mean;
+use crate::operator::health::Problem;
 use crate::store::{PausedJob, RunRow};
 use crate::trigger::RunState;
 
@@ -16,7 +17,7 @@ pub const JOBS_PER_PAGE: usize = 50;
 /// The most important fact about a job's current state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobStatus {
-    /// The last run did not succeed, or the job is overdue.
+    /// The job has a problem.
     Failing,
     Running,
     Waiting,
@@ -29,7 +30,7 @@ pub enum JobStatus {
 impl JobStatus {
     /// Each status with its query parameter value and its label.
     pub const ALL: [(Self, &'static str, &'static str); 6] = [
-        (Self::Failing, "wrong", "failed or overdue"),
+        (Self::Failing, "wrong", "has problems"),
         (Self::Running, "running", "running"),
         (Self::Waiting, "waiting", "waiting"),
         (Self::Paused, "paused", "paused"),
@@ -77,8 +78,8 @@ pub struct JobSummary<'a> {
     /// The unfinished runs.
     pub open: Vec<&'a RunRow>,
     pub paused: Option<&'a PausedJob>,
-    /// Whether the job has not succeeded within `alert_if_no_success`.
-    pub is_overdue: bool,
+    /// Most severe first.
+    pub problems: Vec<&'a Problem>,
 }
 
 impl JobSummary<'_> {
@@ -87,7 +88,7 @@ impl JobSummary<'_> {
         if self.paused.is_some() {
             return JobStatus::Paused;
         }
-        if self.is_overdue || self.outcomes.iter().any(|run| run.state != RunState::Succeeded) {
+        if !self.problems.is_empty() {
             return JobStatus::Failing;
         }
         if is_open(|state| matches!(state, RunState::Running | RunState::Claimed)) {
@@ -96,7 +97,8 @@ impl JobSummary<'_> {
         if is_open(|state| state == RunState::Waiting) {
             return JobStatus::Waiting;
         }
-        if self.outcomes.is_empty() { JobStatus::New } else { JobStatus::Succeeded }
+        let has_succeeded = self.outcomes.iter().any(|run| run.state == RunState::Succeeded);
+        if has_succeeded { JobStatus::Succeeded } else { JobStatus::New }
     }
 
     pub fn last_outcome(&self) -> Option<&RunRow> {
@@ -113,7 +115,7 @@ pub struct JobIndex<'a> {
     outcomes: HashMap<&'a str, Vec<&'a RunRow>>,
     open: HashMap<&'a str, Vec<&'a RunRow>>,
     paused: HashMap<&'a str, &'a PausedJob>,
-    overdue: HashSet<&'a str>,
+    problems: HashMap<&'a str, Vec<&'a Problem>>,
 }
 
 impl<'a> JobIndex<'a> {
@@ -127,14 +129,19 @@ impl<'a> JobIndex<'a> {
         let situation = snapshot.map(|snapshot| &snapshot.situation);
         let open = situation.into_iter().flat_map(|situation| &situation.open);
         let paused = situation.into_iter().flat_map(|situation| &situation.paused);
-        let overdue = situation.into_iter().flat_map(|situation| situation.overdue());
+        let mut problems: HashMap<&str, Vec<&Problem>> = HashMap::new();
+        for problem in snapshot.into_iter().flat_map(|snapshot| &snapshot.problems) {
+            if let Some(job) = &problem.finding.job {
+                problems.entry(job).or_default().push(problem);
+            }
+        }
         Self {
             plan,
             names,
             outcomes: group_by_job(outcomes),
             open: group_by_job(open),
             paused: paused.map(|paused| (paused.job.as_str(), paused)).collect(),
-            overdue: overdue.map(|silence| silence.job.as_str()).collect(),
+            problems,
         }
     }
 
@@ -159,7 +166,7 @@ impl<'a> JobIndex<'a> {
             outcomes: self.outcomes.get(name.as_str()).cloned().unwrap_or_default(),
             open: self.open.get(name.as_str()).cloned().unwrap_or_default(),
             paused: self.paused.get(name.as_str()).copied(),
-            is_overdue: self.overdue.contains(name.as_str()),
+            problems: self.problems.get(name.as_str()).cloned().unwrap_or_default(),
         }
     }
 

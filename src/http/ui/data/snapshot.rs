@@ -12,9 +12,10 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::clock::DatabaseClock;
+use crate::operator::ClusterStatus;
+use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
 use crate::operator::history::newest;
-use crate::operator::{ClusterStatus, JobOutcomes};
 use crate::store::{LockRow, RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -49,7 +50,9 @@ pub struct Snapshot {
     /// The most recent skipped triggers, newest first.
     pub blocked: Vec<RunRow>,
     /// Can be older than the rest of the snapshot; see [`JOBS_REUSE_FACTOR`].
-    pub jobs: Arc<JobOutcomes>,
+    pub jobs: Arc<HealthInputs>,
+    /// The cluster's problems, most severe first.
+    pub problems: Vec<Problem>,
 }
 
 #[derive(Clone, Debug)]
@@ -184,21 +187,23 @@ impl Snapshot {
         let blocked = RunFilter { state: Some(RunState::Skipped), since, ..newest(MAX_BLOCKED) };
         let blocked = store.history(&blocked).await?;
         let jobs = jobs.read(store).await?;
-        Ok(Self { at: clock.now(), version, situation, locks, blocked, jobs })
+        let at = clock.now();
+        let problems = health::problems(&situation, &jobs, at);
+        Ok(Self { at, version, situation, locks, blocked, jobs, problems })
     }
 }
 
 #[derive(Debug, Default)]
 struct ThrottledJobs {
-    cached: Arc<JobOutcomes>,
+    cached: Arc<HealthInputs>,
     next_read: Option<Instant>,
 }
 
 impl ThrottledJobs {
-    async fn read(&mut self, store: &SharedStore) -> Result<Arc<JobOutcomes>, StoreError> {
+    async fn read(&mut self, store: &SharedStore) -> Result<Arc<HealthInputs>, StoreError> {
         let started = Instant::now();
         if self.next_read.is_none_or(|next_read| next_read <= started) {
-            self.cached = Arc::new(JobOutcomes::read(store).await?);
+            self.cached = Arc::new(HealthInputs::read(store).await?);
             self.next_read = Some(Instant::now() + started.elapsed() * JOBS_REUSE_FACTOR);
         }
         Ok(self.cached.clone())

@@ -19,7 +19,7 @@ use crate::http::ui::data::runs::RunListQuery;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{finish_time, outage_banner, pause_details, relative_time, state_link};
 use crate::http::ui::html::forms;
-use crate::http::ui::html::layout::{NavSection, Page};
+use crate::http::ui::html::layout::{NavSection, Page, severity_name};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::job_path;
 use crate::http::ui::state::UiState;
@@ -75,14 +75,15 @@ pub async fn job_page(
     }))
 }
 
-/// Shows the job's current and last runs and whether it is paused or overdue.
+/// Shows the job's problems, its current and last runs and whether it is paused.
 fn job_status(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Markup {
     html! {
         @if let Some(paused) = summary.paused { p #pause { span.state data-state="paused" { "paused" } " " (pause_details(paused, now)) } }
-        @if summary.is_overdue {
-            p {
-                span.state data-state="overdue" { "overdue" }
-                " The job has not succeeded within its " code { "alert_if_no_success" } " period."
+        @if !summary.problems.is_empty() {
+            ul.findings aria-label="Problems" {
+                @for finding in summary.problems.iter().map(|problem| &problem.finding) {
+                    li data-severity=(severity_name(finding.severity)) { strong { (finding.short) } " " span.soft { (finding.text) } }
+                }
             }
         }
         dl.facts {

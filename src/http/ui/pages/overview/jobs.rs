@@ -9,6 +9,7 @@ use crate::http::ui::html::components::{finish_time, job_link, relative_time, st
 use crate::http::ui::paths::{run_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::job::JobName;
+use crate::operator::health::Kind;
 use crate::operator::run_details::{explain_state, run_duration};
 use crate::operator::timestamp::utc;
 use crate::store::RunRow;
@@ -88,7 +89,10 @@ fn row(summary: &JobSummary<'_>, strip: Option<&Vec<&RunRow>>, now: DateTime<Utc
                     " "
                     small.soft { (finish_time(run, now)) }
                 } @else { span.soft { "no result yet" } }
-                @if summary.is_overdue { " " span.state data-state="overdue" { "overdue" } }
+                @for problem in summary.problems.iter().filter(|problem| problem.kind != Kind::Failed) {
+                    @let state = if problem.kind == Kind::Overdue { "overdue" } else { "missed" };
+                    " " span.state data-state=(state) title=(problem.finding.text) { (problem.kind.as_str().replace('_', " ")) }
+                }
             }
             td.next {
                 @if summary.paused.is_some() { span.state data-state="paused" { "paused" } }

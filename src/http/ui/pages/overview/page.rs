@@ -49,7 +49,7 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .render(html! {
             (outage_banner(&latest, now))
             p #summary .summary data-part { (view.summary(index.len())) }
-            (problems_section(&view, &findings))
+            (problems_section(&findings))
             .columns {
                 div {
                     (running_section(&view))

@@ -5,12 +5,11 @@ use maud::{Markup, html};
 
 use crate::clock::counted;
 use crate::http::ui::data::snapshot::Snapshot;
-use crate::http::ui::html::components::{finish_time, run_reason};
 use crate::http::ui::html::layout::severity_name;
 use crate::http::ui::paths::{job_path, run_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::operator::health::{Finding, Severity, findings};
+use crate::operator::health::{self, Finding, LocalFiles};
 use crate::trigger::RunState;
 
 /// The job list shows the rest.
@@ -24,15 +23,11 @@ pub struct Overview<'a> {
 }
 
 impl Overview<'_> {
-    /// Returns the cluster's problems, most severe first, followed by this host's configuration errors.
+    /// Returns the problems of the cluster and of this host's files, most severe first.
     pub fn findings(&self) -> Vec<Finding> {
-        let mut findings = findings(&self.snapshot.situation, &self.snapshot.jobs.outcomes, self.now);
-        if !self.ui.data.config_is_valid.get() {
-            let text = "This host's configuration files have errors, so the previous configuration is still in use. \
-                        Run `cronlatch check` for details.";
-            findings.push(Finding::new(Severity::Warning, format!("invalid configuration on {}", self.ui.host), text));
-        }
-        findings
+        let (plan, files) = (self.ui.data.plan(), LocalFiles::Loaded { is_valid: self.ui.data.config_is_valid.get() });
+        let local = health::local_problems(files, plan.jobs().map(|job| &**job), &self.snapshot.jobs, self.now);
+        health::with(self.snapshot.problems.clone(), local).into_iter().map(|problem| problem.finding).collect()
     }
 
     pub fn summary(&self, jobs: usize) -> Markup {
@@ -50,12 +45,12 @@ impl Overview<'_> {
     }
 }
 
-pub fn problems_section(view: &Overview<'_>, findings: &[Finding]) -> Markup {
+pub fn problems_section(findings: &[Finding]) -> Markup {
     html! {
         section #wrong data-part aria-label=[(!findings.is_empty()).then_some("Problems")] {
             @if !findings.is_empty() {
                 ul.findings {
-                    @for finding in findings.iter().take(MAX_PROBLEMS) { (item(view, finding)) }
+                    @for finding in findings.iter().take(MAX_PROBLEMS) { (item(finding)) }
                     @if findings.len() > MAX_PROBLEMS {
                         li data-severity="warning" { a href="/?state=wrong#jobs" { (findings.len() - MAX_PROBLEMS) " more" } }
                     }
@@ -65,21 +60,13 @@ pub fn problems_section(view: &Overview<'_>, findings: &[Finding]) -> Markup {
     }
 }
 
-fn item(view: &Overview<'_>, finding: &Finding) -> Markup {
+fn item(finding: &Finding) -> Markup {
     let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
-    let run = view.snapshot.jobs.outcomes.iter().find(|row| Some(row.run) == finding.run);
     html! {
         li data-severity=(severity_name(finding.severity)) {
             strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
             " "
-            span.soft {
-                // Built from the run instead of `finding.text`, so that the script can update the relative time.
-                @if let Some(run) = run {
-                    (finish_time(run, view.now))
-                    @if let Some(host) = &run.host { " on " (host) }
-                    ": " (run_reason(run, view.now))
-                } @else { (finding.text) }
-            }
+            span.soft { (finding.text) }
         }
     }
 }

@@ -1,0 +1,123 @@
+//! Matches daemons with the jobs that they registered, and finds the jobs that no live host can run.
+//!
+//! A daemon of release 238661b registers no outlines. Its jobs are known if a newer daemon has the same schedule digest.
+//! Otherwise it is assumed to run any job, so that an upgrade causes no false alarm.
+
+use std::collections::HashMap;
+
+use super::cluster::takes_runs;
+use super::{HealthInputs, Kind, Problem, argument};
+use crate::fleet::HostRow;
+use crate::job::outline::{HostJobs, JobOutline, JobOutlines};
+use crate::job::{ExpectedDuration, JobName, RunOn};
+use crate::operator::ClusterStatus;
+use crate::store::RunRow;
+
+/// Returns those of the `former` jobs, which no known daemon has, that a stopped host still had, with the last such host.
+/// The others were removed: their hosts restarted without them, or were forgotten. A job that runs on every host has
+/// nothing to do on a host that is stopped.
+pub(super) fn jobs_of_stopped_hosts(
+    former: &[JobName],
+    host_jobs: &[HostJobs],
+    known: &[HostRow],
+) -> Vec<(JobName, HostJobs)> {
+    let is_stopped = |host: &&HostJobs| known.iter().all(|daemon| daemon.name != host.host);
+    let stopped: Vec<_> = host_jobs.iter().filter(is_stopped).collect();
+    let last_host = |job: &JobName| {
+        let definitions = stopped.iter().filter_map(|host| Some((*host, host.jobs.get(job.as_str())?)));
+        let (host, outline) = definitions.max_by_key(|(host, _)| host.seen_at)?;
+        let is_expected = !host.is_forgotten && !outline.disabled && outline.placement.run_on == RunOn::One;
+        is_expected.then(|| (job.clone(), host.clone()))
+    };
+    former.iter().filter_map(last_host).collect()
+}
+
+struct Daemon<'a> {
+    row: &'a HostRow,
+    /// Why it starts no runs, if it does not.
+    obstacle: Option<&'static str>,
+    jobs: Option<&'a JobOutlines>,
+}
+
+impl Daemon<'_> {
+    fn is_eligible(&self, job: &str) -> bool {
+        let outline = self.jobs.and_then(|jobs| jobs.get(job));
+        outline.is_some_and(|job| !job.disabled && job.placement.admits(&self.row.name, &self.row.labels))
+    }
+}
+
+/// The live daemons, then the dead ones, each with its jobs.
+pub(super) struct Definitions<'a> {
+    daemons: Vec<Daemon<'a>>,
+    inputs: &'a HealthInputs,
+}
+
+impl<'a> Definitions<'a> {
+    pub(super) fn new(status: &'a ClusterStatus, inputs: &'a HealthInputs) -> Self {
+        let by_digest: HashMap<_, _> = inputs.host_jobs.iter().map(|it| (&it.schedule_digest, &*it.jobs)).collect();
+        let daemon =
+            |row: &'a HostRow, obstacle| Daemon { row, obstacle, jobs: by_digest.get(&row.schedule_digest).copied() };
+        let live = status.roll.live.iter().map(|row| match takes_runs(status, row) {
+            true => daemon(row, None),
+            false => daemon(row, Some(if row.draining { "stopping" } else { "drained" })),
+        });
+        let dead = status.roll.gone.iter().map(|row| daemon(row, Some("dead")));
+        Self { daemons: live.chain(dead).collect(), inputs }
+    }
+
+    fn outlines<'s>(&'s self, job: &'s str) -> impl Iterator<Item = (&'a HostRow, &'a JobOutline)> + 's {
+        self.daemons.iter().filter_map(move |daemon| Some((daemon.row, daemon.jobs?.get(job)?)))
+    }
+
+    /// Whether every known definition of the job is disabled.
+    pub(super) fn is_disabled(&self, job: &str) -> bool {
+        self.outlines(job).next().is_some() && self.outlines(job).all(|(_, outline)| outline.disabled)
+    }
+
+    /// Returns `expect_duration` as the run's host defines it, or else as another host does.
+    pub(super) fn expected_duration(&self, run: &RunRow) -> ExpectedDuration {
+        let own = self.outlines(&run.job).find(|(host, _)| run.host.as_deref() == Some(host.name.as_str()));
+        own.or_else(|| self.outlines(&run.job).next()).map(|(_, outline)| outline.expect_duration).unwrap_or_default()
+    }
+
+    /// Returns nothing if no host at all starts runs, which is a single, critical problem.
+    pub(super) fn jobs_without_host(&self) -> Vec<Problem> {
+        let available: Vec<_> = self.daemons.iter().filter(|daemon| daemon.obstacle.is_none()).collect();
+        if available.is_empty() {
+            return Vec::new();
+        }
+        let may_run = |job: &str| available.iter().any(|daemon| daemon.jobs.is_none() || daemon.is_eligible(job));
+        let stranded = self.inputs.names.iter().map(JobName::as_str).filter(|job| !may_run(job));
+        let left_behind = self.inputs.left_behind.iter().map(|(job, HostJobs { host, .. })| {
+            let why = format!(
+                "The last host that had it, {host}, is stopped. Start its daemon, add the job to another host, \
+                 or run `cronlatch hosts forget {}` if the job is no longer needed.",
+                argument(host.as_str())
+            );
+            (job.as_str(), why)
+        });
+        let problem = |(job, why): (&str, String)| {
+            let text = format!("No live host can run job {job}. {why}");
+            Problem::new(Kind::NoHost, format!("no host can run {job}"), text).of_job(job)
+        };
+        stranded.filter_map(|job| Some((job, self.explain(job)?))).chain(left_behind).map(problem).collect()
+    }
+
+    /// Returns `None` unless a known daemon has the job enabled.
+    fn explain(&self, job: &str) -> Option<String> {
+        let (_, outline) = self.outlines(job).find(|(_, outline)| !outline.disabled)?;
+        let eligible = self.daemons.iter().filter(|daemon| daemon.is_eligible(job));
+        let eligible: Vec<_> =
+            eligible.filter_map(|daemon| Some(format!("{} is {}", daemon.row.name, daemon.obstacle?))).collect();
+        Some(match eligible.as_slice() {
+            [] => format!(
+                "It requires {}. Start such a host with this job, change the job's `hosts` or `labels`, or disable it.",
+                outline.placement
+            ),
+            _ => format!(
+                "Of its eligible hosts, {}. Restart one, run `cronlatch hosts undrain HOST`, or make another host eligible.",
+                eligible.join(", ")
+            ),
+        })
+    }
+}

@@ -1,0 +1,160 @@
+//! The problems that a job's latest triggers show. Each is cleared by a later success, such as that of a rerun.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+
+use super::placement::Definitions;
+use super::{HealthInputs, Kind, Problem, argument, starvation, subject};
+use crate::clock::human;
+use crate::operator::why::{describe_missed_reason, describe_reason};
+use crate::operator::{ClusterStatus, timestamp};
+use crate::store::{Attempt, MissedRow, RunRow};
+use crate::trigger::{MissedReason, RunState};
+
+/// The latest triggers of one job and target.
+#[derive(Default)]
+pub(super) struct Latest<'a> {
+    pub outcome: Option<&'a RunRow>,
+    /// Newest first.
+    pub displaced: Vec<&'a Attempt>,
+    pub open: Vec<&'a RunRow>,
+    range: Option<&'a MissedRow>,
+}
+
+pub(super) fn problems(
+    status: &ClusterStatus,
+    inputs: &HealthInputs,
+    definitions: &Definitions<'_>,
+    now: DateTime<Utc>,
+) -> Vec<Problem> {
+    fn key(run: &RunRow) -> (&str, &str) {
+        (&run.job, run.target.as_str())
+    }
+    let mut jobs: BTreeMap<(&str, &str), Latest<'_>> = BTreeMap::new();
+    inputs.outcomes.iter().for_each(|run| jobs.entry(key(run)).or_default().outcome = Some(run));
+    inputs.displaced.iter().for_each(|run| jobs.entry(key(&run.row)).or_default().displaced.push(run));
+    status.open.iter().for_each(|run| jobs.entry(key(run)).or_default().open.push(run));
+    for range in &inputs.missed {
+        jobs.entry((&range.job, range.target.as_str())).or_default().range = Some(range);
+    }
+    let mut problems = Vec::new();
+    for latest in jobs.values() {
+        let range = latest.range.filter(|range| !latest.has_trigger_after(range.to));
+        problems.extend(range.map(|range| missed(&range.job, range.target.as_str(), range.to, &range.reason)));
+        // Of two misses, only the later one is reported.
+        let outcome = latest.outcome.filter(|run| range.is_none() || run.state != RunState::Missed);
+        problems.extend(outcome.and_then(|run| outcome_problem(run, latest, definitions, now)));
+        problems.extend(latest.open.iter().filter_map(|run| too_long(run, definitions, now)));
+        problems.extend(starvation::problem(latest, definitions, now));
+    }
+    problems
+}
+
+impl Latest<'_> {
+    /// Whether a later trigger has an outcome or is about to get one, as a catch-up run is.
+    fn has_trigger_after(&self, at: DateTime<Utc>) -> bool {
+        self.outcome.iter().chain(&self.open).any(|run| run.scheduled_at > at)
+    }
+}
+
+fn outcome_problem(
+    run: &RunRow,
+    latest: &Latest<'_>,
+    definitions: &Definitions<'_>,
+    now: DateTime<Utc>,
+) -> Option<Problem> {
+    let (job, target, id) = (&run.job, run.target.as_str(), run.run.short());
+    let (name, reason) = (subject(job, target), run.reason.as_deref().unwrap_or_default());
+    let last_run = |what: &str| {
+        let ended = timestamp::relative(run.finished_at.unwrap_or(run.scheduled_at).min(now), now);
+        format!("The last run of {job}{} {what} {ended} (run {id})", on_host(run))
+    };
+    let problem = match run.state {
+        RunState::Failed | RunState::Lost => {
+            let verb = if run.state == RunState::Lost { "was lost" } else { "failed" };
+            let next = "Pass that ID to `cronlatch logs` to see the output, and to `cronlatch rerun` to try again.";
+            Problem::new(Kind::Failed, format!("{name} {verb}"), format!("{}{}. {next}", last_run(verb), cause(run)))
+        }
+        RunState::Cancelled => {
+            let what = last_run("was stopped by a shutdown");
+            let text = format!("{what} and was not rerun. Check for partial work, then run `cronlatch rerun {id}`.");
+            Problem::new(Kind::Interrupted, format!("{name} was stopped by a shutdown"), text)
+        }
+        RunState::Missed
+            if reason == MissedReason::Superseded.as_str() && latest.has_trigger_after(run.scheduled_at) =>
+        {
+            return None;
+        }
+        RunState::Missed => missed(job, target, run.scheduled_at, reason),
+        RunState::Skipped => {
+            let text = format!(
+                "Job {name} did not run for {} because an upstream job failed. \
+                 Rerun that job; `cronlatch why {} {}` names it.",
+                timestamp::utc(run.scheduled_at),
+                argument(job),
+                timestamp::json(run.scheduled_at)
+            );
+            Problem::new(Kind::UpstreamFailed, format!("{name} is blocked by an upstream job"), text)
+        }
+        RunState::Succeeded => {
+            let took = (run.finished_at? - run.started_at?).to_std().unwrap_or_default();
+            let min = definitions.expected_duration(run).min.filter(|min| took < *min)?;
+            let text = format!(
+                "{} after only {}, but `expect_duration.min` is {}. Check in `cronlatch logs {id}` that it did its work.",
+                last_run("succeeded"),
+                human(took),
+                human(min)
+            );
+            Problem::new(Kind::TooShort, format!("{name} finished too quickly"), text)
+        }
+        RunState::Waiting | RunState::Claimed | RunState::Running => return None,
+    };
+    Some(problem.of_run(run))
+}
+
+fn missed(job: &str, target: &str, at: DateTime<Utc>, reason: &str) -> Problem {
+    let (name, at) = (subject(job, target), timestamp::utc(at));
+    let why = match MissedReason::from_column(reason) {
+        // The usual description promises a later run, which this job did not have.
+        Some(MissedReason::Superseded) => "no host could run it on time",
+        Some(known) => describe_missed_reason(known),
+        None => reason,
+    };
+    let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
+    let text = format!(
+        "Job {name} missed its trigger at {at} and has not run since: {why}. \
+         To run it now, use `cronlatch trigger {}{host}`.",
+        argument(job)
+    );
+    Problem::new(Kind::Missed, format!("{name} was missed"), text).of_job(job)
+}
+
+fn too_long(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
+    let elapsed = (now - run.started_at.filter(|_| run.state == RunState::Running)?).to_std().ok()?;
+    let max = definitions.expected_duration(run).max.filter(|max| elapsed > *max)?;
+    let id = run.run.short();
+    let text = format!(
+        "Run {id} of {}{} has been running for {}, but `expect_duration.max` is {}. \
+         Read `cronlatch logs {id}`, and run `cronlatch cancel {id}` if it hangs.",
+        run.job,
+        on_host(run),
+        human(elapsed),
+        human(max)
+    );
+    let short = format!("{} is running too long", subject(&run.job, run.target.as_str()));
+    Some(Problem::new(Kind::TooLong, short, text).of_run(run))
+}
+
+fn on_host(run: &RunRow) -> String {
+    run.host.as_deref().map(|host| format!(" on {host}")).unwrap_or_default()
+}
+
+fn cause(run: &RunRow) -> String {
+    match (run.reason.as_deref(), run.exit_code, run.signal) {
+        (Some(reason), ..) => format!(": {}", describe_reason(reason)),
+        (None, Some(code), _) => format!(": exit code {code}"),
+        (None, None, Some(signal)) => format!(": signal {signal}"),
+        (None, None, None) => String::new(),
+    }
+}

@@ -1,0 +1,112 @@
+//! Finds jobs whose triggers keep being skipped or replaced. An occasional one is how `overlap` is meant to work.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::placement::Definitions;
+use super::runs::Latest;
+use super::{Kind, Problem, argument, subject};
+use crate::clock::counted;
+use crate::operator::run_details::describe_holder;
+use crate::operator::timestamp;
+use crate::store::{Attempt, RunRow};
+use crate::trigger::{RunState, SkipReason, TriggerKind};
+
+/// This many triggers in a row are a problem for any job.
+pub(super) const STREAK: u32 = 5;
+
+/// Two triggers in a row are a problem once the first is this old, so a daily job is reported at its second.
+const LONG: TimeDelta = TimeDelta::hours(1);
+
+/// One scheduled trigger is a problem once it is this old. A daily job has had another by then, even across a clock
+/// change.
+const VERY_LONG: TimeDelta = TimeDelta::hours(26);
+
+/// Whether another run or lock holder kept this run from finishing its work.
+pub(super) fn is_displaced(run: &RunRow) -> bool {
+    run.state == RunState::Skipped && run.reason.as_deref() != Some("upstream_failed") || is_replaced(run)
+}
+
+fn is_replaced(run: &RunRow) -> bool {
+    match (run.state, run.reason.as_deref()) {
+        (RunState::Cancelled, Some(reason)) => reason.starts_with("replaced"),
+        (RunState::Skipped, Some(reason)) => reason == SkipReason::Superseded.as_str(),
+        _ => false,
+    }
+}
+
+fn is_blocked_by_own_job(run: &Attempt) -> bool {
+    !is_replaced(&run.row) && run.held.as_ref().is_some_and(|held| held.job.as_ref() == Some(&run.row.job))
+}
+
+pub(super) fn problem(latest: &Latest<'_>, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
+    // A run that waited for its lock started after newer triggers were skipped, and ends their streak.
+    let last_claim = latest.outcome.and_then(|run| run.claimed_at);
+    let since = latest.displaced.iter().copied().filter(|run| run.row.finished_at >= last_claim);
+    let (own, streak): (Vec<_>, Vec<_>) = since.partition(|run| is_blocked_by_own_job(run));
+    let active = latest.open.iter().find(|run| run.state != RunState::Waiting);
+    match (streak.first(), active) {
+        (Some(newest), _) if is_replaced(&newest.row) => is_lasting(&streak, now).then(|| replaced(newest, &streak)),
+        (_, Some(active)) => blocks_itself(active, &own, latest, definitions, now),
+        (Some(newest), None) => is_lasting(&streak, now).then(|| starved(newest, &streak)),
+        (None, None) => None,
+    }
+}
+
+/// `streak` is ordered newest first.
+fn is_lasting(streak: &[&Attempt], now: DateTime<Utc>) -> bool {
+    match streak {
+        [] => false,
+        [only] => only.row.kind != TriggerKind::Manual && now - only.row.scheduled_at >= VERY_LONG,
+        [.., first] => streak.len() >= STREAK as usize || now - first.row.scheduled_at >= LONG,
+    }
+}
+
+fn starved(newest: &Attempt, streak: &[&Attempt]) -> Problem {
+    let run = &newest.row;
+    let name = subject(&run.job, run.target.as_str());
+    let holder = newest.held.as_ref().map(|held| format!(" by {}", describe_holder(held))).unwrap_or_default();
+    let text = format!(
+        "Job {name} skipped its last {} because lock {} was held{holder}. \
+         Check `cronlatch locks {}`, and change the schedules or let the job wait with `overlap` and `wait_for`.",
+        counted(streak.len(), "trigger"),
+        run.resource,
+        argument(&run.resource)
+    );
+    Problem::new(Kind::Starved, format!("{name} is starved"), text).of_job(&run.job)
+}
+
+fn replaced(newest: &Attempt, streak: &[&Attempt]) -> Problem {
+    let run = &newest.row;
+    let name = subject(&run.job, run.target.as_str());
+    let text = format!(
+        "Newer triggers replaced the last {} of {name} before completion. \
+         Schedule the job less often, or change `overlap = \"replace\"`.",
+        counted(streak.len(), "run")
+    );
+    Problem::new(Kind::Replaced, format!("{name} is always replaced"), text).of_job(&run.job)
+}
+
+/// A job that skips triggers during its own run is working, unless that run is far longer than usual. If the job has an
+/// `expect_duration.max`, that decides instead.
+fn blocks_itself(
+    active: &RunRow,
+    skipped: &[&Attempt],
+    latest: &Latest<'_>,
+    definitions: &Definitions<'_>,
+    now: DateTime<Utc>,
+) -> Option<Problem> {
+    let started_at = active.started_at?;
+    let success = latest.outcome.filter(|run| run.state == RunState::Succeeded);
+    let usual = success.and_then(|run| Some(run.finished_at? - run.started_at?)).unwrap_or_default();
+    let skipped: Vec<_> = skipped.iter().copied().filter(|run| run.row.blocked_by == Some(active.run)).collect();
+    let is_stuck = now - started_at >= LONG.max(usual * 2) && is_lasting(&skipped, now);
+    (is_stuck && definitions.expected_duration(active).max.is_none()).then(|| {
+        let (name, id) = (subject(&active.job, active.target.as_str()), active.run.short());
+        let text = format!(
+            "Job {name} keeps skipping triggers because its run {id}, started {}, is still running. \
+             Run `cronlatch cancel {id}` if it hangs, or set `expect_duration.max` if this is normal.",
+            timestamp::relative(started_at, now)
+        );
+        Problem::new(Kind::Starved, format!("{name} is blocked by its own run"), text).of_run(active)
+    })
+}

@@ -1,0 +1,275 @@
+//! The rules of health, on inputs that would take a real cluster hours or days to produce.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::TimeDelta;
+
+use super::*;
+use crate::fleet::{HostName, HostRow, InstanceId, Label};
+use crate::job::outline::{HostJobs, JobOutline};
+use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
+use crate::lock::FencingToken;
+use crate::operator::HostRoster;
+use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
+use crate::trigger::{Origin, RangeKind, Target, TriggerKind};
+
+const HOUR: i64 = 3_600;
+
+fn ago(seconds: i64) -> DateTime<Utc> {
+    DateTime::from_timestamp(1_800_000_000 - seconds, 0).unwrap()
+}
+
+fn host(name: &str, digest: &str) -> HostRow {
+    HostRow {
+        instance: InstanceId::generate(),
+        name: HostName::new(name).unwrap(),
+        version: "1".to_owned(),
+        labels: [Label::new(name).unwrap()].into(),
+        schedule_digest: digest.to_owned(),
+        clock_offset_ms: None,
+        draining: false,
+        started_at: ago(HOUR),
+        seen_at: ago(0),
+        stale_after: Duration::from_secs(90),
+    }
+}
+
+fn host_jobs(name: &str, outline: JobOutline) -> HostJobs {
+    HostJobs {
+        host: HostName::new(name).unwrap(),
+        schedule_digest: "new".to_owned(),
+        jobs: Arc::new([("job".to_owned(), outline)].into()),
+        seen_at: ago(0),
+        is_forgotten: false,
+    }
+}
+
+/// A run that was scheduled `age` seconds ago and, unless it is open, took one second.
+fn run(age: i64, state: RunState, reason: Option<&str>) -> RunRow {
+    RunRow {
+        run: RunId::generate(),
+        job: "job".to_owned(),
+        scheduled_at: ago(age),
+        target: Target::fleet(),
+        origin: Origin::schedule(),
+        attempt: 1,
+        kind: TriggerKind::Schedule,
+        state,
+        host: Some("a".to_owned()),
+        resource: "shared".to_owned(),
+        token: None,
+        claimed_at: Some(ago(age)),
+        started_at: Some(ago(age)),
+        finished_at: state.is_final().then(|| ago(age - 1)),
+        wait_until: None,
+        not_before: None,
+        exit_code: None,
+        signal: None,
+        reason: reason.map(str::to_owned),
+        blocked_by: None,
+        output_tail: None,
+        cpu: None,
+        memory_peak_kib: None,
+    }
+}
+
+/// Host `a`, which has one job.
+struct Cluster {
+    status: ClusterStatus,
+    inputs: HealthInputs,
+}
+
+impl Cluster {
+    fn with(outline: JobOutline) -> Self {
+        let status = ClusterStatus {
+            roll: HostRoster { live: vec![host("a", "new")], gone: Vec::new() },
+            open: Vec::new(),
+            asked: Vec::new(),
+            paused: Vec::new(),
+            drains: Vec::new(),
+            disagreements: Vec::new(),
+            counter: TokenCounter {
+                identity: String::new(),
+                last: FencingToken::new(0),
+                told: None,
+                noticed: None,
+                restored_at: None,
+                held_until: None,
+            },
+            silences: Vec::new(),
+        };
+        let (names, host_jobs) = (vec![JobName::new("job").unwrap()], vec![host_jobs("a", outline)]);
+        Self { status, inputs: HealthInputs { names, host_jobs, ..HealthInputs::default() } }
+    }
+
+    fn new() -> Self {
+        Self::with(JobOutline::default())
+    }
+
+    fn displace(&mut self, ages: &[i64], state: RunState, reason: &str, holder: &RunRow) -> &mut Self {
+        let attempt = |age: &i64| Attempt {
+            row: RunRow { blocked_by: Some(holder.run), ..run(*age, state, Some(reason)) },
+            instance: None,
+            created_at: ago(*age),
+            held: Some(HeldBy { run: Some(holder.run), job: Some(holder.job.clone()), ..HeldBy::default() }),
+        };
+        self.inputs.displaced = ages.iter().map(attempt).collect();
+        self
+    }
+
+    fn skip(&mut self, ages: &[i64]) -> &mut Self {
+        let other = RunRow { job: "other".to_owned(), ..run(0, RunState::Running, None) };
+        self.displace(ages, RunState::Skipped, "lock_held", &other)
+    }
+
+    fn kinds(&self) -> Vec<Kind> {
+        problems(&self.status, &self.inputs, ago(0)).iter().map(|problem| problem.kind).collect()
+    }
+}
+
+#[test]
+fn kinds_are_ordered_by_severity() {
+    assert!(Kind::ALL.is_sorted_by_key(|kind| std::cmp::Reverse(kind.severity())));
+}
+
+#[test]
+fn a_job_needs_an_eligible_host_unless_it_is_suspended_or_an_older_daemon_may_run_it() {
+    let placement = Placement { labels: [Label::new("b").unwrap()].into(), ..Placement::default() };
+    let on_b = JobOutline { placement, ..JobOutline::default() };
+    let with_host = |name, digest| {
+        let mut cluster = Cluster::with(on_b.clone());
+        cluster.status.roll.live.push(host(name, digest));
+        cluster
+    };
+    assert_eq!(with_host("b", "new").kinds(), []);
+    assert_eq!(with_host("c", "new").kinds(), [Kind::NoHost]);
+    assert_eq!(with_host("c", "unknown").kinds(), []);
+    assert_eq!(Cluster::with(JobOutline { disabled: true, ..on_b.clone() }).kinds(), []);
+
+    let mut cluster = with_host("b", "new");
+    cluster.status.roll.live[1].draining = true;
+    assert_eq!(cluster.kinds(), [Kind::NoHost]);
+    let mut cluster = Cluster::with(on_b.clone());
+    cluster.status.roll.gone.push(host("b", "new"));
+    assert_eq!(cluster.kinds(), [Kind::DeadHost, Kind::NoHost]);
+    cluster.status.paused.push(PausedJob { job: "job".to_owned(), from: ago(0), until: None, by: None, reason: None });
+    assert_eq!(cluster.kinds(), [Kind::DeadHost]);
+}
+
+#[test]
+fn only_the_last_stopped_host_of_a_job_is_expected_back() {
+    let former = [JobName::new("job").unwrap()];
+    let blamed = |hosts: &[HostJobs]| -> Vec<String> {
+        let found = placement::jobs_of_stopped_hosts(&former, hosts, &[host("a", "new")]);
+        found.iter().map(|(_, jobs)| jobs.host.to_string()).collect()
+    };
+    let last = host_jobs("c", JobOutline::default());
+    let earlier = HostJobs { seen_at: ago(HOUR), ..host_jobs("b", JobOutline::default()) };
+    assert_eq!(blamed(&[last.clone(), earlier.clone()]), ["c"]);
+    assert!(blamed(&[HostJobs { is_forgotten: true, ..last }, earlier]).is_empty());
+    let placement = Placement { run_on: RunOn::Every, ..Placement::default() };
+    assert!(blamed(&[host_jobs("b", JobOutline { placement, ..JobOutline::default() })]).is_empty());
+}
+
+#[test]
+fn a_missed_range_counts_until_a_later_trigger_runs() {
+    let mut cluster = Cluster::new();
+    cluster.inputs.missed.push(MissedRow {
+        job: "job".to_owned(),
+        target: Target::fleet(),
+        kind: RangeKind::Missed,
+        from: ago(90),
+        to: ago(60),
+        count: 2,
+        reason: "superseded".to_owned(),
+        recorded_at: ago(0),
+    });
+    cluster.inputs.outcomes = vec![run(120, RunState::Succeeded, None)];
+    assert_eq!(cluster.kinds(), [Kind::Missed]);
+    cluster.status.open = vec![run(30, RunState::Waiting, Some("catch_up"))];
+    assert_eq!(cluster.kinds(), []);
+    (cluster.status.open, cluster.inputs.outcomes) = (Vec::new(), vec![run(30, RunState::Succeeded, None)]);
+    assert_eq!(cluster.kinds(), []);
+}
+
+#[test]
+fn skips_are_starvation_if_they_are_many_or_last_long() {
+    for (ages, is_starved) in [
+        (&[1, 2, 3, 4][..], false),
+        (&[1, 2, 3, 4, 5], true),
+        (&[23 * HOUR], false),
+        (&[1, 24 * HOUR], true),
+        (&[27 * HOUR], true),
+    ] {
+        assert_eq!(Cluster::new().skip(ages).kinds() == [Kind::Starved], is_starved, "{ages:?}");
+    }
+}
+
+#[test]
+fn starvation_ends_when_a_run_gets_the_lock() {
+    let mut cluster = Cluster::new();
+    cluster.skip(&[11, 12, 13, 14, 15]).status.open = vec![run(20, RunState::Waiting, Some("lock_held"))];
+    assert_eq!(cluster.kinds(), [Kind::Starved]);
+    cluster.status.open = vec![RunRow { claimed_at: Some(ago(5)), ..run(20, RunState::Running, None) }];
+    assert_eq!(cluster.kinds(), []);
+    let waited = RunRow { state: RunState::Succeeded, ..cluster.status.open.remove(0) };
+    cluster.inputs.outcomes = vec![waited];
+    assert_eq!(cluster.kinds(), []);
+}
+
+#[test]
+fn a_job_that_is_always_replaced_is_reported_while_it_runs() {
+    let (mut cluster, newest) = (Cluster::new(), run(0, RunState::Running, None));
+    cluster.status.open = vec![newest.clone()];
+    assert_eq!(cluster.displace(&[1, 2], RunState::Cancelled, "replaced", &newest).kinds(), []);
+    assert_eq!(cluster.displace(&[1, 2, 3, 4, 5], RunState::Cancelled, "replaced", &newest).kinds(), [Kind::Replaced]);
+}
+
+#[test]
+fn a_job_blocks_itself_only_with_an_unusually_long_run() {
+    let kinds = |age, usual, max: Option<u64>| {
+        let expect_duration = ExpectedDuration { min: None, max: max.map(Duration::from_secs) };
+        let mut cluster = Cluster::with(JobOutline { expect_duration, ..JobOutline::default() });
+        let (active, success) = (run(age, RunState::Running, None), run(9 * HOUR, RunState::Succeeded, None));
+        cluster.inputs.outcomes = vec![RunRow { finished_at: Some(ago(9 * HOUR - usual)), ..success }];
+        cluster.status.open = vec![active.clone()];
+        cluster.displace(&[1, 2, 3, 4, 5], RunState::Skipped, "lock_held", &active).kinds()
+    };
+    assert_eq!(kinds(600, 1, None), []);
+    assert_eq!(kinds(2 * HOUR, 1, None), [Kind::Starved]);
+    assert_eq!(kinds(2 * HOUR, 2 * HOUR, None), []);
+    assert_eq!(kinds(2 * HOUR, 1, Some(10_000)), []);
+    assert_eq!(kinds(2 * HOUR, 1, Some(60)), [Kind::TooLong]);
+}
+
+#[test]
+fn a_success_is_too_short_only_below_the_minimum() {
+    for (min_ms, expected) in [(1_000, &[][..]), (1_001, &[Kind::TooShort])] {
+        let expect_duration = ExpectedDuration { min: Some(Duration::from_millis(min_ms)), max: None };
+        let mut cluster = Cluster::with(JobOutline { expect_duration, ..JobOutline::default() });
+        cluster.inputs.outcomes = vec![run(60, RunState::Succeeded, None)];
+        assert_eq!(cluster.kinds(), expected);
+    }
+}
+
+#[test]
+fn a_failure_is_listed_before_the_jobs_that_it_blocks() {
+    let mut cluster = Cluster::new();
+    let upstream = RunRow { job: "upstream".to_owned(), ..run(60, RunState::Failed, None) };
+    cluster.inputs.outcomes = vec![run(60, RunState::Skipped, Some("upstream_failed")), upstream];
+    assert_eq!(cluster.kinds(), [Kind::Failed, Kind::UpstreamFailed]);
+}
+
+#[test]
+fn held_starts_are_a_problem() {
+    let mut cluster = Cluster::new();
+    cluster.status.counter.held_until = Some(ago(0) + TimeDelta::minutes(3));
+    assert_eq!(cluster.kinds(), [Kind::StartsHeld]);
+}
+
+#[test]
+fn names_in_suggested_commands_are_quoted() {
+    assert_eq!(argument("job:db-1.backup"), "job:db-1.backup");
+    assert_eq!(argument("it's $(odd)"), r"'it'\''s $(odd)'");
+}
