@@ -43,26 +43,22 @@ BEGIN
     EXECUTE format('REVOKE ALL ON ALL SEQUENCES IN SCHEMA %s FROM cronlatch_daemon, cronlatch_reader', schemas[1]);
 END $$;
 
+-- Job output can contain secrets, and both roles can read it.
 GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_schema, cronlatch_silences_v1, database_identity, distributed_locks, forced_releases,
-    grant_log, holds, host_drains, hosts, job_definitions, job_progress, job_upstreams, jobs, notices, outages, pauses, requests, restores, runs,
-    scheduled_jobs, schedules_read, silences, time_zone_rules, trigger_ranges
+    grant_log, holds, host_drains, host_jobs, hosts, job_definitions, job_progress, job_upstreams, jobs, notices,
+    notifications, outages, pauses, requests, restores, run_output_chunks, run_outputs, runs, scheduled_jobs,
+    schedules_read, silences, subscriptions, time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
 GRANT INSERT, UPDATE, DELETE ON
-    distributed_locks, holds, host_drains, hosts, job_progress, notices, pauses, requests, runs, schedules_read, silences
+    distributed_locks, holds, host_drains, host_jobs, hosts, job_progress, notices, notifications, pauses, requests,
+    run_output_chunks, run_outputs, runs, schedules_read, silences
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
-GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, trigger_ranges TO cronlatch_daemon;
+GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, subscriptions, trigger_ranges
+TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
-
-GRANT SELECT ON notifications, subscriptions TO cronlatch_reader;
-GRANT SELECT, INSERT, UPDATE, DELETE ON notifications TO cronlatch_daemon;
-GRANT SELECT, INSERT, DELETE ON subscriptions TO cronlatch_daemon;
-
--- Job output can contain secrets, and both roles can read it.
-GRANT SELECT ON run_output_chunks, run_outputs TO cronlatch_daemon, cronlatch_reader;
-GRANT INSERT, UPDATE, DELETE ON run_output_chunks, run_outputs TO cronlatch_daemon;
 
 -- Daemons issue fencing tokens. Readers can only see the latest value.
 GRANT USAGE ON SEQUENCE fencing_tokens TO cronlatch_daemon;

@@ -57,4 +57,6 @@ pub(crate) struct HealthState {
     pub problems: Vec<(&'static str, usize)>,
     /// The jobs that have a problem, with its kind.
     pub job_problems: BTreeSet<(String, &'static str)>,
+    /// The number of notifications that are late or were recently abandoned.
+    pub undelivered: u64,
 }

@@ -164,6 +164,8 @@ fn add_cluster(all: &mut Registry, cluster: &ClusterState) {
 fn add_health(all: &mut Registry, health: &HealthState) {
     let help = "The state that `cronlatch status --check` reports: 0 OK, 1 warning, 2 critical, 3 unknown";
     gauge(all, "health_status", help, u32::from(health.status));
+    let help = "Notifications that failed or are late, including those abandoned in the last day";
+    gauge(all, "undelivered_notifications", help, health.undelivered);
     let counts = health.problems.iter().map(|(kind, count)| ([label("kind", kind)], ConstGauge::new(*count)));
     all.register("problems", "Problems that `cronlatch status --check` reports", Labelled(counts.collect()));
     let labels = |(job, kind): &(String, &str)| [label("job_name", job), label("kind", kind)];

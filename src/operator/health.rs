@@ -5,8 +5,10 @@
 //!
 //! Pauses, blackouts and drains are intentional and are not problems, unless they leave a job without a host.
 
+mod chains;
 mod cluster;
 mod inputs;
+mod notifications;
 mod placement;
 mod runs;
 mod starvation;
@@ -117,6 +119,7 @@ kinds! {
     StartsHeld = "starts_held", Warning;
     DeadHost = "dead_host", Warning;
     ClockSkew = "clock_skew", Warning;
+    Undelivered = "undelivered", Warning;
     NoHost = "no_host", Warning;
     Failed = "failed", Warning;
     Interrupted = "interrupted", Warning;
@@ -163,8 +166,11 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     // An operator who paused or disabled a job does not expect it to run. A run that hangs still needs attention.
     let paused = paused_jobs(status);
     let is_suspended = |job: &str| paused.contains(job) || definitions.is_disabled(job);
-    of_jobs
-        .retain(|problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended));
+    let needs_attention =
+        |problem: &Problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended);
+    of_jobs.retain(needs_attention);
+    of_jobs.extend(chains::blocked_jobs(&inputs.dependencies, &of_jobs).into_iter().filter(needs_attention));
+    of_jobs.extend(inputs.undelivered.iter().map(|queue| notifications::problem(queue, now)));
     with(cluster::problems(status, now), of_jobs)
 }
 

@@ -229,9 +229,8 @@ pub trait HealthRecords: Send + Sync {
     /// Returns the latest outcome and, of the runs scheduled since, the newest `streak` that were skipped or replaced,
     /// in no particular order and without output.
     ///
-    /// An outcome is a run that succeeded, failed, was lost, was stopped by a shutdown, was blocked by a failed
-    /// upstream job or was missed outside a pause or blackout, unless another attempt at its trigger is pending. Runs
-    /// scheduled in the future are ignored.
+    /// An outcome is a run that succeeded, failed, was lost, was stopped by a shutdown or was missed outside a pause or
+    /// blackout, unless another attempt at its trigger is pending. Runs scheduled in the future are ignored.
     async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError>;
 
     /// Returns the latest range of triggers that were missed outside a pause or blackout.

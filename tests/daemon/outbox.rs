@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::notifications::notifications;
+use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
@@ -130,6 +131,26 @@ fn a_webhook_is_retried_no_sooner_than_it_asks() {
     let [first, second] = &receiver.requests()[..] else { panic!("{:#?}", receiver.requests()) };
     assert!(second.received_at - first.received_at >= Duration::from_secs(3));
     assert_eq!(first.body, second.body);
+}
+
+#[test]
+fn undelivered_notifications_are_a_problem_until_they_are_discarded() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let receiver = Receiver::start(|_, _| 500);
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &["notify = [\"ops\"]"]);
+    let webhook = format!("[notify.ops]\nurl = \"{}/secret\"\nevents = [\"success\"]\n", receiver.url);
+    fleet.start(&["a"], |host| schedule.on(host) + &webhook);
+    fleet.trigger("a", "job");
+    let config = fleet.config_path("a");
+    eventually("the check warns", WAIT_TIMEOUT, || run_cli(&config, &["status", "--check"]).code == 1);
+    let status = run_cli(&config, &["status"]).stdout;
+    assert!(status.contains("webhook ops") && status.contains("HTTP 500") && !status.contains("secret"), "{status}");
+    let listed: Vec<Value> = serde_json::from_str(&run_cli(&config, &["status", "--json"]).stdout).unwrap();
+    let queue = listed.iter().find(|object| object["kind"] == "undelivered").unwrap();
+    assert_eq!((&queue["destination"], &queue["count"]), (&"notify.ops".into(), &1.into()));
+    assert!(run_cli(&config, &["notify", "discard", "job"]).stdout.contains("1 notification"));
+    assert_eq!(run_cli(&config, &["status", "--check"]).code, 0);
 }
 
 /// The long form sends at least 1,000 notifications to a receiver that fails at random. In the short form it fails

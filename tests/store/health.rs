@@ -62,7 +62,7 @@ async fn the_latest_runs_are_the_outcome_and_the_displaced_runs_since(db: &TestD
         (8, 1, "cancelled", "drained", &[8]),
         (8, 2, "waiting", "rerun", &[2, 6, 7]),
         (9, 1, "missed", "drained", &[9]),
-        (10, 1, "skipped", "upstream_failed", &[10]),
+        (10, 1, "failed", "", &[10]),
         (600, 1, "cancelled", "cancelled", &[10]),
         (601, 1, "succeeded", "", &[10]),
     ] {

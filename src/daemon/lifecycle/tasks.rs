@@ -14,7 +14,9 @@ use super::shutdown::{ControlMessage, Shutdown};
 use super::startup::Start;
 use super::upgrade;
 use crate::daemon::jobs::JobSet;
-use crate::daemon::maintenance::{CatchUp, OfflineRecorder, Recovery, index_history, prune_history, prune_stored_output};
+use crate::daemon::maintenance::{
+    CatchUp, OfflineRecorder, Recovery, index_history, prune_history, prune_stored_output,
+};
 use crate::daemon::membership::HeartbeatReply;
 use crate::daemon::monitoring::send_health_pings;
 use crate::daemon::notifications::watch_jobs;

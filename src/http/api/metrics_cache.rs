@@ -108,17 +108,18 @@ impl MetricsCache {
             health::local_problems(files, jobs.jobs().map(|job| &**job), &inputs, inputs.read_at)
         });
         let problems = health::with(health::problems(&status, &inputs, inputs.read_at), local.unwrap_or_default());
-        Ok((ClusterState { read_at, jobs }, health_state(&problems)))
+        Ok((ClusterState { read_at, jobs }, health_state(&problems, &inputs)))
     }
 }
 
-fn health_state(problems: &[Problem]) -> HealthState {
+fn health_state(problems: &[Problem], inputs: &HealthInputs) -> HealthState {
     let count = |kind: &Kind| (kind.as_str(), problems.iter().filter(|problem| problem.kind == *kind).count());
     let of_job = |problem: &Problem| Some((problem.finding.job.clone()?, problem.kind.as_str()));
     HealthState {
         status: Severity::of(problems).code(),
         problems: Kind::ALL.iter().map(count).collect(),
         job_problems: problems.iter().filter_map(of_job).collect(),
+        undelivered: inputs.undelivered.iter().map(|queue| queue.count).sum(),
     }
 }
 

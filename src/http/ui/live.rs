@@ -109,8 +109,10 @@ impl Topic {
         for paused in situation.paused.iter().filter(|paused| is_covered(&paused.job, None)) {
             (&paused.job, paused.from, paused.until, &paused.reason).hash(&mut hasher);
         }
-        for silence in situation.overdue().filter(|silence| is_covered(&silence.job, None)) {
-            (&silence.job, silence.since).hash(&mut hasher);
+        for finding in snapshot.problems.iter().map(|problem| &problem.finding) {
+            if is_covered(finding.job.as_deref().unwrap_or_default(), finding.run) {
+                finding.short.hash(&mut hasher);
+            }
         }
         if *self == Self::All {
             situation.asked.iter().for_each(|open| open.request.hash(&mut hasher));

@@ -8,6 +8,7 @@ use crate::job::JobName;
 use crate::job::outline::HostJobs;
 use crate::operator::JobOutcomes;
 use crate::operator::time_zones::host_versions;
+use crate::store::outbox::Undelivered;
 use crate::store::{Attempt, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
 
 /// What health needs besides [`ClusterStatus`](crate::operator::ClusterStatus). Reading it takes a fixed number of
@@ -32,6 +33,9 @@ pub(crate) struct HealthInputs {
     /// The jobs that only a stopped host has, with that host.
     pub left_behind: Vec<(JobName, HostJobs)>,
     pub tzdata: Vec<HostTzdata>,
+    /// Pairs of a job and one of its upstream jobs.
+    pub dependencies: Vec<(String, String)>,
+    pub undelivered: Vec<Undelivered>,
 }
 
 impl HealthInputs {
@@ -56,7 +60,22 @@ impl HealthInputs {
         let mut missed = records.latest_missed_ranges().await?;
         missed.retain(|range| is_current(&range.job));
         let tzdata = host_versions(store).await?.hosts;
-        Ok(Self { read_at, names, outcomes, displaced, missed, host_jobs, left_behind, tzdata })
+        let dependencies = if let Some(chains) = store.chains() { chains.dependencies().await? } else { Vec::new() };
+        let dependencies =
+            dependencies.into_iter().filter(|it| is_current(&it.job)).map(|it| (it.job, it.upstream)).collect();
+        let undelivered = if let Some(outbox) = store.outbox() { outbox.undelivered().await? } else { Vec::new() };
+        Ok(Self {
+            read_at,
+            names,
+            outcomes,
+            displaced,
+            missed,
+            host_jobs,
+            left_behind,
+            tzdata,
+            dependencies,
+            undelivered,
+        })
     }
 
     pub(crate) fn has_job(&self, job: &str) -> bool {

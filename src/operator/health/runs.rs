@@ -87,16 +87,6 @@ fn outcome_problem(
             return None;
         }
         RunState::Missed => missed(job, target, run.scheduled_at, reason),
-        RunState::Skipped => {
-            let text = format!(
-                "Job {name} did not run for {} because an upstream job failed. \
-                 Rerun that job; `cronlatch why {} {}` names it.",
-                timestamp::utc(run.scheduled_at),
-                argument(job),
-                timestamp::json(run.scheduled_at)
-            );
-            Problem::new(Kind::UpstreamFailed, format!("{name} is blocked by an upstream job"), text)
-        }
         RunState::Succeeded => {
             let took = (run.finished_at? - run.started_at?).to_std().unwrap_or_default();
             let min = definitions.expected_duration(run).min.filter(|min| took < *min)?;
@@ -108,13 +98,13 @@ fn outcome_problem(
             );
             Problem::new(Kind::TooShort, format!("{name} finished too quickly"), text)
         }
-        RunState::Waiting | RunState::Claimed | RunState::Running => return None,
+        RunState::Waiting | RunState::Claimed | RunState::Running | RunState::Skipped => return None,
     };
     Some(problem.of_run(run))
 }
 
 fn missed(job: &str, target: &str, at: DateTime<Utc>, reason: &str) -> Problem {
-    let (name, at) = (subject(job, target), timestamp::utc(at));
+    let (name, argument_time, at) = (subject(job, target), timestamp::json(at), timestamp::utc(at));
     let why = match MissedReason::from_column(reason) {
         // The usual description promises a later run, which this job did not have.
         Some(MissedReason::Superseded) => "no host could run it on time",
@@ -124,7 +114,7 @@ fn missed(job: &str, target: &str, at: DateTime<Utc>, reason: &str) -> Problem {
     let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
     let text = format!(
         "Job {name} missed its trigger at {at} and has not run since: {why}. \
-         To run it now, use `cronlatch trigger {}{host}`.",
+         To run it now, use `cronlatch rerun {} --scheduled-at {argument_time}{host}`.",
         argument(job)
     );
     Problem::new(Kind::Missed, format!("{name} was missed"), text).of_job(job)

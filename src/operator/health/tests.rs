@@ -257,8 +257,10 @@ fn a_success_is_too_short_only_below_the_minimum() {
 fn a_failure_is_listed_before_the_jobs_that_it_blocks() {
     let mut cluster = Cluster::new();
     let upstream = RunRow { job: "upstream".to_owned(), ..run(60, RunState::Failed, None) };
-    cluster.inputs.outcomes = vec![run(60, RunState::Skipped, Some("upstream_failed")), upstream];
-    assert_eq!(cluster.kinds(), [Kind::Failed, Kind::UpstreamFailed]);
+    cluster.inputs.outcomes = vec![upstream];
+    let pairs = [("middle", "upstream"), ("last", "middle"), ("last", "upstream"), ("unaffected", "other")];
+    cluster.inputs.dependencies = pairs.map(|(job, upstream)| (job.to_owned(), upstream.to_owned())).into();
+    assert_eq!(cluster.kinds(), [Kind::Failed, Kind::UpstreamFailed, Kind::UpstreamFailed]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 29] = [
+pub(super) const PRIVILEGES: [(&str, &str); 30] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
@@ -19,6 +19,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 29] = [
     ("grant_log", "SELECT"),
     ("holds", "SELECT INSERT UPDATE DELETE"),
     ("host_drains", "SELECT INSERT UPDATE DELETE"),
+    ("host_jobs", "SELECT INSERT UPDATE DELETE"),
     ("hosts", "SELECT INSERT UPDATE DELETE"),
     ("job_definitions", "SELECT"),
     ("job_progress", "SELECT INSERT UPDATE DELETE"),

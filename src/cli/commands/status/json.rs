@@ -11,6 +11,7 @@ use crate::operator::drift::Drift;
 use crate::operator::health::{Finding, Problem, Severity};
 use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
+use crate::store::outbox::Undelivered;
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
 pub(super) fn render(report: &Report) -> Vec<Value> {
@@ -21,6 +22,7 @@ pub(super) fn render(report: &Report) -> Vec<Value> {
         .chain(status.open.iter().map(run_json))
         .chain(status.asked.iter().map(request_json))
         .chain(status.overdue().map(overdue_json))
+        .chain(report.inputs.undelivered.iter().map(undelivered_json))
         .chain(status.paused.iter().map(paused_json))
         .chain(status.drains.iter().map(drain_json))
         .chain(status.disagreements.iter().map(disagreement_json))
@@ -43,6 +45,19 @@ pub(super) fn problem(kind: &str, finding: &Finding) -> Value {
         "run": finding.run.map(|run| run.to_string()),
         "summary": finding.short,
         "message": finding.text,
+    })
+}
+
+fn undelivered_json(queue: &Undelivered) -> Value {
+    json!({
+        "kind": "undelivered",
+        "job": queue.job,
+        "target": queue.target.as_str(),
+        "destination": queue.destination.to_column(),
+        "count": queue.count,
+        "since": timestamp::json(queue.since),
+        "abandoned": queue.is_abandoned,
+        "error": queue.error,
     })
 }
 

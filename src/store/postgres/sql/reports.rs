@@ -129,7 +129,6 @@ WITH clock AS MATERIALIZED (
         WHERE q.job = p.job AND q.target = p.target AND q.scheduled_at <= (SELECT until FROM clock)
           AND CASE q.state WHEN 'missed' THEN coalesce(q.reason, '') NOT IN ('paused', 'blackout')
                            WHEN 'cancelled' THEN q.reason LIKE 'drained%'
-                           WHEN 'skipped' THEN q.reason = 'upstream_failed'
                            ELSE q.state IN ('succeeded', 'failed', 'lost') END
           AND NOT EXISTS (
               SELECT 1 FROM runs o
@@ -144,8 +143,7 @@ WITH clock AS MATERIALIZED (
         SELECT q.id FROM runs q
         WHERE q.job = l.job AND q.target = l.target AND q.scheduled_at >= l.since
           AND q.scheduled_at <= (SELECT until FROM clock)
-          AND CASE q.state WHEN 'skipped' THEN coalesce(q.reason, '') <> 'upstream_failed'
-                           WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
+          AND CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
         ORDER BY q.scheduled_at DESC LIMIT $1) s
 )",
     attempt_columns!(),

@@ -133,7 +133,6 @@ WITH clock AS MATERIALIZED (
         WHERE q.job = p.job AND q.target = p.target AND q.scheduled_at <= (SELECT until FROM clock)
           AND CASE q.state WHEN 'missed' THEN coalesce(q.reason, '') NOT IN ('paused', 'blackout')
                            WHEN 'cancelled' THEN q.reason LIKE 'drained%'
-                           WHEN 'skipped' THEN q.reason = 'upstream_failed'
                            ELSE q.state IN ('succeeded', 'failed', 'lost') END
           AND NOT EXISTS (
               SELECT 1 FROM runs o
@@ -149,8 +148,7 @@ WITH clock AS MATERIALIZED (
         WHERE q.job = l.job AND q.target = l.target
           AND q.scheduled_at >= coalesce((SELECT scheduled_at FROM runs WHERE id = l.id), '')
           AND q.scheduled_at <= (SELECT until FROM clock)
-          AND CASE q.state WHEN 'skipped' THEN coalesce(q.reason, '') <> 'upstream_failed'
-                           WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
+          AND CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
         ORDER BY q.scheduled_at DESC LIMIT $1)
 )",
     attempt_columns!(),
