@@ -188,3 +188,25 @@ fn only_the_runs_own_part_of_a_shared_and_rotated_file_is_printed() {
     assert_eq!(word.stdout, format!("{}\n", database.runs_of("word")[1].id));
     assert!(word.stderr.contains("has no part that is known to be from this run"), "{word:?}");
 }
+
+#[test]
+fn a_file_that_lacks_output_is_reported_or_replaced_by_the_stored_output() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let output = format!("output = \"{}/{{run}}.log\"", fleet.folder().display());
+    let rotated = [output.as_str(), "output_keep = { size = \"8K\", files = 1 }", "store_output = true"];
+    let schedule = Schedule::new(&fleet, &database).job("rotated", NEVER, "seq 20000", &rotated);
+    let schedule = schedule.job("cut", NEVER, "echo begin; echo FATAL", &[&output]);
+    fleet.start(&["a"], |host| schedule.on(host));
+    run(&fleet, "rotated");
+    eventually("all output is printed", WAIT_TIMEOUT, || logs(&fleet, &["rotated"]).stdout == seq(20_000));
+
+    run(&fleet, "cut");
+    fleet.drain(WAIT_TIMEOUT);
+    // The file as a writer that died would have left it.
+    let file = fleet.folder().join(format!("{}.log", database.runs_of("cut")[0].id));
+    fs::remove_file(&file).unwrap();
+    fs::write(&file, "begin\n").unwrap();
+    let cut = logs(&fleet, &["cut"]);
+    assert!(cut.stdout == "begin\n" && cut.stderr.contains("lacks the end"), "{cut:?}");
+}

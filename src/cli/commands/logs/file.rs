@@ -12,6 +12,9 @@ use crate::run::Transcript;
 use crate::shim::{Span, spans_of};
 use crate::store::RunRow;
 
+/// More than the tail in a run's row can take up when it is escaped.
+const RECENT_BYTES: usize = 64 * 1024;
+
 pub(super) struct RunFile {
     pub(super) path: PathBuf,
     run: String,
@@ -20,6 +23,8 @@ pub(super) struct RunFile {
     /// Whether the last search found a part of the run.
     was_found: bool,
     transcript: Transcript,
+    /// The end of the printed text.
+    recent: String,
 }
 
 impl RunFile {
@@ -35,6 +40,7 @@ impl RunFile {
             is_own: file.pattern.contains("{run}"),
             was_found: false,
             transcript: Transcript::default(),
+            recent: String::new(),
         })
     }
 
@@ -51,7 +57,7 @@ impl RunFile {
                     let read = file.read_at(&mut buffer[..wanted], span.start.saturating_add(done));
                     let size @ 1.. = read.map_err(|error| self.unreadable(&error))? else { break };
                     self.transcript.push(span.offset.saturating_add(done), &buffer[..size]);
-                    print(&self.transcript.take_text())?;
+                    self.print_text()?;
                     done += size as u64;
                 }
                 // What a truncation has removed becomes a gap.
@@ -61,17 +67,39 @@ impl RunFile {
         Ok(self.transcript.position() > position)
     }
 
+    fn print_text(&mut self) -> Result<(), Failure> {
+        let text = self.transcript.take_text();
+        self.recent += &text;
+        self.recent.drain(..self.recent.floor_char_boundary(self.recent.len().saturating_sub(RECENT_BYTES)));
+        print(&text)
+    }
+
+    pub(super) fn has_printed(&self) -> bool {
+        self.transcript.position() > 0
+    }
+
+    /// Returns whether the run's row shows output that the file did not receive, for example because its writer died.
+    pub(super) fn lacks_end_of(&self, row: &RunRow) -> bool {
+        // Other characters may be escaped differently in the two.
+        let mut words = row.output_tail.as_deref().unwrap_or_default().rsplit(|c: char| !c.is_ascii_alphanumeric());
+        words.find(|word| !word.is_empty()).is_some_and(|last| !self.recent.contains(last))
+    }
+
     /// Ends the output and says what is missing from it. Returns false if nothing was printed.
     pub(super) fn finish(mut self, row: &RunRow) -> Result<bool, Failure> {
         self.transcript.finish();
-        print(&self.transcript.take_text())?;
-        let (path, omitted, has_printed) =
-            (self.path.display(), self.transcript.omitted(), self.transcript.position() > 0);
+        self.print_text()?;
+        let (path, omitted, has_printed) = (self.path.display(), self.transcript.omitted(), self.has_printed());
         if omitted > 0 {
-            print_notice(&format!("{omitted} bytes of run {} cannot be found in {path}, as marked", self.run));
+            print_notice(&format!(
+                "{omitted} bytes of run {} cannot be found in {path} or told from those of other runs, as marked",
+                self.run
+            ));
         }
         if has_printed && !self.was_found {
             print_notice(&format!("the end may be missing, because {path} no longer identifies run {}", self.run));
+        } else if has_printed && self.lacks_end_of(row) {
+            print_notice(&format!("{path} lacks the end of the output; `cronlatch runs show {}` has it", self.run));
         } else if !has_printed && row.output_tail.is_some() {
             let problem =
                 if self.path.exists() { "has no part that is known to be from this run" } else { "does not exist" };

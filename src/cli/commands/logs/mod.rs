@@ -1,7 +1,7 @@
 //! `cronlatch logs`: prints a run's output, and says on standard error what is missing from it.
 //!
-//! The sources are, in order of preference: the job's output file on this host, the output stored in the database, this
-//! host's journal, and the tail in the run's row.
+//! The sources are, in order of preference: the stored output if it lacks nothing, the job's output file on this host,
+//! any other stored output, this host's journal, and the tail in the run's row.
 
 mod file;
 mod journal;
@@ -82,6 +82,7 @@ impl Logs {
         let file = job.and_then(|job| RunFile::of(job, &printer.row));
         let path = file.as_ref().map(|file| file.path.clone());
         if let Some(file) = file.filter(|_| is_local)
+            && !printer.has_all_stored(storage.max_per_run)?
             && printer.print_file(file)?
         {
             return Ok(());
@@ -107,6 +108,22 @@ impl Logs {
 }
 
 impl Printer<'_> {
+    /// Returns whether the database has everything that the run has written, apart from what is still on its way.
+    fn has_all_stored(&self, max_per_run: u64) -> Result<bool, Failure> {
+        let mut transcript = Transcript::default();
+        self.db.query(async |store| transcript.read(store, self.row.run).await)?;
+        let Some(state) = transcript.state() else {
+            return Ok(self.expects_stored && self.row.output_tail.as_deref().is_some_and(is_whole_tail));
+        };
+        let has_end =
+            state.is_complete || !self.row.state.is_final() || self.is_recent && transcript.awaits_end_of(&self.row);
+        Ok(has_end
+            && !state.is_pruned
+            && !state.lacks_start
+            && state.written <= max_per_run
+            && transcript.omitted() == 0)
+    }
+
     /// Prints the stored output. Returns the transcript at its end.
     fn print_stored(&mut self) -> Result<Transcript, Failure> {
         let (mut transcript, mut last_progress, run) = (Transcript::default(), BootInstant::now(), self.row.run);
@@ -155,9 +172,20 @@ impl Printer<'_> {
 
     /// Prints the run's part of its output file. Returns false if there is none.
     fn print_file(&mut self, mut file: RunFile) -> Result<bool, Failure> {
+        let has_output = match file.print_new() {
+            Err(failure) if self.expects_stored && !file.has_printed() => {
+                print_notice(&format!("{}; showing what the database has", failure.message()));
+                return Ok(false);
+            }
+            result => result?,
+        };
         // Stored output can be followed too, and does not depend on the file system's support for attributes.
-        if file.print_new()? || !self.expects_stored {
+        if has_output || !self.expects_stored {
             self.follow_local(|| file.print_new())?;
+        }
+        if has_output && self.is_recent && file.lacks_end_of(&self.row) {
+            self.db.sleep(LOCAL_END_WAIT);
+            file.print_new()?;
         }
         file.finish(&self.row)
     }
@@ -219,6 +247,6 @@ fn explain(row: &RunRow, transcript: &Transcript, file: Option<PathBuf>, is_logg
     }
     let place = file.map(|file| file.display().to_string()).or_else(|| is_logged.then(|| "the log".to_owned()));
     if let (Some(place), Some(host), false) = (place, &row.host, clauses.is_empty()) {
-        print_notice(&format!("{place} on {host} may have more, unless it was dropped there too"));
+        print_notice(&format!("{place} on {host} may have more"));
     }
 }

@@ -52,7 +52,7 @@ const isInUse = part =>
   part.querySelector("details[open], input:focus, select:focus, .selection") !== null ||
   (!getSelection().isCollapsed && part.contains(getSelection().anchorNode));
 
-// The output of each run, as the events have sent it.
+// The stored output of each run, as the events have sent it.
 const texts = new Map();
 
 const replace = (part, fresh) => {
@@ -108,7 +108,8 @@ const say = text => {
 
 const write = ({ data }) => {
   const { run, text, append } = JSON.parse(data);
-  if (document.getElementById("output")) texts.set(run, append ? texts.get(run) + text : text);
+  // Only stored output has `append`. A tail from memory is older than the one in a fresh page.
+  if (append !== undefined) texts.set(run, append ? texts.get(run) + text : text);
   for (const output of document.querySelectorAll(`[data-output="${CSS.escape(run)}"]`)) {
     const isAtEnd = output.scrollHeight - output.scrollTop - output.clientHeight < 40;
     if (append) output.append(text);
