@@ -113,3 +113,35 @@ fn a_trigger_without_a_run_can_be_rerun() {
     assert_eq!(cli(&["rerun", "one", "--scheduled-at", &older, "--wait"]).code, 0);
     assert_eq!(ran_for(&fleet, &older), ["one"]);
 }
+
+fn repairing_an_earlier_time_leaves_a_later_failure_visible(fleet: &mut Fleet, database: &Database) {
+    let line = format!("test -e fixed && {RECORDS_ITS_TIME}");
+    let [scheduled, stopped] =
+        [EVERY_SECOND, NEVER].map(|when| Schedule::new(fleet, database).job("a", when, &line, &[]));
+    fleet.start(&["web-1"], |host| scheduled.on(host));
+    let failed = || database.runs_of("a").into_iter().filter(|run| run.state == "failed").collect::<Vec<_>>();
+    eventually("it fails twice", WAIT_TIMEOUT, || failed().len() >= 2);
+    fleet.drain(WAIT_TIMEOUT);
+    // A trigger that the shutdown requeued or left unclaimed would be the latest one.
+    database.execute("DELETE FROM runs WHERE state <> 'failed'; DELETE FROM job_progress");
+    fleet.start(&["web-1"], |host| stopped.on(host));
+    fleet.wait_until_up();
+    fs::write(fleet.folder().join("fixed"), "").unwrap();
+    let (config, failed) = (fleet.config_path("web-1"), failed());
+    let cli = |arguments: &[&str]| cronlatch(&config, arguments).code;
+    assert_eq!([cli(&["rerun", &failed[0].id, "--wait"]), cli(&["status", "--check"])], [0, 1]);
+    assert_eq!([cli(&["rerun", "a", "--wait"]), cli(&["status", "--check"])], [0, 0]);
+    assert_eq!(ran_for(fleet, &rfc3339(failed.last().unwrap().scheduled_at)), ["a"]);
+}
+
+#[test]
+fn repairing_an_earlier_time_leaves_a_later_failure_visible_on_postgres() {
+    repairing_an_earlier_time_leaves_a_later_failure_visible(&mut Fleet::new(), &Database::postgres());
+}
+
+#[test]
+fn repairing_an_earlier_time_leaves_a_later_failure_visible_on_sqlite() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    repairing_an_earlier_time_leaves_a_later_failure_visible(&mut fleet, &database);
+}

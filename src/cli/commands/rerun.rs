@@ -51,8 +51,7 @@ impl Rerun {
 
     fn of_run(&self, db: &Database) -> Result<Repetition, Failure> {
         if let Ok(job) = JobName::new(self.run.as_str())
-            && let Some(latest) =
-                db.query_checked(async |store| Repetition::of_latest_without_run(store, &job).await)?
+            && let Some(latest) = db.query_checked(async |store| Repetition::of_latest_trigger(store, &job).await)?
         {
             return Ok(latest?);
         }

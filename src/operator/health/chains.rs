@@ -15,8 +15,10 @@ pub(super) fn blocked_jobs(dependencies: &[(String, String)], problems: &[Proble
     let (mut seen, mut blocked) = (pending.iter().map(|(job, _)| *job).collect::<BTreeSet<_>>(), Vec::new());
     while let Some((upstream, cause)) = pending.pop() {
         for &job in downstream.get(upstream).into_iter().flatten().filter(|job| seen.insert(**job)) {
-            let text =
-                format!("Job {job} depends on job {cause}, whose last trigger did not succeed. Repair {cause} first.");
+            let text = format!(
+                "Job {job} depends on job {cause}, whose last trigger did not succeed. Use `cronlatch rerun` on that \
+                 trigger; `cronlatch trigger` would start a chain for a new time instead."
+            );
             blocked.push(Problem::new(Kind::UpstreamFailed, format!("{job} is blocked by {cause}"), text).of_job(job));
             pending.push((job, cause));
         }

@@ -38,12 +38,18 @@ fn is_blocked_by_own_job(run: &Attempt) -> bool {
     !is_replaced(&run.row) && run.held.as_ref().is_some_and(|held| held.job.as_ref() == Some(&run.row.job))
 }
 
+/// A downstream run is skipped without a look at the lock if an earlier one is waiting.
+fn is_behind_waiting_run(run: &Attempt) -> bool {
+    run.held.is_none() && run.row.reason.as_deref() == Some(SkipReason::AlreadyWaiting.as_str())
+}
+
 pub(super) fn problem(latest: &Latest<'_>, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
     // A run that waited for its lock started after newer triggers were skipped, and ends their streak.
     let last_claim = latest.outcome.and_then(|run| run.claimed_at);
     let since = latest.displaced.iter().copied().filter(|run| run.row.finished_at >= last_claim);
-    let (own, streak): (Vec<_>, Vec<_>) = since.partition(|run| is_blocked_by_own_job(run));
     let active = latest.open.iter().find(|run| run.state != RunState::Waiting);
+    let is_own = |run: &&Attempt| is_blocked_by_own_job(run) || active.is_some() && is_behind_waiting_run(run);
+    let (own, streak): (Vec<_>, Vec<_>) = since.partition(is_own);
     match (streak.first(), active) {
         (Some(newest), _) if is_replaced(&newest.row) => is_lasting(&streak, now).then(|| replaced(newest, &streak)),
         (_, Some(active)) => blocks_itself(active, &own, latest, definitions, now),
@@ -65,13 +71,16 @@ fn starved(newest: &Attempt, streak: &[&Attempt]) -> Problem {
     let run = &newest.row;
     let name = subject(&run.job, run.target.as_str());
     let holder = newest.held.as_ref().map(|held| format!(" by {}", describe_holder(held))).unwrap_or_default();
-    let text = format!(
-        "Job {name} skipped its last {} because lock {} was held{holder}. \
-         Check `cronlatch locks {}`, and change the schedules or let the job wait with `overlap` and `wait_for`.",
-        counted(streak.len(), "trigger"),
-        run.resource,
-        argument(&run.resource)
-    );
+    let (triggers, lock) = (counted(streak.len(), "trigger"), argument(&run.resource));
+    let cause = match is_behind_waiting_run(newest) {
+        true => format!("an earlier run was still waiting for a host or its lock. Check `cronlatch locks {lock}`."),
+        false => format!(
+            "lock {} was held{holder}. Check `cronlatch locks {lock}`, and change the schedules or let the job wait \
+             with `overlap` and `wait_for`.",
+            run.resource
+        ),
+    };
+    let text = format!("Job {name} skipped its last {triggers} because {cause}");
     Problem::new(Kind::Starved, format!("{name} is starved"), text).of_job(&run.job)
 }
 
@@ -98,7 +107,11 @@ fn blocks_itself(
     let started_at = active.started_at?;
     let success = latest.outcome.filter(|run| run.state == RunState::Succeeded);
     let usual = success.and_then(|run| Some(run.finished_at? - run.started_at?)).unwrap_or_default();
-    let skipped: Vec<_> = skipped.iter().copied().filter(|run| run.row.blocked_by == Some(active.run)).collect();
+    let skipped: Vec<_> = skipped
+        .iter()
+        .copied()
+        .filter(|run| run.row.blocked_by == Some(active.run) || is_behind_waiting_run(run))
+        .collect();
     let is_stuck = now - started_at >= LONG.max(usual * 2) && is_lasting(&skipped, now);
     (is_stuck && definitions.expected_duration(active).max.is_none()).then(|| {
         let (name, id) = (subject(&active.job, active.target.as_str()), active.run.short());

@@ -264,6 +264,20 @@ fn a_failure_is_listed_before_the_jobs_that_it_blocks() {
 }
 
 #[test]
+fn a_downstream_job_that_hangs_is_reported() {
+    let mut cluster = Cluster::new();
+    let hung = run(30 * HOUR, RunState::Running, None);
+    cluster.displace(&[HOUR, 2 * HOUR], RunState::Skipped, "already_waiting", &hung);
+    cluster.inputs.displaced.iter_mut().for_each(|run| (run.held, run.row.blocked_by) = (None, None));
+    let texts = |cluster: &Cluster| -> String {
+        problems(&cluster.status, &cluster.inputs, ago(0)).into_iter().map(|problem| problem.finding.text).collect()
+    };
+    assert!(texts(&cluster).contains("an earlier run was still waiting"));
+    cluster.status.open = vec![hung];
+    assert!(texts(&cluster).contains("is still running"));
+}
+
+#[test]
 fn held_starts_are_a_problem() {
     let mut cluster = Cluster::new();
     cluster.status.counter.held_until = Some(ago(0) + TimeDelta::minutes(3));

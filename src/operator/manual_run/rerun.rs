@@ -11,7 +11,10 @@ use crate::operator::history::{Entry, entries, newest};
 use crate::operator::why::{blocked_finding, rerun_command};
 use crate::operator::{Refusal, timestamp};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::{ManualDetails, RangeKind, RerunOf};
+use crate::trigger::{ManualDetails, RangeKind, RerunOf, RunState, TriggerKind};
+
+/// How many lines of the history are searched for the latest scheduled trigger.
+const MAX_RERUNS_SKIPPED: u32 = 200;
 
 /// The inputs of a manual trigger that repeats an earlier one.
 #[derive(Clone, Debug)]
@@ -43,17 +46,33 @@ impl Repetition {
         Ok(Self::new(job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original))
     }
 
-    /// Repeats the job's latest trigger if it was missed or blocked, and therefore has no run. Cancel safe.
-    pub(crate) async fn of_latest_without_run(
+    /// Repeats the job's latest trigger, unless that is its newest run. The trigger may have been missed or blocked, and
+    /// the newest run may be the successful rerun of an earlier time. Cancel safe.
+    pub(crate) async fn of_latest_trigger(
         store: &SharedStore,
         job: &JobName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
-        let latest = entries(store, &RunFilter { job: Some(job.clone()), ..newest(1) }, &[]).await?.pop();
-        match latest {
-            Some(Entry::Range(range)) if range.kind == RangeKind::Missed && range.count > 0 => {
-                Self::of_time(store, job, range.to, Some(range.target.as_str())).await.map(Some)
+        let list = async |limit| entries(store, &RunFilter { job: Some(job.clone()), ..newest(limit) }, &[]).await;
+        let scheduled = |entry: &Entry| match entry {
+            Entry::Range(range) => {
+                (range.kind == RangeKind::Missed && range.count > 0).then(|| (range.to, range.target.clone()))
             }
-            _ => Ok(None),
+            Entry::Run(run) => matches!(run.kind, TriggerKind::Schedule | TriggerKind::CatchUp | TriggerKind::After)
+                .then(|| (run.scheduled_at, run.target.clone())),
+        };
+        let latest = match list(1).await?.pop() {
+            Some(range @ Entry::Range(_)) => scheduled(&range),
+            Some(Entry::Run(run)) if run.state == RunState::Succeeded => {
+                let Some(of) = store.started_by(&run.origin).await?.and_then(|by| by.particulars.rerun_of) else {
+                    return Ok(None);
+                };
+                list(MAX_RERUNS_SKIPPED).await?.iter().find_map(scheduled).filter(|(at, _)| *at > of.scheduled_at)
+            }
+            _ => None,
+        };
+        match latest {
+            Some((at, target)) => Self::of_time(store, job, at, Some(target.as_str())).await.map(Some),
+            None => Ok(None),
         }
     }
 

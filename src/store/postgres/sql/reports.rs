@@ -119,6 +119,7 @@ UNION SELECT resource FROM (SELECT resource FROM distributed_locks ORDER BY reso
 
 /// Each job's latest outcome, and up to `$1` skipped or replaced runs since then. `CASE` keeps the planner on the trigger
 /// index, which it reads from the newest run to the outcome. A run can be recorded just before its scheduled time.
+/// A rerun has the time of its request, so it is left out if it would hide the failure of a later trigger.
 pub const LATEST_RUNS: &str = concat!(
     "
 WITH clock AS MATERIALIZED (
@@ -134,6 +135,16 @@ WITH clock AS MATERIALIZED (
               SELECT 1 FROM runs o
               WHERE o.job = q.job AND o.scheduled_at = q.scheduled_at AND o.target = q.target AND o.origin = q.origin
                 AND o.attempt > q.attempt AND o.state IN ('waiting', 'claimed', 'running'))
+          AND NOT coalesce((
+              SELECT EXISTS (
+                  SELECT 1 FROM runs o
+                  WHERE o.job = q.job AND o.target = q.target AND o.scheduled_at > e.rerun_at
+                    AND CASE WHEN o.trigger IN ('schedule', 'catch_up', 'after')
+                             THEN o.state IN ('failed', 'lost', 'missed', 'cancelled') END
+              ) OR EXISTS (
+                  SELECT 1 FROM trigger_ranges t
+                  WHERE t.job = q.job AND t.target = q.target AND t.range_to > e.rerun_at AND t.kind = 'missed')
+              FROM requests e WHERE e.id = cronlatch_request_of_v1(q.origin) AND e.rerun_at IS NOT NULL), false)
         ORDER BY q.scheduled_at DESC, q.created_at DESC, q.attempt DESC LIMIT 1) l ON true
     WHERE p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))
 ), wanted AS (
