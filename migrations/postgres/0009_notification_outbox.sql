@@ -16,7 +16,7 @@ CREATE TABLE notifications (
     target      text        NOT NULL,
     -- Empty for an outcome, which a daemon has yet to turn into notifications. Its event is then the run's state.
     destination text        NOT NULL DEFAULT '',
-    -- The ID that receivers see. NULL for an outcome.
+    -- The ID that receivers see. An outcome needs none.
     id          text,
     event       text        NOT NULL,
     -- A JSON object.

@@ -119,7 +119,6 @@ kinds! {
     StartsHeld = "starts_held", Warning;
     DeadHost = "dead_host", Warning;
     ClockSkew = "clock_skew", Warning;
-    Undelivered = "undelivered", Warning;
     NoHost = "no_host", Warning;
     Failed = "failed", Warning;
     Interrupted = "interrupted", Warning;
@@ -128,6 +127,7 @@ kinds! {
     TooShort = "too_short", Warning;
     Starved = "starved", Warning;
     Replaced = "replaced", Warning;
+    Undelivered = "undelivered", Warning;
     Disagreement = "disagreement", Warning;
     InvalidConfig = "invalid_config", Warning;
     OutdatedTzdata = "outdated_tzdata", Warning;
@@ -170,7 +170,7 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
         |problem: &Problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended);
     of_jobs.retain(needs_attention);
     of_jobs.extend(chains::blocked_jobs(&inputs.dependencies, &of_jobs).into_iter().filter(needs_attention));
-    of_jobs.extend(inputs.undelivered.iter().map(|queue| notifications::problem(queue, now)));
+    of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     with(cluster::problems(status, now), of_jobs)
 }
 

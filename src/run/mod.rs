@@ -44,7 +44,7 @@ pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
 pub(crate) use notify::{
-    Alert, AlertSink, COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, Reported, payload_to_send, webhook,
+    Alert, AlertSink, COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, OutboxSignal, Reported, payload_to_send, webhook,
 };
 pub use notify::{NotificationEvent, Notifier, ping_once};
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};

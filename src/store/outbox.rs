@@ -77,6 +77,8 @@ pub struct QueueHead {
     /// How many tries have begun.
     pub tries: i64,
     pub age: Duration,
+    /// The time since the last try began.
+    pub since_try: Duration,
     /// The time until the row is due, and the time since then. At least one is zero.
     pub due_in: Duration,
     pub due_for: Duration,
@@ -151,6 +153,7 @@ pub(super) fn queue_head(row: &impl Row) -> Result<QueueHead, StoreError> {
         host: column(row, "host")?,
         tries: column(row, "tries")?,
         age: between(column(row, "created_at")?, now),
+        since_try: between(written_at, now),
         due_in: between(now, due_at),
         due_for: between(due_at, now),
     })

@@ -8,12 +8,13 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::notifications::notifications;
+use super::upgrade::{launch, upgrade};
 use crate::support::cli::run_cli;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::length::is_long;
 use crate::support::receiver::{Receiver, Response};
-use crate::support::schedule::{NEVER, Schedule};
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 const TELL: &str = "on_failure = \"cat >> told\"";
@@ -81,6 +82,47 @@ fn a_job_that_is_removed_while_it_runs_still_reports_its_failure() {
     fleet["a"].wait_for_event("daemon.reloaded", |_| true);
     fs::write(fleet.folder().join("go"), "").unwrap();
     eventually("the failure is notified", WAIT_TIMEOUT, || notifications(&fleet).len() == 1);
+}
+
+#[test]
+fn the_command_of_a_per_host_job_stays_on_its_host() {
+    let mut fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let keys = ["run_on = \"every\"", "on_failure = \"cat >> told; false\""];
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "false", &keys);
+    // `b` must know `a` from its first heartbeat.
+    fleet.start(&["a"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    fleet.start(&["b"], |host| schedule.on(host));
+    fleet.wait_until_up();
+    assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "job", "--host", "a"]).code, 0);
+    eventually("it is retried", WAIT_TIMEOUT, || notifications(&fleet).len() >= 5);
+    assert_eq!(field(&notifications(&fleet)[..5], "told_by"), ["a"; 5]);
+}
+
+#[test]
+fn a_failure_is_notified_even_if_its_job_could_not_be_subscribed_yet() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    let [without, with] =
+        [&[][..], &[TELL]].map(|keys| Schedule::new(&fleet, &database).job("job", EVERY_SECOND, "false", keys));
+    fleet.start(&["a"], |host| without.on(host));
+    fleet.wait_until_up();
+    database.execute("ALTER TABLE subscriptions ADD CONSTRAINT refuses CHECK (false)");
+    fleet.configure("a", &with.on("a"));
+    fleet["a"].signal(Signal::HUP);
+    eventually("the failure is notified", WAIT_TIMEOUT, || notifications(&fleet).len() == 1);
+}
+
+#[test]
+fn a_command_that_hangs_on_a_retry_does_not_prevent_an_upgrade() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    let hangs = "on_failure = \"mkdir tried && exit 1; touch hung; sleep 600\"";
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "false", &[hangs]);
+    let daemon = launch(&fleet, "a", &schedule.on("a"));
+    fleet.trigger("a", "job");
+    eventually("the command hangs", WAIT_TIMEOUT, || fleet.folder().join("hung").exists());
+    upgrade(&fleet, &daemon);
 }
 
 fn unexpected_durations_are_notified_once_and_stop_nothing(fleet: &mut Fleet, database: &Database) {
@@ -153,8 +195,28 @@ fn undelivered_notifications_are_a_problem_until_they_are_discarded() {
     assert_eq!(run_cli(&config, &["status", "--check"]).code, 0);
 }
 
+#[test]
+fn a_reload_ends_the_backoff_and_uses_the_new_url() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    let receiver = Receiver::start(|request, _| if request.path == "/right" { 200 } else { 404 });
+    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "false", &["notify = [\"ops\"]"]);
+    let config = |path| format!("{}\n[notify.ops]\nurl = \"{}/{path}\"\n", schedule.on("a"), receiver.url);
+    fleet.start(&["a"], |_| config("wrong"));
+    fleet.trigger("a", "job");
+    fleet["a"].wait_for_event("notice.failed", |_| true);
+    // The state after many failed tries. The new count keeps a try in progress from changing it.
+    database.execute(
+        "UPDATE notifications SET tries = 99, due_at = now() + interval '1 hour', tried_at = now() - interval '2 minutes' \
+         WHERE destination <> ''",
+    );
+    fleet.configure("a", &config("right"));
+    fleet["a"].signal(Signal::HUP);
+    eventually("it is delivered", WAIT_TIMEOUT, || !receiver.accepted().is_empty());
+}
+
 /// The long form sends at least 1,000 notifications to a receiver that fails at random. In the short form it fails
 /// the first request for each, which bounds the retry delays.
+#[expect(clippy::print_stdout, reason = "`--nocapture` shows the figures for docs/benchmarks.md")]
 fn nothing_is_lost_with_kills_and_a_failing_receiver(fleet: &mut Fleet, database: &Database) {
     let (pairs, period, goal, kills, timeout) =
         if is_long() { (250, 20, 1_000, 20, 3_600) } else { (4, 2, 12, 2, 120) };

@@ -15,6 +15,7 @@ on_both_databases!(
     only_sent_notifications_are_recorded_and_all_hosts_see_them,
     a_lease_request_based_on_stale_state_is_refused,
     a_dead_holders_notification_lease_expires,
+    a_short_lease_does_not_displace_a_long_one,
     acquiring_or_releasing_the_lease_twice_does_no_harm,
     state_written_while_the_clock_was_ahead_is_ignored,
     per_host_notification_state_is_pruned_when_the_host_lacks_the_job,
@@ -169,4 +170,12 @@ async fn per_host_notification_state_is_pruned_when_the_host_lacks_the_job(db: &
     assert_eq!(notified_state(&host).await, notified(minute(1), true), "the fleet job's state is kept");
     let left = NotificationLease { teller: Uuid::now_v7(), ..of_host };
     assert!(acquire_lease(&host, &left, NotifiedState::default()).await, "the per-host state is pruned");
+}
+
+async fn a_short_lease_does_not_displace_a_long_one(db: &TestDb) {
+    let host = host(db).await;
+    for (ttl, is_granted) in [(2 * TTL, true), (SECOND, false)] {
+        let granted = host.store.start_telling(&notification_lease(), NotifiedState::default(), ttl).await;
+        assert_eq!(granted.unwrap(), is_granted);
+    }
 }

@@ -80,6 +80,9 @@ async fn every_table_rejects_timestamps_in_other_formats(db: &TestDb) {
          INSERT INTO forced_releases VALUES (1, 'r', 0, 'o', NULL, 'by', '{now}', 'why');
          INSERT INTO notices (job, target, told_through, telling_until) VALUES ('j', '', '{now}', '{now}');
          INSERT INTO silences (job, target, alert_after_ms, watched_since) VALUES ('j', '', 1, '{now}');
+         INSERT INTO notifications (job, target, event, payload, created_at, due_at) VALUES ('j', '', 'e', '', '{now}', '{now}');
+         INSERT INTO run_outputs VALUES ('r', 0, 0, 0, 0, 0, '{now}');
+         INSERT INTO host_jobs VALUES ('h', 'd', '{now}', 0, '');
          INSERT INTO holds (resource, owner, token, acquired_at) VALUES ('r', 'o', 1, '{now}')"
     ))
     .await;

@@ -31,10 +31,14 @@ enum Action {
         /// The name of the webhook, as in its table header in the main configuration file
         name: String,
     },
-    /// Delete a job's undelivered notifications, which `cronlatch status` lists
+    /// Delete undelivered notifications, which `cronlatch status` lists
     Discard {
-        /// The name of the job, which need not exist any more
-        job: String,
+        /// The names of the jobs, which need not exist any more
+        #[arg(value_name = "JOB", required_unless_present = "all")]
+        jobs: Vec<String>,
+        /// Delete those of all jobs
+        #[arg(long, conflicts_with = "jobs")]
+        all: bool,
     },
 }
 
@@ -42,7 +46,7 @@ impl Notify {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         match &self.action {
             Action::Test { name } => send_test(path, name),
-            Action::Discard { job } => discard(path, job),
+            Action::Discard { jobs, all } => discard(path, |job| *all || jobs.contains(job)),
         }
     }
 }
@@ -67,18 +71,18 @@ fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
     print(&format!("Delivered a test notification to {target}.\n"))
 }
 
-fn discard(path: &Path, job: &str) -> Result<(), Failure> {
+fn discard(path: &Path, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
     let count = Database::open(path)?.query_checked(async |store| {
         let Some(outbox) = store.outbox() else { return Ok(0) };
         let mut count = 0;
-        for queue in outbox.undelivered().await?.iter().filter(|queue| queue.job == job) {
-            count += outbox.discard(job, &queue.destination).await?;
+        for queue in outbox.undelivered().await?.iter().filter(|queue| is_selected(&queue.job)) {
+            count += outbox.discard(&queue.job, &queue.destination).await?;
         }
         Ok(count)
     })?;
     match count {
-        0 => print(&format!("Job {job:?} has no undelivered notifications.\n")),
-        count => print(&format!("Discarded {} of job {job}.\n", counted(count, "notification"))),
+        0 => print("Nothing was discarded. `cronlatch status` lists the jobs that have undelivered notifications.\n"),
+        count => print(&format!("Discarded {}.\n", counted(count, "notification"))),
     }
 }
 

@@ -4,12 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
-use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
+use super::outcome::parse_outcome;
 use super::sink::OutboxSink;
 use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
 use crate::daemon::context::Context;
@@ -20,10 +19,9 @@ use crate::events;
 use crate::job::webhook::Webhook;
 use crate::job::{AlertEvent, Job, JobName};
 use crate::run::webhook::{DeliveryError, WEBHOOK_TIMEOUT, post_webhook};
-use crate::run::{COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, NotificationEvent, Notifier, Reported, payload_to_send};
+use crate::run::{COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, Notifier, Reported, payload_to_send};
 use crate::store::StoreError;
 use crate::store::outbox::{Destination, Outbox, QueueHead};
-use crate::trigger::{MissedReason, Origin, RunState, Trigger};
 
 /// A lease exceeds the time limit of its try by this much, to cover the database calls around it.
 const LEASE_MARGIN: Duration = Duration::from_secs(10);
@@ -34,6 +32,9 @@ const WRITE_TRIES: u32 = 5;
 
 /// Outcomes only need the database, whose connections are shared with claims.
 const MAX_CONCURRENT_OUTCOMES: usize = 2;
+
+/// How long an upgrade waits for a try that it may interrupt.
+const UPGRADE_GRACE: Duration = Duration::from_secs(2);
 
 const MAX_ERROR_CHARS: usize = 300;
 
@@ -75,14 +76,17 @@ enum Tried {
 impl Deliveries {
     /// Returns what to do with a row, and how long to wait first.
     pub(super) fn plan(&self, head: &QueueHead, peers: &[Peer]) -> (Action, Duration) {
-        let (action, own) = (self.action(head), &self.ctx.host);
+        let (action, own, target) = (self.action(head), &self.ctx.host, head.target.as_str());
         let ran_on = |name: &str| head.host.as_deref() == Some(name);
         let rank = match &action {
             Action::Abandon => {
                 return (action, RETRY_PERIOD.saturating_sub(head.age).max(wait_for_turn(head, Rank::LastResort)));
             }
             Action::Drop => Rank::LastResort,
-            _ if ran_on(own.name.as_str()) => Rank::First,
+            _ if ran_on(own.name.as_str()) || target == own.name.as_str() => Rank::First,
+            // The command of a per-host job may act on the host that runs it.
+            Action::Run(..) if peers.iter().any(|peer| peer.host.name.as_str() == target) => Rank::Never,
+            Action::Run(..) if !target.is_empty() && head.host.is_some() => Rank::LastResort,
             // The command and its user may exist only where the job can run.
             Action::Run(job, _) if !own.may_run(job) && peers.iter().any(|peer| peer.host.may_run(job)) => {
                 Rank::LastResort
@@ -132,20 +136,26 @@ impl Deliveries {
         if self.gate(&head.destination).closed_until > Instant::now() {
             return;
         }
-        // An upgrade does not wait for a webhook, which may hang. The next version repeats the request.
-        let _work = Some(self.ctx.handover.begin_work().await).filter(|_| !matches!(action, Action::Post(..)));
-        if self.db.health.on_error(self.try_once(outbox, &head, &action).await).is_none() {
-            sleep(DATABASE_RETRY).await;
+        let _work = self.ctx.handover.begin_work().await;
+        // A destination that hangs must not prevent upgrades. The next version repeats the try.
+        let may_interrupt = matches!(action, Action::Post(..)) || head.tries > 0;
+        let upgrade = async {
+            self.ctx.handover.quiescing().await;
+            sleep(UPGRADE_GRACE).await;
+        };
+        tokio::select! {
+            result = self.try_once(outbox, &head, &action) => {
+                if self.db.health.on_error(result).is_none() {
+                    sleep(DATABASE_RETRY).await;
+                }
+            }
+            () = upgrade, if may_interrupt => {}
         }
     }
 
     async fn try_once(&self, outbox: &dyn Outbox, head: &QueueHead, action: &Action) -> Result<(), StoreError> {
-        let time_limit = match action {
-            Action::Run(..) => COMMAND_TIMEOUT,
-            Action::Post(..) => WEBHOOK_TIMEOUT,
-            _ => Duration::ZERO,
-        };
-        let Some(leased) = outbox.lease(head, time_limit + LEASE_MARGIN).await? else { return Ok(()) };
+        let Some(leased) = outbox.lease(head, lease_for(&head.destination)).await? else { return Ok(()) };
+        let started_at = Instant::now();
         let error = match self.perform(outbox, head, action, &leased.payload).await? {
             // The row keeps this alert from being queued again while the run continues.
             Tried::Done if head.event == AlertEvent::TooLong.as_str() => {
@@ -160,7 +170,11 @@ impl Deliveries {
             gate.closed_until = gate.closed_until.max(Instant::now() + error.retry_after.unwrap_or_default());
         }
         match retry_delay(head, leased.blocks_others, &error, fastrand::f64()) {
-            Some(delay) => write(|| outbox.postpone(head, delay, Some(&reason))).await,
+            Some(delay) => {
+                // A destination that keeps hanging then occupies a slot for at most half of the time.
+                let delay = if head.tries > 0 { delay.max(started_at.elapsed()) } else { delay };
+                write(|| outbox.postpone(head, delay, Some(&reason))).await
+            }
             None => {
                 events::notice_abandoned(&head.job, &head.destination.to_column(), head.tries + 1, &reason);
                 write(|| outbox.close(head, Some(&reason))).await
@@ -230,6 +244,14 @@ impl Deliveries {
     }
 }
 
+pub(super) fn lease_for(destination: &Destination) -> Duration {
+    match destination {
+        Destination::Undecided | Destination::Log => LEASE_MARGIN,
+        Destination::Webhook(_) => WEBHOOK_TIMEOUT + LEASE_MARGIN,
+        Destination::Command | Destination::Unknown(_) => COMMAND_TIMEOUT + LEASE_MARGIN,
+    }
+}
+
 /// Repeats a write through a short outage, because losing it would repeat the delivery.
 async fn write<F: Future<Output = Result<(), StoreError>>>(call: impl Fn() -> F) -> Result<(), StoreError> {
     for _ in 1..WRITE_TRIES {
@@ -239,29 +261,4 @@ async fn write<F: Future<Output = Result<(), StoreError>>>(call: impl Fn() -> F)
         }
     }
     call().await
-}
-
-/// Parses what the database triggers store. Returns `None` for a state or reason that this version does not know.
-fn parse_outcome(job: &JobName, head: &QueueHead, stored: &str) -> Option<NotificationEvent> {
-    #[derive(Deserialize)]
-    struct Stored {
-        at: DateTime<Utc>,
-        reason: Option<String>,
-        origin: Option<String>,
-        from: Option<DateTime<Utc>>,
-        count: Option<u64>,
-    }
-    let Stored { at, reason, origin, from, count } = serde_json::from_str(stored).ok()?;
-    Some(match origin.map(Origin::from_column) {
-        Some(origin) => {
-            let trigger = Trigger { job: job.clone(), scheduled_at: at, target: head.target.clone(), origin };
-            NotificationEvent::Ended { trigger, state: RunState::from_column(&head.event)?, reason }
-        }
-        None => NotificationEvent::Missed {
-            from: from?,
-            to: at,
-            count: count?,
-            reason: MissedReason::from_column(&reason?)?,
-        },
-    })
 }

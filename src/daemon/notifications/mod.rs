@@ -5,6 +5,7 @@
 //! `watchdog.rs` queues the alerts that no outcome causes: overdue jobs and runs that take too long.
 
 mod delivery;
+mod outcome;
 mod sink;
 mod turn;
 mod watchdog;
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::task::{Id, JoinSet};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::jobs::JobSet;
 use crate::job::{AlertEvent, Job};
@@ -60,6 +61,7 @@ pub(crate) struct OutboxWorker {
 struct ActiveRows {
     tasks: JoinSet<()>,
     by_seq: HashMap<i64, Id>,
+    reloaded_at: Option<Instant>,
 }
 
 impl ActiveRows {
@@ -90,8 +92,15 @@ impl OutboxWorker {
         let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
         let (Some(outbox), Some(signal)) = (db.store.outbox(), notifier.outbox_signal()) else { return };
         let (mut active, mut reloads, mut pruned_at) = (self.active.lock().await, jobs.watch(), Instant::now());
+        let mut registered = None;
         loop {
             db.health.until_reachable().await;
+            let digest = jobs.registered_digest();
+            if registered.replace(digest.clone()) != Some(digest) {
+                let registered = jobs.registered();
+                *signal.subscribed.lock() =
+                    registered.jobs().filter(|job| job.has_alerts()).map(|job| job.name.clone()).collect();
+            }
             let started_at = Instant::now();
             let next_turn = self.start_due(outbox, &mut active).await;
             // A long listing is repeated less often.
@@ -105,14 +114,12 @@ impl OutboxWorker {
             // The random part lets each host have its share of the retries.
             let delay =
                 next_turn.map_or(interval, |turn| turn.min(interval)) + MIN_PAUSE.mul_f64(10.0 * fastrand::f64());
-            let event = async {
-                tokio::select! {
-                    () = signal.wakeup.notified() => {}
-                    Some(()) = active.next_end() => {}
-                    Ok(()) = reloads.changed() => {}
-                }
-            };
-            timeout(delay, event).await.ok();
+            tokio::select! {
+                () = sleep(delay) => {}
+                () = signal.wakeup.notified() => {}
+                Some(()) = active.next_end() => {}
+                Ok(()) = reloads.changed() => active.reloaded_at = Some(Instant::now()),
+            }
             sleep(pause.saturating_sub(started_at.elapsed())).await;
         }
     }
@@ -137,12 +144,18 @@ impl OutboxWorker {
 
     /// Starts a task for each row whose turn has come, and returns the time until the next turn.
     async fn start_due(&self, outbox: &dyn Outbox, active: &mut ActiveRows) -> Option<Duration> {
-        let mut heads: Vec<QueueHead> = self.deliveries.db.health.on_error(outbox.queue_heads().await)?;
+        let Deliveries { db, notifier, .. } = &*self.deliveries;
+        db.health.on_error(outcome::queue_unqueued(outbox, notifier.outbox_signal()?).await)?;
+        let mut heads: Vec<QueueHead> = db.health.on_error(outbox.queue_heads().await)?;
         heads.retain(|head| !active.by_seq.contains_key(&head.seq));
         // Hosts that work through the same backlog then rarely compete for a row.
         fastrand::shuffle(&mut heads);
         let (peers, mut next_turn) = (self.deliveries.membership.live(), None::<Duration>);
-        for head in heads {
+        for mut head in heads {
+            // A reload may have repaired the destination, so it ends the backoff as soon as no try can be in progress.
+            if active.reloaded_at.is_some_and(|at| at.elapsed() < head.since_try) {
+                head.due_in = head.due_in.min(delivery::lease_for(&head.destination).saturating_sub(head.since_try));
+            }
             let (action, wait) = self.deliveries.plan(&head, &peers);
             if wait.is_zero() {
                 let seq = head.seq;

@@ -23,6 +23,8 @@ pub(super) enum Rank {
     AfterItsHost,
     /// Another host probably handles the row, but may have different files.
     LastResort,
+    /// The row belongs to another host for as long as that one is live.
+    Never,
 }
 
 /// Returns how long this host must still leave the row alone.
@@ -31,6 +33,7 @@ pub(super) fn wait_for_turn(head: &QueueHead, rank: Rank) -> Duration {
         Rank::AfterItsHost if head.tries == 0 => Duration::from_secs(5),
         Rank::First | Rank::AfterItsHost => Duration::ZERO,
         Rank::LastResort => Duration::from_secs(60),
+        Rank::Never => return Duration::MAX,
     };
     (head.due_in + delay).saturating_sub(head.due_for)
 }
@@ -67,6 +70,7 @@ mod tests {
             host: None,
             tries,
             age: Duration::ZERO,
+            since_try: Duration::ZERO,
             due_in: Duration::ZERO,
             due_for: Duration::ZERO,
         }

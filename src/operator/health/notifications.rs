@@ -2,27 +2,41 @@
 
 use chrono::{DateTime, Utc};
 
-use super::{Kind, Problem, argument, subject};
+use super::{Kind, Problem, argument};
 use crate::clock::counted;
 use crate::operator::timestamp;
 use crate::store::outbox::{Destination, Undelivered};
 
-pub(super) fn problem(queue: &Undelivered, now: DateTime<Utc>) -> Problem {
-    let (name, job) = (subject(&queue.job, queue.target.as_str()), argument(&queue.job));
-    let (destination, repair) = match &queue.destination {
-        Destination::Webhook(name) => {
-            (format!(" to webhook {name}"), format!("Test it with `cronlatch notify test {}`", argument(name)))
-        }
-        Destination::Command => (" to `on_failure` or `on_recovery`".to_owned(), "Check the command".to_owned()),
-        _ => (String::new(), "Start a daemon that has the job".to_owned()),
-    };
+/// Returns one problem for each job. `queues` is ordered by job.
+pub(super) fn problems(queues: &[Undelivered], now: DateTime<Utc>) -> impl Iterator<Item = Problem> {
+    queues.chunk_by(|one, next| one.job == next.job).map(move |queues| {
+        let job = &queues[0].job;
+        let details: String = queues.iter().map(|queue| describe(queue, now)).collect();
+        let text = format!(
+            "Job {job} has undelivered notifications. {details}Repair the cause and reload, or delete them with \
+             `cronlatch notify discard {}`.",
+            argument(job)
+        );
+        Problem::new(Kind::Undelivered, format!("{job} has undelivered alerts"), text).of_job(job)
+    })
+}
+
+fn describe(queue: &Undelivered, now: DateTime<Utc>) -> String {
+    // An error names its destination.
+    let cause = queue
+        .error
+        .as_deref()
+        .map_or_else(|| untried(&queue.destination), |error| error.trim_end_matches('.').to_owned());
     let count = counted(usize::try_from(queue.count).unwrap_or(usize::MAX), "notification");
-    let what = if queue.is_abandoned { "Gave up on" } else { "Cannot yet deliver" };
-    let error = queue.error.as_deref().unwrap_or("no daemon has tried yet").trim_end_matches('.');
-    let text = format!(
-        "{what} {count} of job {name}{destination}, first queued {}: {error}. \
-         {repair}, or clear this with `cronlatch notify discard {job}`.",
-        timestamp::relative(queue.since.min(now), now)
-    );
-    Problem::new(Kind::Undelivered, format!("{name} has undelivered alerts"), text).of_job(&queue.job)
+    let (state, since) =
+        (if queue.is_abandoned { "abandoned" } else { "waiting" }, timestamp::relative(queue.since.min(now), now));
+    format!("{count} {state}, first queued {since}: {cause}. ")
+}
+
+fn untried(destination: &Destination) -> String {
+    match destination {
+        Destination::Webhook(name) => format!("no daemon has delivered to webhook {name}"),
+        Destination::Command => "no daemon has finished `on_failure` or `on_recovery`".to_owned(),
+        _ => "no running daemon has the job".to_owned(),
+    }
 }

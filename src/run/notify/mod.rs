@@ -16,7 +16,7 @@ mod ping;
 mod report;
 pub(crate) mod webhook;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
@@ -83,6 +83,11 @@ pub(crate) struct OutboxSignal {
     pub wakeup: Notify,
     /// The definition of each job's last run here, in case a reload removed the job while it was running.
     pub last_definitions: Mutex<HashMap<JobName, Arc<Job>>>,
+    /// The jobs whose outcomes the database is known to queue.
+    pub subscribed: Mutex<HashSet<JobName>>,
+    /// The outcomes of other jobs, which the daemon has to queue itself. A run can end before its job is registered,
+    /// for example while an upgraded daemon is migrating the schema.
+    pub unqueued: Mutex<Vec<(JobName, Target, NotificationEvent)>>,
 }
 
 impl Notifier {
@@ -118,6 +123,9 @@ impl Notifier {
             _ if !job.has_alerts() => {}
             Some(outbox) => {
                 outbox.last_definitions.lock().insert(job.name.clone(), job.clone());
+                if !outbox.subscribed.lock().contains(&job.name) {
+                    outbox.unqueued.lock().push((job.name.clone(), target.clone(), event));
+                }
                 outbox.wakeup.notify_one();
             }
             None => self.enqueue(job, Subject::Event { target: target.clone(), event }),

@@ -10,8 +10,9 @@ use super::NotificationEvent;
 use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName};
+use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::store::{RunRow, Silence, SilenceAlert};
-use crate::trigger::{RunState, Target};
+use crate::trigger::{MissedReason, RunState, Target};
 
 /// A notification, for all of a job's destinations.
 #[derive(Clone, Debug)]
@@ -55,7 +56,9 @@ impl Alert {
 
     /// Builds the notification for a run that decides its trigger's outcome: a failure, or a recovery if it succeeded.
     pub(super) fn outcome(run: &RunRow, failures: u64) -> Self {
-        let (reason, exit_code) = (run.reason.as_deref(), run.exit_code.map(|code| format!("exit code {code}")));
+        let (reason, exit_code) =
+            (run.reason.as_deref().map(in_words), run.exit_code.map(|code| format!("exit code {code}")));
+        let reason = reason.as_deref();
         let failure = |what, detail| Self::of_run(AlertEvent::Failure, run, what, detail);
         let mut alert = match run.state {
             RunState::Succeeded => Self::of_run(AlertEvent::Recovery, run, "recovered", None),
@@ -77,9 +80,10 @@ impl Alert {
     ) -> Option<Self> {
         let NotificationEvent::Missed { from, to, count, reason } = *event else { return None };
         let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
+        let why = in_words(reason);
         let text = match count {
-            1 => format!("Job {job} was missed{}: {reason} (scheduled for {from}).", on_target(target)),
-            _ => format!("Job {job} was missed {count} times{}: {reason} (from {from} to {to}).", on_target(target)),
+            1 => format!("Job {job} was missed{}: {why} (scheduled for {from}).", on_target(target)),
+            _ => format!("Job {job} was missed {count} times{}: {why} (from {from} to {to}).", on_target(target)),
         };
         let payload = json!({
             "job": job.as_str(),
@@ -172,6 +176,11 @@ fn timestamp(at: DateTime<Utc>) -> String {
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn in_words(reason: &str) -> String {
+    MissedReason::from_column(reason)
+        .map_or_else(|| describe_reason(reason), |known| describe_missed_reason(known).to_owned())
 }
 
 fn on_target(target: &Target) -> String {

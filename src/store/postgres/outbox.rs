@@ -25,7 +25,8 @@ impl Outbox for PostgresStore {
     }
 
     async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
-        self.fetch_map("list the queued notifications", self.query(sql::QUEUE_HEADS), outbox::queue_head).await
+        self.fetch_map("list the queued notifications", self.unprepared_query(sql::QUEUE_HEADS), outbox::queue_head)
+            .await
     }
 
     async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError> {

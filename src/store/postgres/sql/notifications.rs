@@ -63,14 +63,14 @@ SELECT own.state AS own_state, own.ended AS own_ended, success.ended AS last_suc
        r.blocked_by, r.output_tail, r.cpu_ms, r.memory_peak_kib
 FROM own LEFT JOIN told ON true LEFT JOIN success ON true LEFT JOIN runs r ON r.id = own.id";
 
-/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// Takes the notification lease. An existing lease that has more than five minutes left was written
 /// while the clock was wrong, and is overridden.
 pub const CLAIM_NOTIFICATION: &str = "
 INSERT INTO notices (job, target, teller, telling_until)
 VALUES ($1, $2, $3, cronlatch_now_v1() + $4 * interval '1 millisecond')
 ON CONFLICT (job, target) DO UPDATE SET teller = EXCLUDED.teller, telling_until = EXCLUDED.telling_until
 WHERE (notices.teller IS NULL OR notices.teller = EXCLUDED.teller OR notices.telling_until <= cronlatch_now_v1()
-       OR notices.telling_until > EXCLUDED.telling_until + $4 * interval '1 millisecond')
+       OR notices.telling_until > cronlatch_now_v1() + interval '5 minutes')
   AND CASE WHEN notices.told_through <= cronlatch_now_v1() THEN notices.told_through END IS NOT DISTINCT FROM $5
 RETURNING teller";
 
@@ -113,7 +113,7 @@ SELECT job, target, alert_after_ms, since, last_success, greatest(quiet_ms, 0) A
 FROM cronlatch_silences_v1 ORDER BY job, target";
 
 /// Takes the notification lease. `told_for` is checked under the row lock, so only one concurrent caller succeeds. An
-/// existing lease that would outlast a new one by more than its duration was written while the clock was wrong, and is
+/// existing lease that has more than five minutes left was written while the clock was wrong, and is
 /// overridden.
 pub const CLAIM_ALERT: &str = "
 UPDATE silences s
@@ -122,7 +122,7 @@ FROM cronlatch_silences_v1 v
 WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
   AND s.told_for IS NOT DISTINCT FROM $6
   AND (s.teller IS NULL OR s.teller = $3 OR s.telling_until <= cronlatch_now_v1()
-       OR s.telling_until > cronlatch_now_v1() + 2 * $4 * interval '1 millisecond')
+       OR s.telling_until > cronlatch_now_v1() + interval '5 minutes')
 RETURNING s.teller";
 
 pub const RELEASE_ALERT: &str = "

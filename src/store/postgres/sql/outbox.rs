@@ -12,11 +12,19 @@ INSERT INTO notifications (id, job, target, destination, event, payload, host, c
 SELECT $1, $2, $3, $4, $5, $6, $7, c.now, c.now FROM cronlatch_now_v1() AS c (now)
 ON CONFLICT (id, destination) DO NOTHING";
 
+/// Steps from one queue to the next in the index, so that a backlog costs nothing.
 pub const QUEUE_HEADS: &str = "
+WITH RECURSIVE heads AS (
+    (SELECT job, target, destination, seq FROM notifications WHERE ended_at IS NULL ORDER BY 1, 2, 3, 4 LIMIT 1)
+    UNION ALL
+    SELECT n.* FROM heads h CROSS JOIN LATERAL (
+        SELECT job, target, destination, seq FROM notifications
+        WHERE ended_at IS NULL AND (job, target, destination) > (h.job, h.target, h.destination)
+        ORDER BY 1, 2, 3, 4 LIMIT 1) n
+)
 SELECT seq, job, target, destination, event, host, tries, created_at, due_at,
        coalesce(tried_at, created_at) AS written_at, cronlatch_now_v1() AS now
-FROM notifications
-WHERE seq IN (SELECT min(seq) FROM notifications WHERE ended_at IS NULL GROUP BY job, target, destination)";
+FROM notifications WHERE seq = ANY (ARRAY(SELECT seq FROM heads))";
 
 pub const LEASE: &str = "
 UPDATE notifications

@@ -63,7 +63,7 @@ SELECT own.state AS own_state, own.ended AS own_ended, success.ended AS last_suc
        r.blocked_by, r.output_tail, r.cpu_ms, r.memory_peak_kib
 FROM own LEFT JOIN told ON 1 LEFT JOIN success ON 1 LEFT JOIN runs r ON r.id = own.id";
 
-/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// Takes the notification lease. An existing lease that has more than five minutes left was written
 /// while the clock was wrong, and is overridden.
 pub const CLAIM_NOTIFICATION: &str = "
 INSERT INTO notices (job, target, teller, telling_until)
@@ -71,7 +71,7 @@ SELECT $1, $2, $3, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, ($4 / 1000.0) || ' seco
 ON CONFLICT (job, target) DO UPDATE SET teller = excluded.teller, telling_until = excluded.telling_until
 WHERE (notices.teller IS NULL OR notices.teller = excluded.teller
        OR notices.telling_until <= (SELECT now FROM cronlatch_now_v1)
-       OR notices.telling_until > strftime('%Y-%m-%dT%H:%M:%fZ', excluded.telling_until, ($4 / 1000.0) || ' seconds'))
+       OR notices.telling_until > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '5 minutes'))
   AND CASE WHEN notices.told_through <= (SELECT now FROM cronlatch_now_v1) THEN notices.told_through END IS $5
 RETURNING teller";
 
@@ -105,7 +105,7 @@ SELECT job, target, alert_after_ms, since, last_success, max(quiet_ms, 0) AS qui
        is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
 FROM cronlatch_silences_v1 ORDER BY job, target";
 
-/// Takes the notification lease. An existing lease that would outlast a new one by more than its duration was written
+/// Takes the notification lease. An existing lease that has more than five minutes left was written
 /// while the clock was wrong, and is overridden.
 pub const CLAIM_ALERT: &str = "
 UPDATE silences AS s
@@ -114,7 +114,7 @@ FROM cronlatch_silences_v1 v, cronlatch_now_v1 c
 WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
   AND s.told_for IS $6
   AND (s.teller IS NULL OR s.teller = $3 OR s.telling_until <= c.now
-       OR s.telling_until > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (2 * $4 / 1000.0) || ' seconds'))
+       OR s.telling_until > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '5 minutes'))
 RETURNING teller";
 
 pub const RELEASE_ALERT: &str = "

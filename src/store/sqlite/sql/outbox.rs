@@ -10,11 +10,24 @@ INSERT INTO notifications (id, job, target, destination, event, payload, host, c
 SELECT $1, $2, $3, $4, $5, $6, $7, c.now, c.now FROM cronlatch_now_v1 c WHERE 1
 ON CONFLICT (id, destination) DO NOTHING";
 
+/// Steps from one queue to the next in the index, so that a backlog costs nothing. With one row comparison, SQLite
+/// would read through the rows of the current queue.
 pub const QUEUE_HEADS: &str = "
+WITH RECURSIVE heads (seq) AS (
+    SELECT (SELECT seq FROM notifications WHERE ended_at IS NULL ORDER BY job, target, destination, seq LIMIT 1)
+    UNION ALL
+    SELECT coalesce(
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job = h.job AND target = h.target
+         AND destination > h.destination ORDER BY destination, seq LIMIT 1),
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job = h.job AND target > h.target
+         ORDER BY target, destination, seq LIMIT 1),
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job > h.job
+         ORDER BY job, target, destination, seq LIMIT 1))
+    FROM heads JOIN notifications h ON h.seq = heads.seq
+)
 SELECT seq, job, target, destination, event, host, tries, created_at, due_at,
        coalesce(tried_at, created_at) AS written_at, (SELECT now FROM cronlatch_now_v1) AS now
-FROM notifications
-WHERE seq IN (SELECT min(seq) FROM notifications WHERE ended_at IS NULL GROUP BY job, target, destination)";
+FROM notifications WHERE seq IN (SELECT seq FROM heads)";
 
 pub const LEASE: &str = "
 UPDATE notifications
