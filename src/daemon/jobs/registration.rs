@@ -12,9 +12,9 @@ use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::notifications::subscribe;
-use crate::events;
 use crate::job::outline::JobOutline;
 use crate::store::StoreError;
+use crate::{events, shim};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Registrar {
@@ -40,7 +40,10 @@ impl Registrar {
             let outlines = jobs.collect();
             records.set_host_jobs(&host.name, &new.digest, &outlines).await?;
         }
-        self.db.store.watch(&new.watched(host)).await
+        self.db.store.watch(&new.watched(host)).await?;
+        // The arguments above take megabytes for thousands of jobs.
+        shim::trim_heap();
+        Ok(())
     }
 
     /// Registers all jobs again, because the database was restored or has forgotten this daemon.

@@ -28,7 +28,7 @@ pub(crate) use watchdog::watch_jobs;
 /// How often to look for rows that other hosts have queued or left behind.
 const POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// The same, if no job here has notifications.
-const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(600);
 /// The shortest time between two listings, so that a burst of events causes only a few.
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(600);

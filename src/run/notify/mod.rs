@@ -120,7 +120,13 @@ impl Notifier {
     /// Handles an event if the job has notifications. The events of one job are handled in order.
     pub fn notify(&self, job: &Arc<Job>, target: &Target, event: NotificationEvent) {
         match &self.outbox {
-            _ if !job.has_alerts() => {}
+            // An earlier definition may still be subscribed, and the daemon then has to drop the outcome.
+            Some(outbox) if !job.has_alerts() => {
+                if !matches!(event, NotificationEvent::Ended { state: RunState::Succeeded, .. }) {
+                    outbox.wakeup.notify_one();
+                }
+            }
+            None if !job.has_alerts() => {}
             Some(outbox) => {
                 outbox.last_definitions.lock().insert(job.name.clone(), job.clone());
                 if !outbox.subscribed.lock().contains(&job.name) {

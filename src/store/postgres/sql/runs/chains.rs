@@ -1,10 +1,10 @@
 //! Statements for chains of jobs.
 
 /// Also removes the dependencies of jobs that no host has any more. The advisory lock keeps hosts that disagree about
-/// the dependencies from deadlocking.
+/// the dependencies from deadlocking. A cluster without dependencies does not wait for it.
 pub const REGISTER_UPSTREAMS: &str = "
 WITH turn AS MATERIALIZED (
-    SELECT pg_advisory_xact_lock(1668246384, 1)
+    SELECT pg_advisory_xact_lock(1668246384, 1) WHERE cardinality($2::text[]) > 0 OR EXISTS (SELECT FROM job_upstreams)
 ), wanted AS MATERIALIZED (
     SELECT w.* FROM turn CROSS JOIN unnest($2::text[], $3::text[]) AS w (job, upstream)
 ), gone AS (
