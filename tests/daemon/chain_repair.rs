@@ -123,7 +123,7 @@ fn repairing_an_earlier_time_leaves_a_later_failure_visible(fleet: &mut Fleet, d
     eventually("it fails twice", WAIT_TIMEOUT, || failed().len() >= 2);
     fleet.drain(WAIT_TIMEOUT);
     // A trigger that the shutdown requeued or left unclaimed would be the latest one.
-    database.execute("DELETE FROM runs WHERE state <> 'failed'; DELETE FROM job_progress");
+    database.execute("DELETE FROM runs WHERE state <> 'failed'; DELETE FROM job_progress; DELETE FROM trigger_ranges");
     fleet.start(&["web-1"], |host| stopped.on(host));
     fleet.wait_until_up();
     fs::write(fleet.folder().join("fixed"), "").unwrap();
@@ -132,6 +132,15 @@ fn repairing_an_earlier_time_leaves_a_later_failure_visible(fleet: &mut Fleet, d
     assert_eq!([cli(&["rerun", &failed[0].id, "--wait"]), cli(&["status", "--check"])], [0, 1]);
     assert_eq!([cli(&["rerun", "a", "--wait"]), cli(&["status", "--check"])], [0, 0]);
     assert_eq!(ran_for(fleet, &rfc3339(failed.last().unwrap().scheduled_at)), ["a"]);
+
+    // A later run that an operator cancelled is no reason to ignore the rerun.
+    database.execute(&format!(
+        "DELETE FROM runs WHERE trigger = 'manual'; \
+         UPDATE runs SET state = 'cancelled', reason = 'cancelled by anna' WHERE id <> '{}'",
+        failed[0].id
+    ));
+    assert_eq!(cli(&["status", "--check"]), 1);
+    assert_eq!([cli(&["rerun", &failed[0].id, "--wait"]), cli(&["status", "--check"])], [0, 0]);
 }
 
 #[test]

@@ -197,12 +197,15 @@ fn a_file_that_lacks_output_is_reported_or_replaced_by_the_stored_output() {
     let rotated = [output.as_str(), "output_keep = { size = \"8K\", files = 1 }", "store_output = true"];
     let schedule = Schedule::new(&fleet, &database).job("rotated", NEVER, "seq 20000", &rotated);
     let schedule = schedule.job("cut", NEVER, "echo begin; echo FATAL", &[&output]);
+    let schedule = schedule.job("dots", NEVER, "echo warn >&2; sleep 0.2; yes ........ | head -n 3000", &[&output]);
     fleet.start(&["a"], |host| schedule.on(host));
     run(&fleet, "rotated");
     eventually("all output is printed", WAIT_TIMEOUT, || logs(&fleet, &["rotated"]).stdout == seq(20_000));
 
+    run(&fleet, "dots");
     run(&fleet, "cut");
     fleet.drain(WAIT_TIMEOUT);
+    assert_eq!(logs(&fleet, &["dots"]).stderr, "");
     // The file as a writer that died would have left it.
     let file = fleet.folder().join(format!("{}.log", database.runs_of("cut")[0].id));
     fs::remove_file(&file).unwrap();

@@ -124,6 +124,11 @@ impl Deliveries {
         self.gates.lock().entry(destination.clone()).or_insert_with(new).clone()
     }
 
+    /// Forgets what receivers asked for with `Retry-After`, because a webhook may now have another URL.
+    pub(super) fn open_gates(&self) {
+        self.gates.lock().values_mut().for_each(|gate| gate.closed_until = Instant::now());
+    }
+
     pub(super) fn is_running_commands(&self) -> bool {
         self.gate(&Destination::Command).slots.available_permits() < MAX_CONCURRENT_DELIVERIES
     }

@@ -118,7 +118,10 @@ impl OutboxWorker {
                 () = sleep(delay) => {}
                 () = signal.wakeup.notified() => {}
                 Some(()) = active.next_end() => {}
-                Ok(()) = reloads.changed() => active.reloaded_at = Some(Instant::now()),
+                Ok(()) = reloads.changed() => {
+                    active.reloaded_at = Some(Instant::now());
+                    self.deliveries.open_gates();
+                }
             }
             sleep(pause.saturating_sub(started_at.elapsed())).await;
         }

@@ -37,7 +37,7 @@ pub(super) use reader::ReaderSnapshot;
 pub(super) use stored::Recorder;
 pub(crate) use stored::{RecordingsSnapshot, Transcript, missing_output};
 pub use tail::LiveOutputs;
-pub(crate) use tail::is_whole_tail;
+pub(crate) use tail::{STDOUT_OMITTED, is_whole_tail};
 
 const STDOUT: &str = "stdout";
 const STDERR: &str = "stderr";

@@ -16,7 +16,7 @@ const TAIL_SIZE: usize = 8 * 1024;
 
 /// The part of the tail that standard error keeps if later standard output would displace it.
 const STDERR_SHARE: usize = 2 * 1024;
-const STDOUT_OMITTED: &str = "[... standard output omitted ...]\n";
+pub(crate) const STDOUT_OMITTED: &str = "[... standard output omitted ...]\n";
 
 /// Returns whether `tail` is all of a run's output. A tail that lacks something is never this short.
 pub(crate) fn is_whole_tail(tail: &str) -> bool {

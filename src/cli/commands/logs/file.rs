@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use crate::cli::{Failure, print, print_notice};
 use crate::fleet::HostName;
 use crate::job::{Job, OutputPlaceholders, OutputTo};
-use crate::run::Transcript;
+use crate::run::{STDOUT_OMITTED, Transcript};
 use crate::shim::{Span, spans_of};
 use crate::store::RunRow;
 
@@ -81,7 +81,8 @@ impl RunFile {
     /// Returns whether the run's row shows output that the file did not receive, for example because its writer died.
     pub(super) fn lacks_end_of(&self, row: &RunRow) -> bool {
         // Other characters may be escaped differently in the two.
-        let mut words = row.output_tail.as_deref().unwrap_or_default().rsplit(|c: char| !c.is_ascii_alphanumeric());
+        let end = row.output_tail.as_deref().and_then(|tail| tail.rsplit(STDOUT_OMITTED).next());
+        let mut words = end.unwrap_or_default().rsplit(|c: char| !c.is_ascii_alphanumeric());
         words.find(|word| !word.is_empty()).is_some_and(|last| !self.recent.contains(last))
     }
 

@@ -110,6 +110,10 @@ impl Logs {
 impl Printer<'_> {
     /// Returns whether the database has everything that the run has written, apart from what is still on its way.
     fn has_all_stored(&self, max_per_run: u64) -> Result<bool, Failure> {
+        // The run may yet exceed the limit.
+        if self.follow && !self.row.state.is_final() {
+            return Ok(false);
+        }
         let mut transcript = Transcript::default();
         self.db.query(async |store| transcript.read(store, self.row.run).await)?;
         let Some(state) = transcript.state() else {

@@ -143,11 +143,14 @@ WITH clock AS MATERIALIZED (
               SELECT EXISTS (
                   SELECT 1 FROM runs o
                   WHERE o.job = q.job AND o.target = q.target AND o.scheduled_at > e.rerun_at
-                    AND CASE WHEN o.trigger IN ('schedule', 'catch_up', 'after')
-                             THEN o.state IN ('failed', 'lost', 'missed', 'cancelled') END
+                    AND CASE WHEN o.trigger NOT IN ('schedule', 'catch_up', 'after') THEN false
+                             WHEN o.state = 'missed' THEN coalesce(o.reason, '') NOT IN ('paused', 'blackout')
+                             WHEN o.state = 'cancelled' THEN o.reason LIKE 'drained%'
+                             ELSE o.state IN ('failed', 'lost') END
               ) OR EXISTS (
                   SELECT 1 FROM trigger_ranges t
-                  WHERE t.job = q.job AND t.target = q.target AND t.range_to > e.rerun_at AND t.kind = 'missed')
+                  WHERE t.job = q.job AND t.target = q.target AND t.range_to > e.rerun_at AND t.kind = 'missed'
+                    AND t.reason NOT IN ('paused', 'blackout'))
               FROM requests e WHERE e.id = q.origin AND e.rerun_at IS NOT NULL), false)
         ORDER BY q.scheduled_at DESC, q.created_at DESC, q.attempt DESC LIMIT 1) AS id
     FROM job_progress p WHERE p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))
