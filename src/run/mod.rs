@@ -11,7 +11,7 @@
 //! 5. `retry.rs` claims the next attempt after a failure, which continues at step 2 under the same lease.
 //! 6. `lifecycle.rs` stops renewing the lease. `record.rs` then records the result and releases the lock in one
 //!    transaction.
-//! 7. `../notify/` sends pings and runs `on_failure` or `on_recovery` in the background.
+//! 7. `../notify/` sends pings, and wakes the task that delivers the notifications queued with the result.
 //!
 //! Mutual exclusion depends on this order: the lock is released only after all processes have exited and renewal has
 //! stopped. If it is unknown whether processes remain, the lock is left to expire instead.
