@@ -1,5 +1,6 @@
 //! The result of loading the configuration.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::digest::{Digest, DigestBuilder};
@@ -9,7 +10,7 @@ use super::settings::Settings;
 use crate::job::output_storage::OutputStorage;
 use crate::job::webhook::Webhooks;
 use crate::job::{Job, JobName};
-use crate::lock::Ttl;
+use crate::lock::{Resource, Ttl};
 
 /// The settings, jobs and problems found in the configuration files.
 #[derive(Debug)]
@@ -38,6 +39,8 @@ pub(crate) struct ReloadableSettings {
     pub watch: bool,
     pub output: OutputStorage,
     pub webhooks: Webhooks,
+    /// `slots` of each `[locks.NAME]` table.
+    pub lock_slots: BTreeMap<Resource, u32>,
 }
 
 impl Loaded {

@@ -17,7 +17,7 @@ use super::schedule_keys::{ScheduleCache, read_zone};
 use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
 use super::validation::Inherited;
 use super::webhooks::WebhookTables;
-use super::{ReloadableSettings, http, output_storage};
+use super::{ReloadableSettings, http, lock_slots, output_storage};
 use crate::fleet::{HostName, Label};
 use crate::lock::LeaseTiming;
 
@@ -46,6 +46,7 @@ impl MainFile {
         let (daemon, watch) = top.section("daemon", &DAEMON, read).unzip();
         let (daemon, zone) = daemon.unzip();
         let (lock, lock_keys) = top.section("lock", &LOCK, read_lock).unzip();
+        let lock_slots = lock_slots::read(top);
         let history = top.section("history", &HISTORY, read_history);
         let output = top.section("output", &OUTPUT, output_storage::read).unwrap_or_default();
         let log = top.section("log", &LOG, read_log);
@@ -62,9 +63,10 @@ impl MainFile {
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
         let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
-        let reloadable = ReloadableSettings { watch, output, webhooks: webhooks.valid.clone() };
+        let reloadable =
+            ReloadableSettings { watch, output, webhooks: webhooks.valid.clone(), lock_slots: lock_slots.clone() };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
-        let inherited = Inherited { timing, defaults, zone, cache, webhooks };
+        let inherited = Inherited { timing, defaults, zone, cache, webhooks, lock_slots };
         Self { settings: settings.flatten(), inherited, database, token_file, reloadable }
     }
 }

@@ -39,6 +39,7 @@ pub(crate) mod libpq;
 mod load;
 mod loaded;
 mod locate;
+mod lock_slots;
 mod main_file;
 mod output_storage;
 mod overrides;

@@ -32,6 +32,7 @@ pub struct Inherited {
     pub zone: Field<Tz>,
     pub cache: ScheduleCache,
     pub webhooks: WebhookTables,
+    pub lock_slots: BTreeMap<Resource, u32>,
 }
 
 /// Builds a job from `keys`, which are the keys of `job` merged with the defaults. A key that has no effect, such as
@@ -72,6 +73,7 @@ impl Validator<'_> {
         };
         let Self { job, keys, now, inherited, .. } = self;
         let default_max_age = || catch_up::default_max_age(catch_up, &schedule, now, &inherited.cache);
+        let env = variables(keys, inherited.lock_slots.get(&resource).copied());
         let validated = Job {
             name: job.name.clone(),
             description: keys.description.value(),
@@ -81,7 +83,7 @@ impl Validator<'_> {
             timing,
             overlap,
             timeout: keys.timeout.value(),
-            env: variables(keys),
+            env,
             parameters: keys.parameters.value_or(Vec::new()),
             directory: keys.directory.value(),
             process: keys.process.resolve(),
@@ -186,17 +188,23 @@ impl Validator<'_> {
         if !self.keys.lock.is_invalid() {
             self.problems.extend(self.keys.placement.validate_lock(&resource, &location()));
         }
+        if self.keys.placement.runs_offline() && self.inherited.lock_slots.get(&resource).is_some_and(|n| *n > 1) {
+            let message = "The lock has slots, which cannot be counted while the database is unreachable.";
+            let remedy = "Remove `when_unreachable = \"run\"`, or use a lock without slots.";
+            self.problems.push(location().problem(message, remedy).cross_key());
+        }
         resource
     }
 }
 
 /// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
-fn variables(keys: &RawJob) -> BTreeMap<String, String> {
+fn variables(keys: &RawJob, lock_slots: Option<u32>) -> BTreeMap<String, String> {
     let pass_env = keys.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
     let extra = ExtraKeys {
         notify: keys.notices.webhook_names(),
         expect_duration: keys.expect_duration.value().flatten(),
         store_output: keys.output.store.value(),
+        lock_slots,
     };
     let settings = [keys.process.linger_variable(), pass_env, extra.entry()];
     keys.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()

@@ -21,6 +21,9 @@ pub(crate) struct ExtraKeys {
     /// `store_output`, if the job or `[defaults]` sets it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub store_output: Option<bool>,
+    /// `slots` in the `[locks.NAME]` table of the job's lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lock_slots: Option<u32>,
 }
 
 /// The range in which the duration of a run is normal.
@@ -41,6 +44,11 @@ impl ExtraKeys {
 }
 
 impl Job {
+    /// How many holders may share the job's lock.
+    pub(crate) fn lock_slots(&self) -> u32 {
+        self.extra_keys().lock_slots.unwrap_or(1)
+    }
+
     pub(crate) fn extra_keys(&self) -> ExtraKeys {
         self.env.get(ExtraKeys::ENTRY).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
     }

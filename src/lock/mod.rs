@@ -9,10 +9,12 @@
 mod compat;
 mod owner;
 mod resource;
+mod slots;
 mod timing;
 mod token;
 
 pub use owner::{InvalidOwner, Owner, PublicOwner};
 pub use resource::{InvalidResource, Resource};
+pub(crate) use slots::{MAX_SLOT_SUFFIX, MAX_SLOTS, split_slot};
 pub use timing::{InvalidTiming, InvalidTtl, LeaseTiming, Ttl};
 pub use token::FencingToken;

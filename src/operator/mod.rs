@@ -11,11 +11,13 @@
 
 pub mod cancel;
 mod compat;
+pub(crate) mod contention;
 pub(crate) mod drift;
 pub mod health;
 pub mod held_locks;
 pub mod history;
 pub(crate) mod load_record;
+pub(crate) mod lock_listing;
 pub mod manual_run;
 pub mod overdue;
 pub mod pause;

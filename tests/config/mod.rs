@@ -3,9 +3,11 @@
 mod account;
 mod after;
 mod catch_up;
+mod contention;
 mod digest;
 mod expect_duration;
 pub(crate) mod fixtures;
+mod lock_slots;
 mod mistakes;
 mod notifications;
 mod outcome;

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use serde::Serialize;
 
 use crate::cli::database::database_time;
 use crate::cli::lookup::require_lock;
@@ -15,8 +14,9 @@ use crate::clock::human;
 use crate::lock::Resource;
 use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
+use crate::operator::lock_listing::LockListing;
 use crate::operator::parse_reason;
-use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, LockRow, SharedStore, StoreError};
+use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
     ("LOCK", Overflow::Wrap),
@@ -60,19 +60,13 @@ impl Locks {
         let resource = self.resource.as_deref().map(Resource::new).transpose();
         let resource = resource.map_err(|error| Failure::usage(error.to_string()))?;
         let db = Database::open(path)?;
-        let rows = db.query_checked(async |store| {
-            let rows = match &resource {
-                Some(resource) => find_lock(store, resource).await?,
-                // An expired lock has no holder, even though it was never released.
-                None => store.locks().await?.into_iter().filter(LockRow::is_live).collect(),
-            };
-            HeldLock::read(store, rows).await
-        })?;
+        let listing = db.query_checked(async |store| LockListing::read(store, resource.as_ref()).await)?;
+        let rows = &listing.held;
         if let (Some(resource), []) = (&resource, rows.as_slice()) {
             require_lock(&db, resource, path)?;
         }
         if self.json {
-            return print_json(&rows.iter().map(to_json).collect::<Vec<_>>());
+            return print_json(&listing.to_json());
         }
         if rows.is_empty() {
             let none =
@@ -81,15 +75,6 @@ impl Locks {
         }
         print(&table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()))
     }
-}
-
-/// Finds a lock that is held, or that has expired and has not been taken over.
-async fn find_lock(store: &SharedStore, resource: &Resource) -> Result<Vec<LockRow>, StoreError> {
-    let held = store.lock(resource).await?;
-    if held.is_some() {
-        return Ok(held.into_iter().collect());
-    }
-    Ok(store.locks().await?.into_iter().filter(|row| row.holder.resource == *resource).collect())
 }
 
 fn cells(held: &HeldLock) -> Vec<String> {
@@ -105,56 +90,6 @@ fn cells(held: &HeldLock) -> Vec<String> {
         left,
         timestamp::relative(row.renewed_at, database_time(holder)),
     ]
-}
-
-/// The JSON form of a lock. The field names are a stable interface.
-#[derive(Serialize)]
-struct LockJson<'a> {
-    resource: &'a str,
-    /// Null after a force-release.
-    owner: Option<&'a str>,
-    host: Option<&'a str>,
-    token: i64,
-    state: &'static str,
-    acquired_at: String,
-    renewed_at: String,
-    expires_at: String,
-    held_ms: u128,
-    remaining_ms: u128,
-    run: Option<String>,
-    job: Option<&'a str>,
-    /// The user who force-released the lock.
-    forced_by: Option<&'a str>,
-    user: Option<&'a str>,
-    command: Option<&'a str>,
-    pid: Option<i32>,
-}
-
-fn to_json(HeldLock { row, job, holding }: &HeldLock) -> LockJson<'_> {
-    let command = holding.as_ref();
-    let holder = &row.holder;
-    LockJson {
-        resource: holder.resource.as_str(),
-        owner: holder.owner.forced_by().is_none().then(|| holder.owner.as_str()),
-        host: holder.owner.host(),
-        token: holder.token.get(),
-        state: match row.is_live() {
-            true if holder.owner.forced_by().is_some() => "forced",
-            true => "held",
-            false => "expired",
-        },
-        forced_by: holder.owner.forced_by(),
-        acquired_at: timestamp::json(holder.acquired_at),
-        renewed_at: timestamp::json(row.renewed_at),
-        expires_at: timestamp::json(holder.expires_at),
-        held_ms: holder.held.as_millis(),
-        remaining_ms: holder.remaining.as_millis(),
-        run: holder.run.map(|run| run.to_string()),
-        job: job.as_deref(),
-        user: command.map(|holding| holding.user.as_str()),
-        command: command.map(|holding| holding.command.as_str()),
-        pid: command.and_then(|holding| holding.pid),
-    }
 }
 
 #[derive(Args, Debug)]

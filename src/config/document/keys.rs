@@ -9,7 +9,7 @@ pub struct Keys {
 
 pub static MAIN_FILE: Keys = Keys {
     context: "at the top level of the main configuration file",
-    known: &["database", "daemon", "lock", "history", "output", "log", "http", "notify", "defaults", "jobs"],
+    known: &["database", "daemon", "lock", "locks", "history", "output", "log", "http", "notify", "defaults", "jobs"],
 };
 
 pub static JOB_FILE: Keys = Keys { context: "at the top level of a file in jobs.d", known: &["jobs"] };
@@ -35,6 +35,8 @@ pub static DAEMON: Keys = Keys {
 };
 
 pub static LOCK: Keys = Keys { context: "in [lock]", known: &["ttl", "heartbeat", "kill_grace"] };
+
+pub static LOCKS: Keys = Keys { context: "in a [locks.NAME] table", known: &["slots"] };
 
 pub static HISTORY: Keys = Keys { context: "in [history]", known: &["keep", "keep_runs"] };
 
@@ -91,6 +93,7 @@ pub static ALL: &[(&str, &Keys)] = &[
     ("database", &DATABASE),
     ("daemon", &DAEMON),
     ("lock", &LOCK),
+    ("locks.NAME", &LOCKS),
     ("history", &HISTORY),
     ("output", &OUTPUT),
     ("log", &LOG),

@@ -19,8 +19,8 @@ mod value;
 pub use budget::Budget;
 pub use field::{Field, Located};
 pub use keys::{
-    ALL, BLACKOUT, DAEMON, DATABASE, EXPECT_DURATION, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOG, MAIN_FILE,
-    NOTIFY, OUTPUT, OUTPUT_KEEP, PARAMETER, STDIN, closest_match,
+    ALL, BLACKOUT, DAEMON, DATABASE, EXPECT_DURATION, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOCKS, LOG,
+    MAIN_FILE, NOTIFY, OUTPUT, OUTPUT_KEEP, PARAMETER, STDIN, closest_match,
 };
 pub use location::Location;
 pub use lookalikes::{Expansion, describe_lookalike, find_expansion, is_job_variable};

@@ -4,6 +4,11 @@ use std::fmt::Write;
 
 use crate::trigger::RunId;
 
+/// Returns the URL that a browser uses for a path of the UI, such as `/runs`. The other functions here return such URLs too.
+pub fn link(path: &str) -> String {
+    path.to_owned()
+}
+
 pub fn job_path(job: &str) -> String {
     format!("/jobs/{}", percent_encode(job))
 }

@@ -56,6 +56,9 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 10, min_reader: 2, sql: include_str!("../../../migrations/postgres/0010_stored_output.sql") },
     Migration { version: 11, min_reader: 2, sql: include_str!("../../../migrations/postgres/0011_chain_repair.sql") },
     Migration { version: 12, min_reader: 2, sql: include_str!("../../../migrations/postgres/0012_health.sql") },
+    Migration { version: 13, min_reader: 2, sql: include_str!("../../../migrations/postgres/0013_lock_queues.sql") },
+    Migration { version: 14, min_reader: 2, sql: include_str!("../../../migrations/postgres/0014_job_api.sql") },
+    Migration { version: 15, min_reader: 2, sql: include_str!("../../../migrations/postgres/0015_sign_outs.sql") },
 ];
 
 #[async_trait]

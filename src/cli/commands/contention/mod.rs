@@ -2,12 +2,12 @@
 //! the database or from the hosts' logs.
 
 mod input;
-mod json;
 mod logs;
 mod summary;
 mod text;
 
 use std::collections::BTreeSet;
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -18,14 +18,12 @@ use crate::cli::args::resolve_time;
 use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
+use crate::config;
 use crate::contention::{LockReport, Tally, Window};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::lock::Resource;
+use crate::operator::contention::{self, SPARKLINE_BARS};
 use crate::operator::did_you_mean;
-use crate::{config, store};
-
-/// The number of bars in a sparkline.
-const SPARKLINE_BARS: u32 = 24;
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
@@ -115,13 +113,12 @@ impl Contention {
         } else {
             self.database_activity(path, lock.as_ref())?
         };
-        let is_selected = |report: &LockReport| selected.is_none_or(|lock| lock == report.lock);
-        let reports: Vec<_> = activity.tally.reports(activity.window).into_iter().filter(is_selected).collect();
+        let reports = contention::reports(&activity.tally, activity.window, lock.as_ref());
         if let (Some(lock), []) = (&lock, reports.as_slice()) {
             activity.require(lock, path)?;
         }
         if self.json {
-            return json::print(&reports, activity.window);
+            return print_json(&reports, activity.window);
         }
         print(&text::render(&reports, activity.window, &activity.heading(), width()))
     }
@@ -129,17 +126,24 @@ impl Contention {
     fn database_activity(&self, path: &Path, lock: Option<&Resource>) -> Result<Activity, Failure> {
         let db = Database::open(path)?;
         let from = self.since(db.timezone())?.unwrap_or_else(a_day_ago);
-        let (uses, holds) = db.query_checked(async |store| {
-            Ok((store.lock_uses(from, lock).await?, store.lock_holds(from, lock).await?))
-        })?;
-        let tally = store::tally(uses, holds);
-        let to = Utc::now().max(from);
-        let window = Window { from, to, parts: SPARKLINE_BARS };
+        let (tally, window) = db.query_checked(async |store| contention::read(store, from, lock).await)?;
         Ok(Activity { tally, window, source: "the database", db: Some(db), other_locks: BTreeSet::new() })
     }
 
     fn since(&self, zone: Tz) -> Result<Option<DateTime<Utc>>, Failure> {
         resolve_time("--since", self.since.as_ref(), zone, Utc::now(), TimeDirection::Past)
+    }
+}
+
+fn print_json(reports: &[LockReport], window: Window) -> Result<(), Failure> {
+    let mut out = BufWriter::new(io::stdout().lock());
+    let written =
+        serde_json::to_writer_pretty(&mut out, &contention::to_json(reports, window)).map_err(io::Error::from);
+    match written.and_then(|()| writeln!(out)).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Failure::io(format!("cannot write to standard output: {error}")))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -1,25 +1,20 @@
 //! The JSON output of `contention`. The field names are a stable interface.
 
-use std::io::{self, BufWriter, Write};
+use std::time::Duration;
 
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Value, json};
 
-use crate::cli::output::millis;
-use crate::cli::{Failure, timestamp};
 use crate::contention::{BlockedTrigger, HostShare, LockReport, Loss, WaitOutcome, Window};
+use crate::operator::timestamp;
 
-/// Prints the reports as they are serialized, because their JSON would need several times as much memory as they do.
-pub(super) fn print(reports: &[LockReport], window: Window) -> Result<(), Failure> {
-    let reports: Vec<_> = reports.iter().map(|report| Report(report, window)).collect();
-    let mut out = BufWriter::new(io::stdout().lock());
-    let written = serde_json::to_writer_pretty(&mut out, &reports).map_err(io::Error::from);
-    match written.and_then(|()| writeln!(out)).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::io(format!("cannot write to standard output: {error}")))
-        }
-        _ => Ok(()),
-    }
+/// Returns an array that is converted as it is written, because the JSON needs several times the memory of the reports.
+pub(crate) fn to_json(reports: &[LockReport], window: Window) -> impl Serialize {
+    reports.iter().map(|report| Report(report, window)).collect::<Vec<_>>()
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 struct Report<'a>(&'a LockReport, Window);
