@@ -42,7 +42,7 @@ const MUTANTS: [Mutant; 8] = [
     },
     Mutant {
         name: "claims do not deduplicate triggers",
-        file: "migrations/postgres/0008_lock_order.sql",
+        file: "migrations/postgres/0013_lock_queues.sql",
         rule: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
         replacement: "    VALUES (p_run, p_job, p_scheduled_at, p_target, p_run::text, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,\n",
         guarantee: "no attempt is started twice",

@@ -1,14 +1,16 @@
-//! Benchmarks of whole daemons: start lateness, idle cost, and the load that many hosts put on one database.
+//! Benchmarks of whole daemons: start lateness, idle cost, lock handover, and the load that many hosts put on one
+//! database.
 //!
 //! ```sh
-//! cargo bench --bench daemons [lateness | idle | hosts | scale]...
+//! cargo bench --bench daemons [lateness | idle | handover | hosts | scale]...
 //! ```
-//! PostgreSQL runs without fsync, so that the results do not depend on the disk.
+//! Except for the handover, PostgreSQL runs without fsync, so that the results do not depend on the disk.
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 #![allow(clippy::disallowed_methods, reason = "what is measured is a while in which the bench does nothing")]
 
 #[path = "../compare/mod.rs"]
 mod compare;
+mod handover;
 mod hosts;
 mod idle;
 mod lateness;
@@ -21,8 +23,13 @@ const IS_SMOKE_TEST: bool = cfg!(debug_assertions);
 
 fn main() {
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let parts: [(&str, fn()); 4] =
-        [("lateness", lateness::measure), ("idle", idle::measure), ("hosts", hosts::claims), ("scale", hosts::scale)];
+    let parts: [(&str, fn()); 5] = [
+        ("lateness", lateness::measure),
+        ("idle", idle::measure),
+        ("handover", handover::measure),
+        ("hosts", hosts::claims),
+        ("scale", hosts::scale),
+    ];
     for (name, measure) in parts {
         if chosen.is_empty() || chosen.iter().any(|chosen| chosen == name) {
             measure();

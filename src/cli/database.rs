@@ -94,6 +94,8 @@ pub(super) fn open_store(
     if_missing: IfMissing,
 ) -> Result<SharedStore, Failure> {
     let options = open_options(settings, CALL_TIMEOUT, heartbeat_timeout.min(CALL_TIMEOUT), if_missing)?;
+    // Only a command that waits for a lock opens the connection for this.
+    let options = OpenOptions { listens: true, ..options };
     if let (Location::Sqlite { path }, false) = (&options.location, options.create) {
         require_exists(path)?;
     }

@@ -1,39 +1,100 @@
-//! Lists locks with their holders, and gives them the JSON form that the CLI and the API share.
+//! Lists locks with their holders and queues, and gives them the JSON form that the CLI and the API share.
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::held_locks::HeldLock;
+use super::run_details::describe_command;
 use super::timestamp;
-use crate::lock::Resource;
+use crate::lock::{Resource, split_slot};
+use crate::store::queues::{Waiter, Waiting};
 use crate::store::{LockRow, SharedStore, StoreError};
 
 pub(crate) struct LockListing {
+    /// Ordered by lock and slot.
     pub held: Vec<HeldLock>,
+    /// Ordered by lock and place.
+    pub waiters: Vec<Waiter>,
+    /// The number of slots of each lock for which live daemons set one.
+    pub limits: BTreeMap<String, u32>,
 }
 
 impl LockListing {
-    /// Reads all held locks, or one lock even if it has expired. Cancel safe.
+    /// Reads all held locks, or one lock with all its slots, even if they have expired. Cancel safe.
     pub(crate) async fn read(store: &SharedStore, lock: Option<&Resource>) -> Result<Self, StoreError> {
-        let rows = match lock {
-            Some(lock) => find_lock(store, lock).await?,
-            // An expired lock has no holder, even though it was never released.
-            None => store.locks().await?.into_iter().filter(LockRow::is_live).collect(),
+        let mut rows = store.locks().await?;
+        let is_selected = |name: &str| lock.is_none_or(|lock| [name, split_slot(name).0].contains(&lock.as_str()));
+        // An expired lock has no holder, even though it was never released.
+        rows.retain(|row| is_selected(row.holder.resource.as_str()) && (lock.is_some() || row.is_live()));
+        let key = |row: &LockRow| {
+            let (lock, slot) = split_slot(row.holder.resource.as_str());
+            (lock.to_owned(), slot)
         };
-        Ok(Self { held: HeldLock::read(store, rows).await? })
+        rows.sort_by_cached_key(key);
+        let (mut waiters, limits) = match store.queues() {
+            Some(queues) => (queues.waiters().await?, queues.limits().await?),
+            None => Default::default(),
+        };
+        waiters.retain(|waiter| is_selected(&waiter.lock));
+        Ok(Self { held: HeldLock::read(store, rows).await?, waiters, limits })
     }
 
+    /// Returns one object for each holder. A lock's queue is listed with its first holder.
     pub(crate) fn to_json(&self) -> Vec<LockJson<'_>> {
-        self.held.iter().map(to_json).collect()
+        let mut queues: BTreeMap<&str, Vec<WaiterJson<'_>>> = BTreeMap::new();
+        self.waiters.iter().for_each(|waiter| queues.entry(&waiter.lock).or_default().push(waiter_json(waiter)));
+        let complete = |held| {
+            let json = to_json(held);
+            LockJson {
+                slots: self.limits.get(json.lock).copied(),
+                queue: queues.remove(json.lock).unwrap_or_default(),
+                ..json
+            }
+        };
+        self.held.iter().map(complete).collect()
     }
 }
 
-/// Finds a lock that is held, or that has expired and has not been taken over.
-async fn find_lock(store: &SharedStore, resource: &Resource) -> Result<Vec<LockRow>, StoreError> {
-    let held = store.lock(resource).await?;
-    if held.is_some() {
-        return Ok(held.into_iter().collect());
+/// Names the job or command that waits.
+pub(crate) fn describe_waiter(waiter: &Waiter) -> String {
+    match &waiter.who {
+        Waiting::Run { job, .. } => job.clone(),
+        Waiting::Command(command) => describe_command(command),
     }
-    Ok(store.locks().await?.into_iter().filter(|row| row.holder.resource == *resource).collect())
+}
+
+/// A run or command in the queue of a lock.
+#[derive(Default, Serialize, utoipa::ToSchema)]
+#[schema(as = LockWaiter)]
+pub(crate) struct WaiterJson<'a> {
+    /// Counted from 1. Null for a run that no host can start at the moment, which later waiters may pass.
+    position: Option<usize>,
+    since: String,
+    run: Option<String>,
+    job: Option<&'a str>,
+    scheduled_at: Option<String>,
+    host: Option<&'a str>,
+    user: Option<&'a str>,
+    command: Option<&'a str>,
+    pid: Option<i32>,
+}
+
+fn waiter_json(waiter: &Waiter) -> WaiterJson<'_> {
+    let json = WaiterJson { position: waiter.position, since: timestamp::json(waiter.since), ..WaiterJson::default() };
+    match &waiter.who {
+        Waiting::Run { run, job, scheduled_at } => {
+            let scheduled_at = Some(timestamp::json(*scheduled_at));
+            WaiterJson { run: Some(run.to_string()), job: Some(job), scheduled_at, ..json }
+        }
+        Waiting::Command(it) => WaiterJson {
+            host: Some(it.host.as_str()),
+            user: Some(&it.user),
+            command: Some(&it.command),
+            pid: it.pid,
+            ..json
+        },
+    }
 }
 
 /// The JSON form of a lock. The field names are a stable interface.
@@ -58,12 +119,24 @@ pub(crate) struct LockJson<'a> {
     user: Option<&'a str>,
     command: Option<&'a str>,
     pid: Option<i32>,
+    /// The lock of which `resource` is a slot. The same as `resource` for slot 1.
+    lock: &'a str,
+    slot: u32,
+    /// The lowest `slots` setting of the live daemons, or null if none has one.
+    slots: Option<u32>,
+    /// Empty except in the lock's first object.
+    queue: Vec<WaiterJson<'a>>,
 }
 
 fn to_json(HeldLock { row, job, holding }: &HeldLock) -> LockJson<'_> {
     let command = holding.as_ref();
     let holder = &row.holder;
+    let (lock, slot) = split_slot(holder.resource.as_str());
     LockJson {
+        lock,
+        slot,
+        slots: None,
+        queue: Vec::new(),
         resource: holder.resource.as_str(),
         owner: holder.owner.forced_by().is_none().then(|| holder.owner.as_str()),
         host: holder.owner.host(),

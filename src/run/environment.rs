@@ -8,7 +8,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use crate::clock::BootInstant;
 use crate::fleet::HostName;
 use crate::job::Job;
-use crate::lock::{FencingToken, Resource};
+use crate::lock::{FencingToken, Resource, split_slot};
 use crate::shim::{Program, SpawnRequest};
 use crate::trigger::{ManualDetails, RerunOf, RunId};
 
@@ -92,8 +92,16 @@ fn environment(identity: &RunIdentity<'_>) -> Vec<(String, String)> {
         }
     }
     if let Some((resource, token)) = lock {
-        set("CRONLATCH_LOCK", resource.as_str().to_owned());
-        set("CRONLATCH_FENCING_TOKEN", token.to_string());
+        lock_variables(resource, token).into_iter().for_each(|(name, value)| set(name, value));
     }
     env
+}
+
+/// The variables that tell a job or command about its grant.
+pub(super) fn lock_variables(resource: &Resource, token: FencingToken) -> [(&'static str, String); 3] {
+    [
+        ("CRONLATCH_LOCK", resource.as_str().to_owned()),
+        ("CRONLATCH_LOCK_SLOT", split_slot(resource.as_str()).1.to_string()),
+        ("CRONLATCH_FENCING_TOKEN", token.to_string()),
+    ]
 }

@@ -83,15 +83,18 @@ pub enum Claimed {
     },
     /// The run was recorded, but is blocked because the lock is held.
     Held {
-        /// The holder. `None` if the claim is a repetition, or if a takeover was refused because of a clock step.
+        /// The holder. `None` if the claim is a repetition, if a takeover was refused because of a clock step, or if the
+        /// lock is passing to an earlier waiter.
         holder: Option<Holder>,
         /// Whether the run was skipped or queued.
         became: BlockedOutcome,
     },
     /// The scheduled time has not come by the database's clock, and nothing was written. A claim up to a second early
     /// gets this result only if the lock is held or the job is paused, since either may end in time.
+    ///
+    /// Also returned instead of a skip while the lock is free but reserved for a waiter, which may turn out to be dead.
     TooEarly {
-        /// The time remaining until the scheduled time.
+        /// How long to wait before repeating the claim.
         by: Duration,
     },
     /// The job is paused.
@@ -133,9 +136,9 @@ pub enum Taken {
     /// The lock is still held. The run keeps waiting.
     Held(Holder),
     /// The run keeps waiting for another reason: a clock step, a pause, a drain, a recent restore, an older catch-up
-    /// run, or a start time that has not come.
+    /// run, an earlier waiter, or a start time that has not come.
     NotNow,
-    /// The run was waiting to replace another, but the lock now has a holder that it cannot replace.
+    /// The run was waiting to replace another, but a newer trigger of its job now holds the lock or waits for it.
     Skipped(SkipReason, Holder),
     /// The run is no longer waiting.
     Gone,

@@ -56,6 +56,7 @@ pub(crate) mod outbox;
 pub(crate) mod output;
 mod pool;
 mod postgres;
+pub(crate) mod queues;
 mod receipts;
 mod reports;
 mod requests;

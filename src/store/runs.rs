@@ -10,10 +10,12 @@ use chrono::{DateTime, Utc};
 use super::StoreError;
 use super::claims::{Claim, Claimant, Claimed, Taken, WaitingRun};
 use super::history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
+use super::queues::{LockQueues, Turn};
 use super::results::{DownstreamJob, Finished, Recovered, Retried, RunKey, RunResult};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
+use crate::lock::Resource;
 use crate::trigger::{RunId, Trigger};
 
 /// Operations on runs.
@@ -82,12 +84,12 @@ pub trait Runs: Send + Sync {
     /// Returns `false` if the caller no longer owns the run. Safe to repeat.
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError>;
 
-    /// Returns up to 1,000 waiting runs that `host` could claim now, oldest first. Of the catch-up runs of one job and
-    /// target, only the oldest is included.
+    /// Returns up to 1,000 waiting runs that `host` could claim now, in the order in which they began to wait. Of the
+    /// catch-up runs of one job and target, only the oldest is included.
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError>;
 
-    /// Claims a waiting run and acquires its lock. If the run is waiting to replace the lock's holder, requests that
-    /// holder's cancellation.
+    /// Claims a waiting run and acquires its lock, unless an earlier waiter comes first. If the run is waiting to replace
+    /// the lock's holder, requests that holder's cancellation.
     ///
     /// The catch-up runs of one job and target are claimed oldest first. If one is claimed late, the later runs of its
     /// plan that have a start time are postponed by the same amount.
@@ -130,6 +132,26 @@ pub trait Runs: Send + Sync {
 
     /// Returns the runs that match the filter, newest first.
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError>;
+
+    /// Like [`Self::claim`], for a lock with this many slots. Also returns the slot, if one was granted.
+    #[doc(hidden)]
+    async fn claim_slot(&self, claim: &Claim, _slots: u32) -> Result<(Claimed, Resource), StoreError> {
+        Ok((self.claim(claim).await?, claim.claimant.resource.clone()))
+    }
+
+    /// Like [`Self::take`], for a lock with this many slots.
+    #[doc(hidden)]
+    async fn take_slot(&self, run: RunId, claimant: &Claimant, _slots: u32) -> Result<(Taken, Turn), StoreError> {
+        let taken = self.take(run, claimant).await?;
+        let is_granted = matches!(taken, Taken::Granted(_));
+        Ok((taken, if is_granted { Turn::Granted(claimant.resource.clone()) } else { Turn::Absent }))
+    }
+
+    /// The queues of locks. Without them, the first attempt after a release gets the lock.
+    #[doc(hidden)]
+    fn queues(&self) -> Option<&dyn LockQueues> {
+        None
+    }
 
     /// The dependencies between jobs. Without them, the history does not show blocked downstream jobs.
     #[doc(hidden)]

@@ -10,6 +10,7 @@ mod json;
 mod record;
 mod rolling_upgrade;
 mod scenario;
+mod slots;
 mod stored_data;
 
 /// Fails with the remedy and the differences, if there are any. `subject` names what was compared.

@@ -57,6 +57,7 @@ fn the_sample_lists_exactly_the_known_keys() {
             Line::Table(name) => {
                 table = match name.split_once('.') {
                     Some(("jobs", _)) => "jobs.NAME",
+                    Some(("locks", _)) => "locks.NAME",
                     Some(("notify", _)) => "notify.NAME",
                     _ => name,
                 };

@@ -125,6 +125,7 @@ fn a_job_gets_its_run_variables_but_not_the_daemons_environment() {
         ("CRONLATCH_ATTEMPT", "1"),
         ("CRONLATCH_HOST", "a"),
         ("CRONLATCH_LOCK", "its lock"),
+        ("CRONLATCH_LOCK_SLOT", "1"),
         ("CRONLATCH_FENCING_TOKEN", &token),
         ("COLOUR", "blue"),
         ("HOME", "/nowhere"),

@@ -198,7 +198,8 @@ fn env_needs_no_database_and_masks_secrets() {
     let mut listed: Vec<String> = names(revealed.stdout.lines().map(str::to_owned).collect());
     // The shell sets the first group. A run without a lock lacks the second.
     seen.retain(|name| !matches!(name.as_str(), "PWD" | "_" | "SHLVL" | "OLDPWD"));
-    listed.retain(|name| !matches!(name.as_str(), "CRONLATCH_LOCK" | "CRONLATCH_FENCING_TOKEN"));
+    listed
+        .retain(|name| !matches!(name.as_str(), "CRONLATCH_LOCK" | "CRONLATCH_LOCK_SLOT" | "CRONLATCH_FENCING_TOKEN"));
     seen.sort();
     listed.sort();
     assert_eq!(seen, listed);

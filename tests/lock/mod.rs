@@ -23,5 +23,7 @@ mod endings;
 mod fixtures;
 mod inheritance;
 mod linger;
+mod queue;
 mod signals;
+mod slots;
 mod terminal;

@@ -78,6 +78,7 @@ mod history;
 mod job_api;
 mod listening;
 mod lock_queues;
+mod lock_slots;
 mod long_history;
 mod manual_details;
 mod manual_triggers;

@@ -19,7 +19,7 @@ on_both_databases!(
     a_granted_trigger_supersedes_waiting_runs,
     a_run_that_acquires_the_lock_in_between_is_asked_to_stop,
     an_older_run_requeued_in_between_is_superseded,
-    an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait,
+    an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for,
     a_retry_of_the_run_is_asked_to_stop,
     a_trigger_that_waits_too_long_is_skipped,
     a_repeated_claim_returns_the_same_outcome,
@@ -178,6 +178,7 @@ async fn a_granted_trigger_supersedes_waiting_runs(db: &TestDb) {
     let run = host.run(&replacing(&host, now - 9 * SECOND)).await;
     let older = wait_to_replace(&host, now - 5 * SECOND).await;
     stop(&host, &run).await;
+    db.let_places_lapse().await;
     let newest = host.run(&replacing(&host, now - 3 * SECOND)).await;
     assert_eq!(state_of(&host, older).await, state_with_reason(RunState::Skipped, "superseded"));
     stop(&host, &newest).await;
@@ -204,6 +205,7 @@ async fn a_run_that_acquires_the_lock_in_between_is_asked_to_stop(db: &TestDb) {
     let first = one.run(&replacing(&one, now - 9 * SECOND)).await;
     let waiting_run = wait_to_replace(&one, now).await;
     stop(&one, &first).await;
+    db.let_places_lapse().await;
     // A delayed claim of an older trigger gets the lock in between.
     let second = other.run(&replacing(&other, now - SECOND)).await;
     let answer = one.store.take(waiting_run, &one.claimant("job:backup")).await.unwrap();
@@ -217,6 +219,7 @@ async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
     let first = host.run(&replacing(&host, now - 9 * SECOND)).await;
     let waiting_run = wait_to_replace(&host, now).await;
     stop(&host, &first).await;
+    db.let_places_lapse().await;
     let second = host.run(&replacing(&host, now - SECOND)).await;
     assert!(host.store.give_back(&second, "draining").await.unwrap());
     assert_eq!(row(&host.store, second.run).await.state, RunState::Waiting);
@@ -224,7 +227,7 @@ async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
     assert_eq!(state_of(&host, second.run).await, state_with_reason(RunState::Skipped, "superseded"));
 }
 
-async fn an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait(db: &TestDb) {
+async fn an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let first = host.run(&replacing(&host, now - SECOND)).await;
@@ -233,12 +236,10 @@ async fn an_unrelated_holder_that_acquires_the_lock_in_between_ends_the_wait(db:
     let grant = acquire(&host.store, "job:backup", "by hand").await;
     let claimant = host.claimant("job:backup");
     let answer = host.store.take(waiting_run, &claimant).await.unwrap();
-    let Taken::Skipped(SkipReason::LockHeld, holder) = answer else { panic!("{answer:?}") };
-    assert_eq!(holder.token, grant.token);
-    assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Skipped, "lock_held"));
-    let closed = row(&host.store, waiting_run).await;
-    assert!(closed.finished_at.is_some() && closed.host.as_deref() == Some("web-1"), "{closed:?}");
-    assert_eq!(host.store.take(waiting_run, &claimant).await.unwrap(), Taken::Gone);
+    assert!(matches!(&answer, Taken::Held(holder) if holder.token == grant.token), "{answer:?}");
+    assert_eq!(state_of(&host, waiting_run).await, state_with_reason(RunState::Waiting, "replacing"));
+    host.store.release(&resource("job:backup"), &owner("by hand"), None).await.unwrap();
+    host.take(waiting_run, "job:backup").await;
 }
 
 async fn a_retry_of_the_run_is_asked_to_stop(db: &TestDb) {

@@ -82,6 +82,7 @@ async fn a_waiting_run_whose_lock_is_held_keeps_waiting(db: &TestDb) {
 async fn a_waiting_run_whose_job_runs_under_another_lock_keeps_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let run = waiting_run(&host, db).await;
+    db.let_places_lapse().await;
     let live = host.run(&host.claim("backup", db.now().await - 5 * SECOND)).await;
     let answer = host.store.take(run, &host.claimant("storage")).await.unwrap();
     let Taken::Held(held) = answer else { panic!("{answer:?}") };

@@ -39,7 +39,7 @@ pub(super) struct Lock {
     /// Time after which the lock expires unless it is renewed [default: `ttl` in [lock]]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     ttl: Option<Duration>,
-    /// How long to wait for the lock, or `infinite` [default: do not wait]
+    /// How long to wait in the lock's queue, or `infinite` [default: do not wait]
     #[arg(long, value_name = "DURATION", value_parser = parse_wait)]
     wait: Option<Wait>,
     /// Time between SIGTERM and SIGKILL if the lock is lost [default: `kill_grace` in [lock], at most a sixth of
@@ -77,9 +77,10 @@ impl Lock {
         let printable = |c: char| if c.is_control() { '?' } else { c };
         let program = self.command[0].to_string_lossy().chars().map(printable).take(MAX_COMMAND_LENGTH).collect();
         let wait = self.wait.unwrap_or(Wait::Within(Duration::ZERO));
+        let slots = loaded.reloadable.lock_slots.get(&resource).copied().unwrap_or(1);
         let command = ForegroundCommand {
             payload: Payload::CommandLine { argv: &self.command, linger: self.linger },
-            lock: LockRequest::new(settings, resource, timing, program, wait)?,
+            lock: LockRequest::new(settings, resource, slots, timing, program, wait)?,
             is_quiet: self.quiet,
             on_lease_lost: match self.on_lease_lost {
                 LeaseLostAction::Kill => OnLeaseLost::Kill,

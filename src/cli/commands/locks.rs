@@ -1,8 +1,9 @@
-//! `cronlatch locks`: lists the lock holders, or force-releases a lock.
+//! `cronlatch locks`: lists the holders and queues of locks, or force-releases a lock.
 
 use std::path::Path;
 use std::time::Duration;
 
+use chrono::Utc;
 use clap::{Args, Subcommand};
 
 use crate::cli::database::database_time;
@@ -11,11 +12,12 @@ use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::human;
-use crate::lock::Resource;
+use crate::lock::{Resource, split_slot};
 use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
-use crate::operator::lock_listing::LockListing;
+use crate::operator::lock_listing::{LockListing, describe_waiter};
 use crate::operator::parse_reason;
+use crate::store::queues::{Waiter, Waiting};
 use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
@@ -26,6 +28,14 @@ const COLUMNS: [Column<'static>; 7] = [
     ("HELD", Overflow::Keep),
     ("LEFT", Overflow::Keep),
     ("HEARTBEAT", Overflow::Keep),
+];
+
+const QUEUE_COLUMNS: [Column<'static>; 5] = [
+    ("WAITING FOR", Overflow::Wrap),
+    ("POSITION", Overflow::Keep),
+    ("JOB OR COMMAND", Overflow::Wrap),
+    ("HOST", Overflow::Wrap),
+    ("SINCE", Overflow::Keep),
 ];
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -39,7 +49,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) struct Locks {
     #[command(subcommand)]
     command: Option<LocksCommand>,
-    /// Show only this lock, even if it has expired
+    /// Show only this lock and its slots, even if it has expired
     resource: Option<String>,
     /// Print a JSON array instead of a table
     #[arg(long)]
@@ -62,19 +72,54 @@ impl Locks {
         let db = Database::open(path)?;
         let listing = db.query_checked(async |store| LockListing::read(store, resource.as_ref()).await)?;
         let rows = &listing.held;
-        if let (Some(resource), []) = (&resource, rows.as_slice()) {
+        if let (Some(resource), [], []) = (&resource, rows.as_slice(), listing.waiters.as_slice()) {
             require_lock(&db, resource, path)?;
         }
         if self.json {
             return print_json(&listing.to_json());
         }
-        if rows.is_empty() {
-            let none =
-                resource.map_or_else(|| "No locks are held.".to_owned(), |name| format!("Lock {name} is not held."));
-            return print(&format!("{none}\n"));
-        }
-        print(&table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()))
+        let holders = match (rows.as_slice(), resource) {
+            ([], None) => "No locks are held.\n".to_owned(),
+            ([], Some(name)) => format!("Lock {name} is not held.\n"),
+            _ => table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<_>>(), width()),
+        };
+        print(
+            &[holders, slot_usage(&listing), queues(&listing)]
+                .into_iter()
+                .filter(|part| !part.is_empty())
+                .collect::<Vec<_>>()
+                .join("\n"),
+        )
     }
+}
+
+/// One line for each listed lock that has several slots.
+fn slot_usage(listing: &LockListing) -> String {
+    let line = |(lock, slots): (&String, &u32)| {
+        let is_holder =
+            |held: &&HeldLock| held.row.is_live() && split_slot(held.row.holder.resource.as_str()).0 == lock;
+        let count = listing.held.iter().filter(is_holder).count();
+        (count > 0 && (count > 1 || *slots > 1)).then(|| format!("Lock {lock}: {count} of {slots} slots in use.\n"))
+    };
+    listing.limits.iter().filter_map(line).collect()
+}
+
+fn queues(listing: &LockListing) -> String {
+    if listing.waiters.is_empty() {
+        return String::new();
+    }
+    let now = listing.held.first().map_or_else(Utc::now, |held| database_time(&held.row.holder));
+    let cells = |waiter: &Waiter| {
+        let host = match (&waiter.who, waiter.position) {
+            (Waiting::Command(command), _) => command.host.as_str(),
+            (Waiting::Run { .. }, Some(_)) => "any",
+            (Waiting::Run { .. }, None) => "none available",
+        };
+        let position = waiter.position.map_or_else(|| "-".to_owned(), |position| position.to_string());
+        let since = timestamp::relative(waiter.since.min(now), now);
+        vec![waiter.lock.clone(), position, describe_waiter(waiter), host.to_owned(), since]
+    };
+    table(&QUEUE_COLUMNS, &listing.waiters.iter().map(cells).collect::<Vec<_>>(), width())
 }
 
 fn cells(held: &HeldLock) -> Vec<String> {

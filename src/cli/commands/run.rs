@@ -85,7 +85,8 @@ impl Run {
         let (resource, name) = (job.resource_on(&settings.daemon.host), format!("run {}", job.name));
         let command = ForegroundCommand {
             payload: Payload::Job(Box::new(request)),
-            lock: LockRequest::new(settings, resource, job.timing, name, Wait::Within(Duration::ZERO))?,
+            // Sharing the lock could let the job overlap with its own run in another slot.
+            lock: LockRequest::new(settings, resource, 1, job.timing, name, Wait::Within(Duration::ZERO))?,
             is_quiet: false,
             on_lease_lost: job.on_lease_lost,
             timeout: job.timeout,

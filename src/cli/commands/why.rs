@@ -18,7 +18,7 @@ use crate::job::{Job, JobName};
 use crate::operator::history::chain::Graph;
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
-use crate::operator::why::{ChainEvidence, Evidence, Finding, JobContext, local};
+use crate::operator::why::{ChainEvidence, Evidence, Finding, JobContext, local, queue_finding};
 use crate::store::{Attempt, Silence};
 
 /// The most triggers that are explained at once.
@@ -76,6 +76,10 @@ impl Why {
         let is_truncated = times.len() > MAX_TRIGGERS || chain.failure_times.iter().any(|at| !times.contains(at));
         times.truncate(MAX_TRIGGERS);
         db.query(async |store| chain.load(store, &times).await)?;
+        let waiters = db.query(async |store| match store.queues() {
+            Some(queues) => queues.waiters().await,
+            None => Ok(Vec::new()),
+        })?;
         let mut all = Vec::with_capacity(times.len());
         for at in times {
             let mut attempts = attempts.remove(&at).unwrap_or_default();
@@ -85,8 +89,9 @@ impl Why {
             if job.is_none() && evidence.is_empty() {
                 return Err(unknown_job(&db, &self.job, path));
             }
+            let places = evidence.attempts.iter().filter_map(|attempt| queue_finding(&waiters, attempt.row.run));
             let findings = evidence.findings_with_upstream(job, chain.findings(at));
-            let findings = findings.into_iter().chain(earlier_rules_finding(job, at));
+            let findings = findings.into_iter().chain(places).chain(earlier_rules_finding(job, at));
             all.push(Explanation { at, findings: findings.collect() });
         }
         if let Some(newest) = all.last_mut().filter(|one| one.at <= standing.now) {

@@ -1,9 +1,10 @@
-//! Acquires a lock, retrying until a deadline or a termination signal.
+//! Acquires a slot of a lock, waiting in its queue until a deadline or a termination signal.
 
 use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use super::signals::{ReceivedSignal, is_termination};
 use crate::cli::Failure;
@@ -14,11 +15,14 @@ use crate::config::Settings;
 use crate::fleet::InstanceId;
 use crate::lease::Deadline;
 use crate::lock::{LeaseTiming, Owner, Resource};
-use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holder, SharedStore, StoreError};
+use crate::store::queues::{CommandTurn, HeldInTurn, LockQueues, PRESENCE};
+use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holder, Listener, SharedStore, StoreError};
 
-/// The mean time between attempts. Waiting runs poll at the same rate, so that neither is favored. It is jittered
-/// because the first attempt after a release wins.
+/// The time between attempts, each of which confirms the place in the queue. A release ends the pause early.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time between attempts of a command that does not wait, while the lock is passing to a waiter.
+const RESERVED_INTERVAL: Duration = Duration::from_millis(100);
 
 /// After a termination signal, how long to wait for a call in flight, and then for the release of its grant.
 const INTERRUPT_GRACE: Duration = Duration::from_secs(1);
@@ -37,13 +41,17 @@ pub(in crate::cli) struct LockRequest {
     pub(super) owner: Owner,
     pub(super) timing: LeaseTiming,
     pub(super) holding: CommandHolder,
+    turn: CommandTurn,
     retry_until: BootInstant,
 }
 
 pub(super) enum AcquireOutcome {
-    Granted(Grant),
+    /// This slot was granted.
+    Granted(Resource, Grant),
     /// Another owner still held the lock at the deadline.
     Held(Box<Holder>),
+    /// The lock was still reserved for earlier waiters at the deadline.
+    Reserved,
     /// The database clock stepped, so lock expiry times are temporarily unreliable.
     ClockStepped,
     Failed(StoreError),
@@ -56,6 +64,7 @@ impl LockRequest {
     pub(in crate::cli) fn new(
         settings: &Settings,
         resource: Resource,
+        slots: u32,
         timing: LeaseTiming,
         command: String,
         wait: Wait,
@@ -68,55 +77,77 @@ impl LockRequest {
             Wait::Within(wait) => BootInstant::now() + wait,
             Wait::Infinite => BootInstant::NEVER,
         };
-        Ok(Self { store, resource, owner, timing, holding, retry_until })
+        let (pid, waits) = (rustix::process::getpid().as_raw_pid(), wait != Wait::Within(Duration::ZERO));
+        let turn = CommandTurn { waiter: Uuid::now_v7(), slots, pid, waits };
+        Ok(Self { store, resource, owner, timing, holding, turn, retry_until })
     }
 
     /// Retries until the lock is granted, the wait ends, or a termination signal arrives. This process holds the lock
     /// only if the outcome is `Granted`.
     pub(super) async fn acquire(&self, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
-        let outcome = self.retry(signals).await;
-        if !matches!(outcome, AcquireOutcome::Granted(_) | AcquireOutcome::Held(_) | AcquireOutcome::ClockStepped) {
-            // An unanswered attempt may have been granted. If the release fails too, the lease expires.
-            let release = self.store.let_go(&self.resource, &self.owner, None);
-            if matches!(outcome, AcquireOutcome::Interrupted(_)) {
-                timeout(INTERRUPT_GRACE, release).await.ok();
-            } else {
-                release.await.ok();
+        let Some(queues) = self.store.queues() else {
+            return AcquireOutcome::Failed(StoreError::Unusable("the store has no lock queues".to_owned()));
+        };
+        let outcome = self.retry(queues, signals).await;
+        let may_be_granted = matches!(outcome, AcquireOutcome::Failed(_) | AcquireOutcome::Interrupted(_));
+        let give_up = async {
+            // If these fail, the lease and the place in the queue expire.
+            if may_be_granted {
+                self.release_unanswered_grant().await?;
             }
+            if self.turn.waits { queues.leave_queue(&self.resource, self.turn.waiter).await } else { Ok(()) }
+        };
+        match outcome {
+            AcquireOutcome::Granted(..) => {}
+            AcquireOutcome::Interrupted(_) => drop(timeout(INTERRUPT_GRACE, give_up).await),
+            _ => drop(give_up.await),
         }
         outcome
     }
 
-    async fn retry(&self, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
+    async fn release_unanswered_grant(&self) -> Result<(), StoreError> {
+        let mut slot = None;
+        if self.turn.slots > 1 {
+            slot = self.store.locks().await?.into_iter().find(|row| row.holder.owner == self.owner.public());
+        }
+        let slot = slot.as_ref().map_or(&self.resource, |row| &row.holder.resource);
+        self.store.let_go(slot, &self.owner, None).await.map(drop)
+    }
+
+    async fn retry(&self, queues: &dyn LockQueues, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
         let clock = DatabaseClock::new();
         let mut interrupted = None;
+        let mut releases = Releases { store: &self.store, queues, listener: None, has_tried: false };
+        // A dead waiter must not turn away a command that does not wait.
+        let reserved_until = BootInstant::now() + PRESENCE + RETRY_INTERVAL;
         loop {
-            let Some(outcome) = await_interruptibly(self.try_once(&clock), signals, &mut interrupted).await else {
+            let attempt = await_interruptibly(self.try_once(queues, &clock), signals, &mut interrupted).await;
+            let (Some((outcome, is_near_the_front)), None) = (attempt, interrupted) else {
                 return AcquireOutcome::Interrupted(interrupted.unwrap_or_default());
             };
-            if let Some(number) = interrupted {
-                return AcquireOutcome::Interrupted(number);
-            }
-            let is_last_attempt = self.retry_until.has_passed();
             let is_too_late = |grant: &Grant| Deadline::of(grant.valid_until, &self.timing).term_at.has_passed();
-            match outcome {
+            let pause = match outcome {
                 // Acquiring the lock again extends a lease that is too close to its end to be used.
-                AcquireOutcome::Granted(grant) if is_too_late(&grant) => continue,
-                AcquireOutcome::Failed(error) if !error.is_transient() => return AcquireOutcome::Failed(error),
-                AcquireOutcome::Held(_) | AcquireOutcome::ClockStepped | AcquireOutcome::Failed(_)
-                    if !is_last_attempt => {}
+                AcquireOutcome::Granted(_, grant) if is_too_late(&grant) => continue,
+                AcquireOutcome::Granted(..) => return outcome,
+                AcquireOutcome::Failed(ref error) if !error.is_transient() => return outcome,
+                _ if !self.retry_until.has_passed() => RETRY_INTERVAL.min(self.retry_until.remaining()),
+                AcquireOutcome::Reserved if !reserved_until.has_passed() => RESERVED_INTERVAL,
                 outcome => return outcome,
-            }
-            let pause = RETRY_INTERVAL.mul_f64(0.75 + fastrand::f64() / 2.0).min(self.retry_until.remaining());
-            if let Some(number) = sleep_unless_terminated(pause, signals).await {
-                return AcquireOutcome::Interrupted(number);
+            };
+            tokio::select! {
+                biased;
+                number = termination(signals) => return AcquireOutcome::Interrupted(number),
+                () = tokio::time::sleep(pause) => {}
+                () = releases.next(), if is_near_the_front && self.turn.waits => {}
             }
         }
     }
 
-    async fn try_once(&self, clock: &DatabaseClock) -> AcquireOutcome {
+    /// Also returns whether this command is near the front of the queue.
+    async fn try_once(&self, queues: &dyn LockQueues, clock: &DatabaseClock) -> (AcquireOutcome, bool) {
         if let Err(error) = self.store.check_schema().await {
-            return AcquireOutcome::Failed(error);
+            return (AcquireOutcome::Failed(error), false);
         }
         let acquire = Acquire {
             resource: self.resource.clone(),
@@ -125,32 +156,59 @@ impl LockRequest {
             expected_now: clock.expected(),
         };
         let sent = BootInstant::now();
-        match self.store.hold(&acquire, &self.holding).await {
-            Ok(Acquired::Granted(grant)) => AcquireOutcome::Granted(grant),
-            Ok(Acquired::Held(holder)) => {
+        let HeldInTurn { acquired, resource, is_near_the_front } =
+            match queues.hold_in_turn(&acquire, &self.holding, &self.turn).await {
+                Ok(answer) => answer,
+                Err(error) => return (AcquireOutcome::Failed(error), false),
+            };
+        let outcome = match acquired {
+            Some(Acquired::Granted(grant)) => AcquireOutcome::Granted(resource, grant),
+            Some(Acquired::Held(holder)) => {
                 let sample = Sample { sent, received: BootInstant::now(), at: database_time(&holder) };
                 clock.sample(sample, self.timing.ttl().get());
                 AcquireOutcome::Held(Box::new(holder))
             }
-            Ok(Acquired::ClockStepped { .. }) => AcquireOutcome::ClockStepped,
-            Err(error) => AcquireOutcome::Failed(error),
+            Some(Acquired::ClockStepped { .. }) => AcquireOutcome::ClockStepped,
+            None => AcquireOutcome::Reserved,
+        };
+        (outcome, is_near_the_front)
+    }
+}
+
+/// Learns of releases. On PostgreSQL that takes a second connection, so only the first few waiters use it.
+struct Releases<'a> {
+    store: &'a SharedStore,
+    queues: &'a dyn LockQueues,
+    listener: Option<Box<dyn Listener>>,
+    /// Listening fails where notifications are not delivered, so it is tried again only after a lost connection.
+    has_tried: bool,
+}
+
+impl Releases<'_> {
+    /// Waits until the lock may have been released. Cancel safe.
+    async fn next(&mut self) {
+        if !std::mem::replace(&mut self.has_tried, true) {
+            self.listener = self.store.listen().await.ok().flatten();
+            // The lock may have been released meanwhile.
+            return;
+        }
+        let Some(listener) = &mut self.listener else { return self.queues.released().await };
+        tokio::select! {
+            () = self.queues.released() => {}
+            () = async { while listener.notified().await.is_ok() {} } => (self.listener, self.has_tried) = (None, false),
         }
     }
 }
 
-/// Sleeps for `pause`. Returns early with the signal number if a termination signal arrives.
-async fn sleep_unless_terminated(pause: Duration, signals: &mut mpsc::Receiver<ReceivedSignal>) -> Option<i32> {
-    let terminated = async {
-        loop {
-            match signals.recv().await {
-                Some(signal) if is_termination(signal.number) => return signal.number,
-                Some(_) => {}
-                // The signal reader thread has exited.
-                None => std::future::pending().await,
-            }
+/// Waits for a termination signal and returns its number. Cancel safe.
+async fn termination(signals: &mut mpsc::Receiver<ReceivedSignal>) -> i32 {
+    while let Some(signal) = signals.recv().await {
+        if is_termination(signal.number) {
+            return signal.number;
         }
-    };
-    timeout(pause, terminated).await.ok()
+    }
+    // The signal reader thread has exited.
+    std::future::pending().await
 }
 
 async fn sleep_until(at: Option<BootInstant>) {

@@ -14,7 +14,7 @@ use crate::cli::{Failure, print_notice, timestamp};
 use crate::clock::human;
 use crate::job::OnLeaseLost;
 use crate::lease::LeaseRenewer;
-use crate::lock::Resource;
+use crate::lock::{Resource, split_slot};
 use crate::operator::history::run_by_id;
 use crate::operator::restored;
 use crate::operator::run_details::describe_command;
@@ -74,10 +74,13 @@ impl ForegroundCommand<'_> {
         let within = (timing.ttl().get() - timing.slack() - timing.kill_grace()).saturating_sub(timing.heartbeat());
         let mut signals = self.caller.signals(Some(SuspendLimit { within, store: store.clone() }))?;
         match self.lock.acquire(&mut signals).await {
-            AcquireOutcome::Granted(grant) => self.supervise(executable, &grant, &mut signals).await,
+            AcquireOutcome::Granted(slot, grant) => self.supervise(executable, &slot, &grant, &mut signals).await,
             AcquireOutcome::Interrupted(number) => Ok(Termination::from_signal(number)),
             AcquireOutcome::Failed(error) => Err(error.into()),
-            AcquireOutcome::Held(_) | AcquireOutcome::ClockStepped if self.is_quiet => Err(Failure::lock_held("")),
+            _ if self.is_quiet => Err(Failure::lock_held("")),
+            AcquireOutcome::Reserved => Err(Failure::lock_held(format!(
+                "lock {resource} is reserved for earlier waiters; `cronlatch locks` shows the queue"
+            ))),
             AcquireOutcome::Held(holder) => Err(Failure::lock_held(describe_holder(store, resource, &holder).await)),
             AcquireOutcome::ClockStepped => Err(Failure::lock_held(format!(
                 "cannot acquire lock {resource}: the database clock jumped, so lock expiry times are unreliable; try \
@@ -90,10 +93,11 @@ impl ForegroundCommand<'_> {
     async fn supervise(
         &self,
         executable: Executable,
+        resource: &Resource,
         grant: &Grant,
         signals: &mut mpsc::Receiver<ReceivedSignal>,
     ) -> Result<Termination, Failure> {
-        let LockRequest { store, resource, owner, timing, holding, .. } = &self.lock;
+        let LockRequest { store, owner, timing, holding, .. } = &self.lock;
         let renewer = LeaseRenewer::start(store.clone());
         let handle = renewer.handle();
         let prepared =
@@ -123,7 +127,7 @@ impl ForegroundCommand<'_> {
             result = locked.run(grant, command, &mut forwarded, on_event) => result,
             never = forward_signals(signals, &sender, has_terminal, &mut stop_signal) => match never {},
         };
-        self.report_release(&after);
+        self.report_release(resource, &after);
         if has_terminal
             && stop_signal.is_none()
             && matches!(end, CommandOutcome::Ended(Exit::Signal(n)) if n == Signal::SIGINT as i32)
@@ -135,14 +139,14 @@ impl ForegroundCommand<'_> {
         Ok(Termination::new(end, stop_signal))
     }
 
-    fn report_release(&self, after: &LockRelease) {
+    fn report_release(&self, resource: &Resource, after: &LockRelease) {
         let message = match after {
             LockRelease::Free => return,
-            LockRelease::Lost => format!("lock {} was lost before the command ended", self.lock.resource),
+            LockRelease::Lost => format!("lock {resource} was lost before the command ended"),
             LockRelease::RunsOut(cause) => {
                 let cause = cause.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
                 let within = human(self.lock.timing.ttl().get());
-                format!("cannot release lock {}{cause}; it expires within {within}", self.lock.resource)
+                format!("cannot release lock {resource}{cause}; it expires within {within}")
             }
         };
         print_notice(&message);
@@ -162,12 +166,21 @@ async fn describe_holder(store: &SharedStore, resource: &Resource, holder: &Hold
     };
     let host = holder.owner.describe();
     let by = by.map(|by| format!(" ({by})")).unwrap_or_default();
+    let subject = match count_holders(store, resource).await {
+        ..=1 => format!("lock {} is", holder.resource),
+        count => format!("lock {resource} has {count} holders and no free slot; {} is", holder.resource),
+    };
     format!(
-        "lock {resource} is held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
+        "{subject} held by {host}{by}\n  since {}, {} ago; expires in {} unless renewed",
         timestamp::utc(holder.acquired_at),
         human(holder.held),
         human(holder.remaining)
     )
+}
+
+async fn count_holders(store: &SharedStore, lock: &Resource) -> usize {
+    let rows = store.locks().await.unwrap_or_default();
+    rows.iter().filter(|row| row.is_live() && split_slot(row.holder.resource.as_str()).0 == lock.as_str()).count()
 }
 
 /// A database that needs or has just had a repair refuses every lock, and reports a placeholder holder with token 0.

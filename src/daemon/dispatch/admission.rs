@@ -17,7 +17,7 @@ use crate::daemon::database::DatabaseHealth;
 use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::job::Overlap;
-use crate::lock::Resource;
+use crate::lock::split_slot;
 use crate::run::SpawnBackoff;
 use crate::store::Locks;
 
@@ -37,7 +37,7 @@ pub(crate) struct Admission {
     slots: Arc<RunSlots>,
     spawn_backoff: SpawnBackoff,
     /// The locks that were held a moment ago. All triggers that find the host full at the same time share one query.
-    held_locks: Mutex<Option<(BootInstant, BTreeSet<Resource>)>>,
+    held_locks: Mutex<Option<(BootInstant, BTreeSet<String>)>>,
 }
 
 impl Admission {
@@ -111,7 +111,7 @@ impl Admission {
         self.slots.is_full() && self.is_lock_held(due).await
     }
 
-    /// If the query fails, all callers that share it get `false`.
+    /// Whether any slot of the lock is held. If another is granted, the run is requeued. If the query fails, all callers that share it get `false`.
     async fn is_lock_held(&self, due: &DueTrigger) -> bool {
         if !self.health.is_reachable() {
             return false;
@@ -120,9 +120,12 @@ impl Admission {
         let mut snapshot = self.held_locks.lock().await;
         if snapshot.as_ref().is_none_or(|(read_at, _)| called_at.since(*read_at) > SNAPSHOT_LIFETIME) {
             let rows = self.health.on_error(self.locks.locks().await).unwrap_or_default();
-            let held = rows.into_iter().filter(|row| row.is_live()).map(|row| row.holder.resource);
+            let held = rows
+                .into_iter()
+                .filter(|row| row.is_live())
+                .map(|row| split_slot(row.holder.resource.as_str()).0.to_owned());
             *snapshot = Some((BootInstant::now(), held.collect()));
         }
-        snapshot.as_ref().is_some_and(|(_, held)| held.contains(&due.job.resource_on(&self.ctx.host.name)))
+        snapshot.as_ref().is_some_and(|(_, held)| held.contains(due.job.resource_on(&self.ctx.host.name).as_str()))
     }
 }

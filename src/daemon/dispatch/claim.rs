@@ -52,7 +52,8 @@ pub(super) struct PendingClaim {
 
 pub(super) enum ClaimOutcome {
     Answered(Claimed),
-    /// The trigger is not due for this long, according to the database or after a reload that added splay.
+    /// The claim must be repeated after this long: the trigger is not due, according to the database or after a reload
+    /// that added splay, or its lock is passing to a waiter.
     TooEarly(Duration),
     /// The claim was not granted and is not retried. Catch-up handles a scheduled trigger; a manual one stays open.
     LeftToCatchUp,
@@ -125,7 +126,7 @@ impl Claimer {
                 return ClaimOutcome::RunOffline;
             }
             match self.next_step(pending, due).await {
-                NextStep::Send => match self.send(pending).await {
+                NextStep::Send => match self.send(pending, &due.job).await {
                     Some(Claimed::TooEarly { by }) => return ClaimOutcome::TooEarly(by),
                     Some(answer) => return ClaimOutcome::Answered(answer),
                     None => {}
@@ -201,17 +202,22 @@ impl Claimer {
         (is_claimed || age > MAX_IN_FLIGHT).then_some(is_claimed)
     }
 
-    async fn send(&self, pending: &mut PendingClaim) -> Option<Claimed> {
+    /// After a grant, the claim names the slot that was granted.
+    async fn send(&self, pending: &mut PendingClaim, job: &Job) -> Option<Claimed> {
         if !self.db.restore.may_claim() {
             return None;
         }
         pending.claim.claimant.expected_now = self.ctx.clock.expected();
         let sent = BootInstant::now();
-        let answer = self.runs.claim(&pending.claim).await;
+        let answer = self.runs.claim_slot(&pending.claim, job.lock_slots()).await;
         if answer.as_ref().is_err_and(|error| error.may_have_committed()) {
             pending.in_doubt_since = Some(sent);
         }
-        self.db.health.observe(answer)
+        let (answer, slot) = self.db.health.observe(answer)?;
+        if matches!(answer, Claimed::Granted(_)) {
+            pending.claim.claimant.resource = slot;
+        }
+        Some(answer)
     }
 
     async fn back_off(&self, pending: &mut PendingClaim) {

@@ -1,5 +1,8 @@
 //! Takes runs that wait in the database: blocked and requeued runs, catch-up runs, reruns and downstream jobs.
+//!
+//! Each poll also confirms the place in its lock's queue of every run that this host could start if it had the lock.
 
+use std::collections::HashSet;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,14 +20,15 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, ZoneRules, accepts_parameters};
 use crate::daemon::membership::Membership;
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::Job;
+use crate::job::{Job, Overlap};
 use crate::lock::FencingToken;
 use crate::run::{Assignment, StopLevel};
+use crate::store::queues::{Place, Turn};
 use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
 use crate::trigger::Origin;
 
 /// The polling interval while this host expects a change. Otherwise it polls when woken: by the request poller, each
-/// second while any run waits, and by each run that ends here.
+/// second while any run waits, and by each run that ends here, and by the release of a lock that it waits for.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Allows for the error in this host's estimate of the database clock.
@@ -52,6 +56,8 @@ struct PollState {
     queued: Option<Pin<Box<dyn Future<Output = Slot> + Send>>>,
     /// A slot for the next attempt of this poll.
     spare: Option<Slot>,
+    /// Whether the last poll left runs in the queue of a lock.
+    has_places: bool,
 }
 
 struct Attempt {
@@ -85,13 +91,15 @@ impl WaitingRuns {
                 continue;
             }
             let has_failed = self.db.health.observe(self.poll(&mut state).await).is_none();
-            let expects_change = has_failed || !state.in_doubt.is_empty() || !self.blocked.is_empty();
+            let expects_change =
+                has_failed || !state.in_doubt.is_empty() || state.has_places || !self.blocked.is_empty();
             state.spare = None;
             tokio::select! {
                 Some(slot) = async { Some(state.queued.as_mut()?.await) } => {
                     (state.spare, state.queued) = (Some(slot), None);
                 }
                 () = tokio::time::sleep(INTERVAL), if expects_change => {}
+                Some(()) = async { self.db.store.queues()?.released().await; Some(()) }, if state.has_places => {}
                 () = self.ctx.wakeups.waiting_runs.notified() => {}
                 () = self.ctx.handover.quiescing(), if state.in_doubt.is_empty() => {}
                 () = self.ctx.stop_level_reached(|new| new != level) => {}
@@ -100,10 +108,11 @@ impl WaitingRuns {
     }
 
     async fn poll(&self, state: &mut PollState) -> Result<(), StoreError> {
+        state.has_places = false;
         // These come first and regardless of the list: a run that was granted to this host is no longer listed.
         let mut result = Ok(());
         for attempt in std::mem::take(&mut state.in_doubt) {
-            result = self.send(attempt, &mut state.in_doubt, &mut None).await.and(result);
+            result = self.send(attempt, &mut state.in_doubt, &mut None).await.map(drop).and(result);
         }
         result?;
         if self.is_winding_down() || !self.db.restore.may_claim() {
@@ -116,14 +125,35 @@ impl WaitingRuns {
         if self.membership.is_drained() || !self.admission.can_spawn() {
             return Ok(());
         }
-        let mut result = Ok(());
+        let (mut result, mut places, mut full_locks) = (Ok(()), Vec::new(), HashSet::new());
         for run in waiting.into_iter().take_while(|_| !self.is_winding_down()) {
             let Some(attempt) = self.prepare(run, state) else { continue };
+            let Attempt { claim, job, .. } = &attempt;
+            let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_slots() };
+            // An attempt of a replacing run also requests the cancellation of the holder.
+            if full_locks.contains(&place.lock) && !matches!(job.overlap, Overlap::Replace(_)) {
+                state.spare = Some(attempt.slot);
+                places.push(place);
+                continue;
+            }
             match self.send(attempt, &mut state.in_doubt, &mut state.spare).await {
-                Ok(()) | Err(StoreError::Busy { .. }) => {}
+                Ok(Turn::Full) => {
+                    full_locks.insert(place.lock.clone());
+                    places.push(place);
+                }
+                Ok(Turn::Behind) | Err(StoreError::Busy { .. }) => places.push(place),
+                Ok(Turn::Granted(_) | Turn::Absent) => {}
                 // One error may concern only its run; a second one points to the database.
                 Err(error) if result.is_err() => return Err(error),
                 Err(error) => result = Err(error),
+            }
+        }
+        if let Some(queues) = self.db.store.queues().filter(|_| !places.is_empty()) {
+            // A trigger must not wait for the slot during this call.
+            (state.has_places, state.spare) = (true, None);
+            match queues.keep_places(&places).await {
+                Ok(()) | Err(StoreError::Busy { .. }) => {}
+                Err(error) => return Err(error),
             }
         }
         result
@@ -164,23 +194,27 @@ impl WaitingRuns {
         mut attempt: Attempt,
         in_doubt: &mut Vec<Attempt>,
         spare: &mut Option<Slot>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Turn, StoreError> {
         attempt.claim.claimant.expected_now = self.ctx.clock.expected();
-        let result = match self.db.store.take(attempt.claim.run, &attempt.claim.claimant).await {
-            Ok(Taken::Granted(grant)) => {
+        let Attempt { claim, job, .. } = &attempt;
+        let result = match self.db.store.take_slot(claim.run, &claim.claimant, job.lock_slots()).await {
+            Ok((Taken::Granted(grant), turn)) => {
+                if let Turn::Granted(slot) = &turn {
+                    attempt.claim.claimant.resource = slot.clone();
+                }
                 self.start(attempt, grant);
-                return Ok(());
+                return Ok(turn);
             }
             Err(error) if attempt.is_in_doubt || error.may_have_committed() => {
                 in_doubt.push(Attempt { is_in_doubt: true, ..attempt });
                 return Err(error);
             }
-            // The run waited to replace another, and a third one holds the lock now.
-            Ok(Taken::Skipped(reason, holder)) => {
+            // The run waited to replace another, and a newer trigger has overtaken it.
+            Ok((Taken::Skipped(reason, holder), _)) => {
                 log_blocked(label(&attempt.claim), Some(&holder), BlockedOutcome::Skipped(reason));
-                Ok(())
+                Ok(Turn::Absent)
             }
-            Ok(Taken::Held(_) | Taken::NotNow | Taken::Gone) => Ok(()),
+            Ok((Taken::Held(_) | Taken::NotNow | Taken::Gone, turn)) => Ok(turn),
             Err(error) => Err(error),
         };
         *spare = Some(attempt.slot);

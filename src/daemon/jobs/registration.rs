@@ -34,6 +34,9 @@ impl Registrar {
         if let Some(chains) = self.db.store.chains() {
             chains.register_upstreams(&new.upstreams()).await?;
         }
+        if let Some(queues) = self.db.store.queues() {
+            queues.set_limits(*instance, &new.settings.lock_slots).await?;
+        }
         subscribe(&self.db.store, new).await?;
         if let Some(records) = self.db.store.health_records() {
             let jobs = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));

@@ -38,6 +38,9 @@ pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegist
             }
             resume_after = pruned.next;
         }
+        if let Some(queues) = db.store.queues().filter(|_| interval == INTERVAL) {
+            db.health.on_error(queues.prune_queues().await);
+        }
     }
 }
 

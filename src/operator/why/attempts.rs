@@ -196,6 +196,7 @@ fn describe_waiting(attempt: &Attempt) -> String {
             let holder = describe_lock(held, attempt.created_at);
             format!("Waiting for its lock ({details}). When it became due, {holder}.")
         }
+        (None, Some("lock_held")) => format!("Waiting for its lock ({details})."),
         (None, Some(reason)) => format!("Waiting for a host (reason `{reason}`, {details})."),
         (None, None) => format!("Waiting for a host ({details})."),
     }

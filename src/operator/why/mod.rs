@@ -5,6 +5,7 @@
 
 mod attempts;
 mod evidence;
+mod queue;
 mod unclaimed;
 mod upstream;
 
@@ -16,6 +17,7 @@ use super::timestamp;
 use crate::job::JobName;
 pub use attempts::describe_reason;
 pub use evidence::{Evidence, JobContext};
+pub(crate) use queue::queue_finding;
 pub use unclaimed::describe_missed_reason;
 pub(crate) use upstream::{ChainEvidence, blocked_finding, rerun_command};
 

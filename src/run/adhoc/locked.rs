@@ -10,7 +10,7 @@ use crate::clock::BootInstant;
 use crate::job::{OnLeaseLost, ProcessSetup, Umask};
 use crate::lease::{Lease, LeaseTerms, RenewerHandle, StoppedLease};
 use crate::lock::{FencingToken, LeaseTiming, Owner, Resource};
-use crate::run::environment::START_TIMEOUT;
+use crate::run::environment::{START_TIMEOUT, lock_variables};
 use crate::run::supervisor::{LeasedTree, ORPHAN_CLEANUP_TIME, StopCause, TreeEvent, limit_to_lease, sleep_until};
 use crate::shim::{
     CallersStreams, Child, ChildEvent, Program, ShimStopCause, SpawnError, SpawnRequest, Spawner, VerbatimCommand,
@@ -51,7 +51,7 @@ pub struct CommandSpec {
     pub streams: CallersStreams,
 }
 
-/// The program of a [`CommandSpec`]. `CRONLATCH_LOCK` and `CRONLATCH_FENCING_TOKEN` are added to its environment.
+/// The program of a [`CommandSpec`]. The lock's name, slot and fencing token are added to its environment.
 #[derive(Debug)]
 pub enum CommandProgram {
     /// Executed as the caller itself would execute it.
@@ -163,8 +163,7 @@ impl LockedCommand<'_> {
     }
 
     fn spawn_request(&self, program: CommandProgram, token: FencingToken) -> SpawnRequest {
-        let variables =
-            [("CRONLATCH_LOCK", self.resource.as_str().to_owned()), ("CRONLATCH_FENCING_TOKEN", token.to_string())];
+        let variables = lock_variables(&self.resource, token);
         match program {
             CommandProgram::Called { mut called, directory, umask } => {
                 variables.iter().for_each(|(name, value)| called.set_variable(name, value));

@@ -9,8 +9,9 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 30] = [
+pub(super) const PRIVILEGES: [(&str, &str); 34] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
+    ("cronlatch_queue_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
     ("cronlatch_silences_v1", "SELECT"),
     ("database_identity", "SELECT"),
@@ -25,6 +26,9 @@ pub(super) const PRIVILEGES: [(&str, &str); 30] = [
     ("job_progress", "SELECT INSERT UPDATE DELETE"),
     ("job_upstreams", "SELECT INSERT DELETE"),
     ("jobs", "SELECT INSERT UPDATE"),
+    ("lock_limits", "SELECT INSERT UPDATE DELETE"),
+    ("lock_slots", "SELECT INSERT UPDATE DELETE"),
+    ("lock_waiters", "SELECT INSERT UPDATE DELETE"),
     ("notices", "SELECT INSERT UPDATE DELETE"),
     ("notifications", "SELECT INSERT UPDATE DELETE"),
     ("outages", "SELECT INSERT DELETE"),

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::decode::claimed;
 use super::{PostgresStore, Statement, Timing, sql};
+use crate::lock::Resource;
 use crate::store::pool::Call;
 use crate::store::rows::{self, column, millis};
 use crate::store::{Claim, Claimed, StoreError, WhenHeld};
@@ -22,6 +23,16 @@ const OPERATION: &str = "claim a trigger";
 /// Each claim is a subtransaction, and the server caches only 64 of those per session.
 const MAX_BATCH: usize = 50;
 
+/// A claim, and the number of slots of its lock.
+#[derive(Clone, Debug)]
+pub(super) struct SlotClaim {
+    pub claim: Claim,
+    pub slots: u32,
+}
+
+/// See [`Runs::claim_slot`](crate::store::Runs::claim_slot).
+type Answer = Result<(Claimed, Resource), StoreError>;
+
 /// Claims that are waiting for a connection, in arrival order.
 #[derive(Debug, Default)]
 pub(super) struct ClaimQueue {
@@ -30,29 +41,29 @@ pub(super) struct ClaimQueue {
 
 #[derive(Debug)]
 struct QueuedClaim {
-    claim: Claim,
+    claim: SlotClaim,
     reply: oneshot::Sender<Reply>,
 }
 
 /// The leader's reply to a queued claim.
 #[derive(Debug)]
 enum Reply {
-    Done(Result<Claimed, StoreError>),
+    Done(Answer),
     /// The batch wrote nothing for this claim, so its caller must send it individually.
     Retry,
 }
 
 impl ClaimQueue {
-    fn push(&self, claim: &Claim) -> oneshot::Receiver<Reply> {
+    fn push(&self, claim: &SlotClaim) -> oneshot::Receiver<Reply> {
         let (reply, receiver) = oneshot::channel();
         self.waiting.lock().push(QueuedClaim { claim: claim.clone(), reply });
         receiver
     }
 
     /// Removes a claim. Returns false if a leader has already taken it into a batch.
-    fn remove(&self, claim: &Claim) -> bool {
+    fn remove(&self, claim: &SlotClaim) -> bool {
         let mut waiting = self.waiting.lock();
-        let index = waiting.iter().position(|other| other.claim.run == claim.run);
+        let index = waiting.iter().position(|other| other.claim.claim.run == claim.claim.run);
         index.map(|index| waiting.remove(index)).is_some()
     }
 
@@ -67,7 +78,7 @@ impl ClaimQueue {
 
 impl PostgresStore {
     /// Waits up to one call timeout for a connection or a leader, and up to another for the result.
-    pub(super) async fn claim_batched(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+    pub(super) async fn claim_batched(&self, claim: &SlotClaim) -> Answer {
         let until = Instant::now() + self.work.timeout() * 2;
         let mut receiver = self.claims.push(claim);
         let call = tokio::select! {
@@ -97,10 +108,10 @@ impl PostgresStore {
 
     async fn handle_reply(
         &self,
-        claim: &Claim,
+        claim: &SlotClaim,
         reply: Result<Reply, oneshot::error::RecvError>,
         until: Instant,
-    ) -> Result<Claimed, StoreError> {
+    ) -> Answer {
         match reply {
             Ok(Reply::Done(reply)) => reply,
             Ok(Reply::Retry) => {
@@ -112,16 +123,16 @@ impl PostgresStore {
         }
     }
 
-    async fn claim_individually(&self, call: Call<'_, PgConnection>, claim: &Claim) -> Result<Claimed, StoreError> {
-        let timing = Timing::new(claim.claimant.expected_now, &call);
+    async fn claim_individually(&self, call: Call<'_, PgConnection>, claim: &SlotClaim) -> Answer {
+        let timing = Timing::new(claim.claim.claimant.expected_now, &call);
         let (call, rows) = self.run_first(call, self.claim_query(claim, timing)).await?;
         let row = rows::first(&rows)?;
-        match claimed(row, timing.sent)? {
+        match answer(row, claim, timing)? {
             // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
-            Claimed::TooLate => {
+            (Claimed::TooLate, _) => {
                 let timing = timing.corrected(column(row, "read_at")?, &call);
                 let rows = self.run_last(call, self.claim_query(claim, timing)).await?;
-                claimed(rows::first(&rows)?, timing.sent)
+                answer(rows::first(&rows)?, claim, timing)
             }
             reply => {
                 call.done();
@@ -134,14 +145,14 @@ impl PostgresStore {
     async fn send_batch(
         &self,
         mut call: Call<'_, PgConnection>,
-        own: &Claim,
+        own: &SlotClaim,
         others: Vec<QueuedClaim>,
         until: Instant,
-    ) -> Result<Claimed, StoreError> {
+    ) -> Answer {
         // The time that the leader waited for a connection must not count against the other claims.
         call.extend(self.work.timeout());
-        let claims: Vec<&Claim> = std::iter::once(own).chain(others.iter().map(|other| &other.claim)).collect();
-        let timing: Vec<_> = claims.iter().map(|claim| Timing::new(claim.claimant.expected_now, &call)).collect();
+        let claims: Vec<&SlotClaim> = std::iter::once(own).chain(others.iter().map(|other| &other.claim)).collect();
+        let timing: Vec<_> = claims.iter().map(|claim| Timing::new(claim.claim.claimant.expected_now, &call)).collect();
         let rows = self.run_last(call, self.batch_query(&claims, &timing)).await;
         let mut replies: Vec<_> = claims.iter().map(|_| Reply::Retry).collect();
         match rows {
@@ -149,7 +160,7 @@ impl PostgresStore {
                 for row in &rows {
                     let index = column::<usize>(row, "place")?.wrapping_sub(1);
                     if let (Some(reply), Some(timing)) = (replies.get_mut(index), timing.get(index)) {
-                        *reply = reply_from_row(row, *timing);
+                        *reply = reply_from_row(row, claims[index], *timing);
                     }
                 }
             }
@@ -169,7 +180,7 @@ impl PostgresStore {
         self.handle_reply(own, Ok(own_reply), until).await
     }
 
-    fn claim_query<'q>(&'q self, claim: &'q Claim, timing: Timing) -> Statement<'q> {
+    fn claim_query<'q>(&'q self, SlotClaim { claim, slots }: &'q SlotClaim, timing: Timing) -> Statement<'q> {
         let claimant = &claim.claimant;
         let (when_held, wait) = when_held(claim);
         self.query(sql::CLAIM)
@@ -192,12 +203,13 @@ impl PostgresStore {
             .bind(wait)
             .bind(millis(claim.start_deadline))
             .bind(saturating_i32(claim.reruns_left))
+            .bind(saturating_i32(*slots))
     }
 
     /// Binds the parameters of `claim_query` as one array per column.
-    fn batch_query<'q>(&'q self, claims: &[&'q Claim], timing: &[Timing]) -> Statement<'q> {
-        fn each<'q, T>(claims: &[&'q Claim], of: impl Fn(&'q Claim) -> T) -> Vec<T> {
-            claims.iter().map(|claim| of(claim)).collect()
+    fn batch_query<'q>(&'q self, claims: &[&'q SlotClaim], timing: &[Timing]) -> Statement<'q> {
+        fn each<'q, T>(claims: &[&'q SlotClaim], of: impl Fn(&'q Claim) -> T) -> Vec<T> {
+            claims.iter().map(|slotted| of(&slotted.claim)).collect()
         }
         self.query(sql::CLAIM_BATCH)
             .bind(each(claims, |claim| *claim.run.as_uuid()))
@@ -219,14 +231,22 @@ impl PostgresStore {
             .bind(each(claims, |claim| when_held(claim).1))
             .bind(each(claims, |claim| millis(claim.start_deadline)))
             .bind(each(claims, |claim| saturating_i32(claim.reruns_left)))
+            .bind(claims.iter().map(|claim| saturating_i32(claim.slots)).collect::<Vec<_>>())
     }
 }
 
-fn reply_from_row(row: &PgRow, timing: Timing) -> Reply {
+fn answer(row: &PgRow, SlotClaim { claim, .. }: &SlotClaim, timing: Timing) -> Answer {
+    Ok(match claimed(row, timing.sent)? {
+        granted @ Claimed::Granted(_) => (granted, column(row, "resource")?),
+        refused => (refused, claim.claimant.resource.clone()),
+    })
+}
+
+fn reply_from_row(row: &PgRow, claim: &SlotClaim, timing: Timing) -> Reply {
     match column::<String>(row, "outcome").as_deref() {
         // An individual claim can wait for the row lock, or correct its estimate of the database clock.
         Ok("busy" | "too_late") => Reply::Retry,
-        _ => Reply::Done(claimed(row, timing.sent)),
+        _ => Reply::Done(answer(row, claim, timing)),
     }
 }
 
@@ -249,6 +269,6 @@ fn when_held(claim: &Claim) -> (&'static str, Option<i64>) {
     }
 }
 
-fn saturating_i32(number: u32) -> i32 {
+pub(super) fn saturating_i32(number: u32) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }

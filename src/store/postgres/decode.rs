@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use crate::clock::BootInstant;
 use crate::job::JobName;
+use crate::store::queues::Turn;
 use crate::store::rows::{self, Row, between, column, malformed, try_get};
 use crate::store::{
     Acquired, BlockedOutcome, Claimed, Grant, Holder, LockAtEnd, LockUse, PreviousOwner, Retried, StoreError, Taken,
@@ -47,7 +48,7 @@ impl Row for PgRow {
 pub(super) fn acquired(row: &PgRow, sent: BootInstant) -> Result<Acquired, StoreError> {
     Ok(match column(row, "lock_outcome")? {
         "granted" => Acquired::Granted(grant(row, sent)?),
-        "held" => Acquired::Held(rows::holder(row)?),
+        "held" | "full" => Acquired::Held(rows::holder(row)?),
         "clock_stepped" => Acquired::ClockStepped { off_ms: column(row, "off_ms")? },
         other => return Err(rows::unexpected("lock_outcome", other)),
     })
@@ -99,13 +100,22 @@ pub(super) fn claimed(row: &PgRow, sent: BootInstant) -> Result<Claimed, StoreEr
 pub(super) fn taken(row: &PgRow, sent: BootInstant) -> Result<Taken, StoreError> {
     Ok(match column(row, "outcome")? {
         "granted" => Taken::Granted(grant(row, sent)?),
-        "held" => current_holder(row, sent)?.map_or(Taken::NotNow, Taken::Held),
+        "held" | "full" => current_holder(row, sent)?.map_or(Taken::NotNow, Taken::Held),
         "skipped" => {
             let reason = column::<SkipReason>(row, "reason")?;
             current_holder(row, sent)?.map_or(Taken::Gone, |holder| Taken::Skipped(reason, holder))
         }
-        "not_now" | "too_late" => Taken::NotNow,
+        "not_now" | "too_late" | "queued" => Taken::NotNow,
         _ => Taken::Gone,
+    })
+}
+
+pub(super) fn turn(row: &PgRow) -> Result<Turn, StoreError> {
+    Ok(match column(row, "outcome")? {
+        "granted" => Turn::Granted(column(row, "resource")?),
+        "full" => Turn::Full,
+        "held" | "queued" => Turn::Behind,
+        _ => Turn::Absent,
     })
 }
 

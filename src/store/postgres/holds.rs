@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
-use super::{PostgresStore, sql};
+use super::decode::acquired;
+use super::{PostgresStore, Statement, Timing, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, StoreError};
@@ -12,20 +13,9 @@ use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, Sto
 #[async_trait]
 impl Holds for PostgresStore {
     async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
-        let public = acquire.owner.public();
-        self.acquire_in_time(acquire.expected_now, |timing| {
-            self.query(sql::HOLD)
-                .bind(acquire.resource.as_str())
-                .bind(acquire.owner.reveal())
-                .bind(public.as_str())
-                .bind(acquire.ttl.as_millis())
-                .bind(timing.expected_now)
-                .bind(timing.give_up_at)
-                .bind(holding.host.as_str())
-                .bind(&holding.user)
-                .bind(&holding.command)
-        })
-        .await
+        let query = |timing| self.hold_query(sql::HOLD, acquire, holding, timing);
+        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        acquired(&row, sent)
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
@@ -45,7 +35,7 @@ impl Holds for PostgresStore {
             .bind(owner.reveal())
             .bind(owner.public().as_str())
             .bind(token.map(FencingToken::get));
-        if column(&self.fetch_one("release a lock", query).await?, "released")? {
+        if column(&self.release_and_notify("release a lock", query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
@@ -54,5 +44,27 @@ impl Holds for PostgresStore {
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", self.query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
+    }
+}
+
+impl PostgresStore {
+    /// Builds a statement whose first parameters are those of `cronlatch_hold_v1`.
+    pub(super) fn hold_query<'q>(
+        &'q self,
+        sql: &'static str,
+        acquire: &'q Acquire,
+        holding: &'q CommandHolder,
+        timing: Timing,
+    ) -> Statement<'q> {
+        self.query(sql)
+            .bind(acquire.resource.as_str())
+            .bind(acquire.owner.reveal())
+            .bind(acquire.owner.public().as_str().to_owned())
+            .bind(acquire.ttl.as_millis())
+            .bind(timing.expected_now)
+            .bind(timing.give_up_at)
+            .bind(holding.host.as_str())
+            .bind(&holding.user)
+            .bind(&holding.command)
     }
 }

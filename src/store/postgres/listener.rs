@@ -1,4 +1,4 @@
-//! Wakes daemons through `LISTEN` and `NOTIFY` when there is a new request.
+//! Wakes daemons through `LISTEN` and `NOTIFY` when there is a new request, and waiters when a lock is released.
 //!
 //! Correctness does not depend on notifications: a lost one only delays the request until the next poll.
 //! [`listen`](crate::store::Requests::listen) detects setups that deliver none, such as a pooler, a proxy or a server
@@ -7,6 +7,7 @@
 //! Each notification is sent in its own transaction. A transaction that also writes would block every other sender on
 //! the server until its commit is flushed and replicated (`PreCommit_Notify` in the server's `async.c`).
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
@@ -14,6 +15,7 @@ use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgListener, PgPoolOptions, PgRow};
 use sqlx::{Executor, PgPool, Postgres, Row};
+use tokio::sync::Notify;
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -30,6 +32,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The payload for the release of a lock that has waiters. Older daemons ignore it.
+const RELEASED: &str = "released";
+
 struct PostgresListener {
     session: ListenSession,
     endpoint: Endpoint,
@@ -39,6 +44,7 @@ struct PostgresListener {
     schema: String,
     /// The timeout of a poll.
     timeout: Duration,
+    released: Arc<Notify>,
 }
 
 struct ListenSession {
@@ -69,7 +75,8 @@ impl PostgresStore {
         }
         let within = self.work.timeout();
         let timed_out = |_| StoreError::TimedOut { operation: OPERATION, after: within };
-        let connected = timeout(within, connect(self.work.options(), within)).await.map_err(timed_out)?;
+        let connected =
+            timeout(within, connect(self.work.options(), within, self.released.clone())).await.map_err(timed_out)?;
         let Some(mut listener) = connected.map_err(|error| classify(OPERATION, error))? else { return Ok(None) };
         *self.listener_pool.lock() = Some(listener.session.pool.clone());
         self.probe(&mut listener).await?;
@@ -113,6 +120,24 @@ impl PostgresStore {
         Ok(rows)
     }
 
+    /// Runs a statement that may release a lock, then wakes the waiters if its column `has_waiters` is true.
+    pub(super) async fn release_and_notify(
+        &self,
+        operation: &'static str,
+        query: Statement<'_>,
+    ) -> Result<PgRow, StoreError> {
+        let (call, rows) = self.run_first(self.work.call(operation).await?, query).await?;
+        let row = rows.into_iter().next().ok_or_else(rows::missing)?;
+        if !rows::column::<bool>(&row, "has_waiters")? {
+            call.done();
+        } else if let Err(error) = self.run_last(call, self.query(sql::NOTIFY).bind(RELEASED)).await {
+            tracing::debug!(
+                "Cannot notify the waiters of a lock, so they will find it free at their next poll: {error}"
+            );
+        }
+        Ok(row)
+    }
+
     /// Makes the daemons poll the database.
     pub(super) async fn notify(&self, mut call: Call<'_, PgConnection>, kind: Notified) -> Result<(), StoreError> {
         self.run(&mut call, self.query(sql::NOTIFY).bind(payload_of(kind))).await?;
@@ -123,7 +148,11 @@ impl PostgresStore {
 
 /// Opens a connection and runs `LISTEN`. Returns `None` if the session is older than the connection, which indicates a
 /// pooler: its other clients would receive unexpected notifications and treat their connections as broken.
-async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<PostgresListener>, sqlx::Error> {
+async fn connect(
+    endpoint: &Endpoint,
+    within: Duration,
+    released: Arc<Notify>,
+) -> Result<Option<PostgresListener>, sqlx::Error> {
     let started = Instant::now();
     let (mut session, server) = endpoint.establish::<ListenSession>((started + within).into()).await?;
     let row = session.fetch_row(sql::LISTENER_SESSION).await?;
@@ -133,7 +162,7 @@ async fn connect(endpoint: &Endpoint, within: Duration) -> Result<Option<Postgre
     }
     session.listener.listen(sql::CHANNEL).await?;
     let schema = row.try_get("schema")?;
-    Ok(Some(PostgresListener { session, endpoint: endpoint.clone(), server, schema, timeout: within }))
+    Ok(Some(PostgresListener { session, endpoint: endpoint.clone(), server, schema, timeout: within, released }))
 }
 
 impl Session for ListenSession {
@@ -176,6 +205,9 @@ impl PostgresListener {
     async fn next_wake_up(&mut self) -> Result<Notified, StoreError> {
         loop {
             let payload = self.next().await?;
+            if payload.as_deref() == Some(RELEASED) {
+                self.released.notify_one();
+            }
             // Any other payload is another host's probe.
             let known = [Notified::Asked, Notified::RunsWait];
             if let Some(received) = known.into_iter().find(|known| payload.as_deref() == Some(payload_of(*known))) {

@@ -19,15 +19,16 @@ use crate::trigger::RunId;
 #[async_trait]
 impl Locks for PostgresStore {
     async fn acquire(&self, acquire: &Acquire) -> Result<Acquired, StoreError> {
-        self.acquire_in_time(acquire.expected_now, |timing| {
+        let query = |timing: Timing| {
             self.query(sql::ACQUIRE)
                 .bind(acquire.resource.as_str())
                 .bind(acquire.owner.reveal())
                 .bind(acquire.ttl.as_millis())
                 .bind(timing.expected_now)
                 .bind(timing.give_up_at)
-        })
-        .await
+        };
+        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        acquired(&row, sent)
     }
 
     async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
@@ -62,7 +63,7 @@ impl Locks for PostgresStore {
     ) -> Result<Released, StoreError> {
         let query =
             self.query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(token.map(FencingToken::get));
-        if column(&self.fetch_one("release a lock", query).await?, "released")? {
+        if column(&self.release_and_notify("release a lock", query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
@@ -125,28 +126,29 @@ impl PostgresStore {
 
     /// Sends an acquisition that the database refuses once the caller's deadline has passed. If the caller's estimate
     /// of the database clock is wrong or missing, sends it again with a deadline based on the database's own time.
+    /// Returns the result and when its request was sent.
     pub(super) async fn acquire_in_time<'q>(
         &'q self,
         expected_now: Option<Expected>,
         query: impl Fn(Timing) -> Statement<'q> + Send,
-    ) -> Result<Acquired, StoreError> {
+    ) -> Result<(PgRow, BootInstant), StoreError> {
         const OPERATION: &str = "acquire a lock";
         let call = self.work.call(OPERATION).await?;
         let timing = Timing::new(expected_now, &call);
         let (call, rows) = self.run_first(call, query(timing)).await?;
-        let row = rows::first(&rows)?;
+        let row = rows.into_iter().next().ok_or_else(rows::missing)?;
         if row.text("lock_outcome")? != "too_late" {
             call.done();
-            return acquired(row, timing.sent);
+            return Ok((row, timing.sent));
         }
         // The reply arrived before the deadline, so this host's estimate of the database clock was wrong.
-        let timing = timing.corrected(column(row, "now")?, &call);
+        let timing = timing.corrected(column(&row, "now")?, &call);
         let rows = self.run_last(call, query(timing)).await?;
-        let row = rows::first(&rows)?;
+        let row = rows.into_iter().next().ok_or_else(rows::missing)?;
         if row.text("lock_outcome")? == "too_late" {
             return Err(StoreError::TimedOut { operation: OPERATION, after: self.work.timeout() });
         }
-        acquired(row, timing.sent)
+        Ok((row, timing.sent))
     }
 }
 

@@ -7,7 +7,7 @@
 //! serialization failure is reported as a lock conflict, which callers retry.
 //!
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
-//! (per job, per host, per schedule, for registration and for the first migration) are transaction-scoped.
+//! (per job, per lock, per host, per schedule, for registration and for the first migration) are transaction-scoped.
 
 mod checkup;
 mod claims;
@@ -23,6 +23,7 @@ mod notifications;
 mod outbox;
 mod output;
 mod pruning;
+mod queues;
 mod recovery;
 mod reports;
 mod requests;
@@ -30,6 +31,8 @@ mod restores;
 mod runs;
 mod schema;
 mod sql;
+
+use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
@@ -87,6 +90,8 @@ pub(super) struct PostgresStore {
     listener_pool: Mutex<Option<PgPool>>,
     /// Notified by [`WakeOnDrop`].
     stirred: Notify,
+    /// Notified by the listener when a lock that has waiters is released.
+    released: Arc<Notify>,
     /// The cluster that the database must belong to.
     cluster: Option<ClusterName>,
 }
@@ -134,6 +139,7 @@ impl PostgresStore {
             listens,
             listener_pool: Mutex::default(),
             stirred: Notify::new(),
+            released: Arc::default(),
             cluster: options.cluster.clone(),
         })
     }

@@ -7,13 +7,16 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::decode::{downstream_runs, lock_at_end, retried, taken};
+use super::claims::{SlotClaim, saturating_i32};
+use super::decode::{downstream_runs, lock_at_end, retried, taken, turn};
 use super::encoding::{Text, with_fallback};
 use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
+use crate::lock::Resource;
 use crate::store::history::HistoryIndex;
+use crate::store::queues::{LockQueues, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
@@ -32,9 +35,17 @@ impl Runs for PostgresStore {
         Some(self)
     }
 
+    fn queues(&self) -> Option<&dyn LockQueues> {
+        Some(self)
+    }
+
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+        Ok(self.claim_slot(claim, 1).await?.0)
+    }
+
+    async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let _wake = self.wake_on_drop();
-        self.claim_batched(claim).await
+        self.claim_batched(&SlotClaim { claim: claim.clone(), slots }).await
     }
 
     async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
@@ -73,7 +84,7 @@ impl Runs for PostgresStore {
                 .result_query(sql::FINISH, key, result, text)
                 .bind(*RunId::generate().as_uuid())
                 .bind(downstream_json(result, followers, |lock| text.encode(lock)));
-            self.fetch_one("record a run's result", query).await
+            self.release_and_notify("record a run's result", query).await
         })
         .await?;
         let lock = lock_at_end(&row)?;
@@ -105,7 +116,7 @@ impl Runs for PostgresStore {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
             let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason));
-            column(&self.fetch_one("requeue a run", query).await?, "given")
+            column(&self.release_and_notify("requeue a run", query).await?, "given")
         })
         .await
     }
@@ -115,6 +126,10 @@ impl Runs for PostgresStore {
     }
 
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
+        Ok(self.take_slot(run, claimant, 1).await?.0)
+    }
+
+    async fn take_slot(&self, run: RunId, claimant: &Claimant, slots: u32) -> Result<(Taken, Turn), StoreError> {
         let wake = self.wake_on_drop();
         let call = self.work.call("claim a waiting run").await?;
         let timing = Timing::new(claimant.expected_now, &call);
@@ -128,13 +143,15 @@ impl Runs for PostgresStore {
             .bind(claimant.resource.as_str())
             .bind(claimant.ttl.as_millis())
             .bind(timing.expected_now)
-            .bind(timing.give_up_at);
-        let taken = taken(rows::first(&self.run_last(call, query).await?)?, timing.sent)?;
+            .bind(timing.give_up_at)
+            .bind(saturating_i32(slots));
+        let rows = self.run_last(call, query).await?;
+        let taken = taken(rows::first(&rows)?, timing.sent)?;
         // Nothing changed. Many hosts may make this call every second while the lock is held.
         if matches!(taken, Taken::Held(_) | Taken::NotNow | Taken::Gone) {
             wake.disarm();
         }
-        Ok(taken)
+        Ok((taken, turn(rows::first(&rows)?)?))
     }
 
     async fn adopt(&self, claim: &Claim, since: DateTime<Utc>) -> Result<Taken, StoreError> {

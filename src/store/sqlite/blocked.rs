@@ -1,4 +1,4 @@
-//! Decides whether a blocked trigger is skipped, waits or replaces the holder. Mirrors `cronlatch_claim_v4`,
+//! Decides whether a blocked trigger is skipped, waits or replaces the holder. Mirrors `cronlatch_claim_v5`,
 //! `cronlatch_replace_v1` and `cronlatch_supersede_v1` on PostgreSQL.
 
 use chrono::{DateTime, Utc};
@@ -8,33 +8,27 @@ use super::encoding::{saturating_add, timestamp};
 use super::transaction::Transaction;
 use super::{Statement, sql};
 use crate::fleet::HostName;
-use crate::store::rows::{column, millis};
+use crate::store::rows::{column, millis, missing};
 use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 
 impl Transaction<'_> {
-    /// Records the outcome of a claim that was not granted its lock. `held` is `None` after a clock step.
+    /// Records the outcome of a claim that was not granted its lock. `held` is `None` if the lock is passing to an
+    /// earlier waiter, which happens only to a claim that may wait.
     pub(super) async fn record_blocked(
         &mut self,
         claim: &Claim,
         held: Option<&Holder>,
         now: DateTime<Utc>,
     ) -> Result<BlockedOutcome, StoreError> {
-        let Some(holder) = held else {
-            let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
-            return self.wait(claim.run, "clock_stepped", None, until).await;
-        };
-        match claim.when_held {
-            WhenHeld::Skip => self.skip(claim.run, SkipReason::LockHeld, holder, now).await,
-            WhenHeld::Wait(wait) => {
-                let any_waiting =
-                    sqlx::query(sql::ANY_WAITING).bind(claim.trigger.job.as_str()).bind(claim.trigger.target.as_str());
-                if self.optional(any_waiting).await?.is_some() {
-                    return self.skip(claim.run, SkipReason::AlreadyWaiting, holder, now).await;
-                }
-                self.wait(claim.run, "lock_held", Some(holder), saturating_add(now, wait)).await
+        match (claim.when_held, held) {
+            (WhenHeld::Wait(_), Some(holder)) if self.is_waiting(&claim.trigger).await? => {
+                self.skip(claim.run, SkipReason::AlreadyWaiting, holder, now).await
             }
-            WhenHeld::Replace(wait) => {
+            (WhenHeld::Wait(wait), held) => self.wait(claim.run, "lock_held", held, saturating_add(now, wait)).await,
+            (_, None) => Err(missing()),
+            (WhenHeld::Skip, Some(holder)) => self.skip(claim.run, SkipReason::LockHeld, holder, now).await,
+            (WhenHeld::Replace(wait), Some(holder)) => {
                 if let Some(reason) = self.replace(claim.run, &claim.trigger, &claim.claimant.host, holder).await? {
                     return self.skip(claim.run, reason, holder, now).await;
                 }
@@ -44,6 +38,12 @@ impl Transaction<'_> {
                 Ok(BlockedOutcome::Replacing { until })
             }
         }
+    }
+
+    /// Whether a trigger of the same job and target is waiting for its lock.
+    pub(super) async fn is_waiting(&mut self, trigger: &Trigger) -> Result<bool, StoreError> {
+        let query = sqlx::query(sql::ANY_WAITING).bind(trigger.job.as_str()).bind(trigger.target.as_str());
+        Ok(self.optional(query).await?.is_some())
     }
 
     /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. Otherwise returns
@@ -92,7 +92,7 @@ impl Transaction<'_> {
         self.all(query).await.map(drop)
     }
 
-    async fn wait(
+    pub(super) async fn wait(
         &mut self,
         run: RunId,
         reason: &'static str,

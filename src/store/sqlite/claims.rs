@@ -1,23 +1,24 @@
-//! Claims triggers and waiting runs, and records offline runs, each in one transaction. Mirrors `cronlatch_claim_v4`
-//! and `cronlatch_take_v4` on PostgreSQL.
+//! Claims triggers and waiting runs, and records offline runs, each in one transaction. Mirrors `cronlatch_claim_v5`
+//! and `cronlatch_take_v5` on PostgreSQL.
 
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use sqlx::sqlite::SqliteRow;
 
 use super::encoding::{raw_token, saturating_add, timestamp};
+use super::queues::Verdict;
 use super::transaction::Transaction;
 use super::{Statement, sql};
-use crate::job::JobName;
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::queues::{Place, Turn};
 use crate::store::rows::{self, Row, between, column, millis};
-use crate::store::{
-    Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, Holder, StoreError, Taken, WhenHeld,
-};
-use crate::trigger::{Origin, RunId, RunState, SkipReason, Target, Trigger, TriggerKind};
+use crate::store::{Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, StoreError, Taken, WhenHeld};
+use crate::trigger::{Origin, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
 impl Transaction<'_> {
-    pub(super) async fn claim(&mut self, claim: &Claim) -> Result<Claimed, StoreError> {
+    pub(super) async fn claim(&mut self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
+        let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
         let lookup = sqlx::query(sql::CLAIM_JOB)
             .bind(claim.trigger.job.as_str())
             .bind(claim.trigger.target.as_str())
@@ -26,63 +27,109 @@ impl Transaction<'_> {
         let now = row.time("now")?;
         let early = between(now, claim.trigger.scheduled_at);
         if early > Duration::from_secs(1) {
-            return Ok(Claimed::TooEarly { by: early });
+            return refused(Claimed::TooEarly { by: early });
         }
-        if self.optional(claimed_query(claim)).await?.is_some() {
-            return self.already_claimed(claim).await;
+        if let Some(row) = self.optional(claimed_query(claim)).await? {
+            let resource = column(&row, "resource")?;
+            return Ok((self.already_claimed(claim, row).await?, resource));
         }
         let is_past = |through: Option<DateTime<Utc>>| through.is_some_and(|at| at >= claim.trigger.scheduled_at);
         if is_past(column(&row, "pruned_through")?) {
-            return Ok(Claimed::Forgotten);
+            return refused(Claimed::Forgotten);
         }
         if column::<Option<bool>>(&row, "paused")?.unwrap_or_default() {
             // If the claim was sent early, the pause may still end by the scheduled time.
-            return Ok(if early.is_zero() { Claimed::Paused } else { Claimed::TooEarly { by: early } });
+            return refused(if early.is_zero() { Claimed::Paused } else { Claimed::TooEarly { by: early } });
         }
         if self.is_drained(&claim.claimant.host).await? {
-            return Ok(Claimed::Drained);
+            return refused(Claimed::Drained);
         }
         if self.grants_are_suspended().await? {
-            return Ok(Claimed::Restored);
+            return refused(Claimed::Restored);
         }
         let of_schedule = claim.kind == TriggerKind::Schedule && claim.trigger.origin == Origin::schedule();
         // Ignore a watermark in the future: it was written while the clock was wrong.
         let caught_up_through = column::<Option<DateTime<Utc>>>(&row, "caught_up_through")?.filter(|at| *at <= now);
         if of_schedule && is_past(caught_up_through) {
-            return Ok(Claimed::Settled);
+            return refused(Claimed::Settled);
         }
-        let claimant = &claim.claimant;
-        let other_run = self.other_run(&claim.trigger.job, &claim.trigger.target, &claimant.resource).await?;
+        let verdict = self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await?;
         // If the claim was sent early, the holder may still release the lock by the scheduled time.
-        if !early.is_zero() && (other_run.is_some() || self.is_held(&claimant.resource).await?) {
-            return Ok(Claimed::TooEarly { by: early });
+        if !early.is_zero() && !matches!(verdict, Verdict::Free(_)) {
+            return refused(Claimed::TooEarly { by: early });
+        }
+        // The waiter for which the lock is reserved may be dead, so no trigger is skipped until it has taken the lock.
+        if matches!(verdict, Verdict::Queued(_))
+            && (!matches!(claim.when_held, WhenHeld::Wait(_)) || self.is_waiting(&claim.trigger).await?)
+        {
+            return refused(Claimed::TooEarly { by: Duration::from_millis(100) });
         }
         self.insert_run(claim, now).await?;
-        let held = match other_run {
-            Some(holder) => Some(holder),
-            None => match self.grant_to(claimant).await? {
+        let holder = match verdict {
+            Verdict::Full(holder) | Verdict::Held(holder) => Some(holder),
+            Verdict::Queued(holder) => holder,
+            Verdict::Free(slot) => match self.grant_turn(claim.run, &claim.claimant, &slot, slots).await? {
                 Acquired::Granted(grant) => {
                     let query = sqlx::query(sql::CLAIM_GRANTED)
                         .bind(claim.run.to_string())
                         .bind(grant.token.get())
                         .bind(timestamp(grant.acquired_at))
-                        .bind(taken_from(&grant));
+                        .bind(taken_from(&grant))
+                        .bind(slot.as_str());
                     self.all(query).await?;
                     if matches!(claim.when_held, WhenHeld::Replace(_)) {
                         self.supersede(claim.run, &claim.trigger).await?;
                     }
-                    return Ok(Claimed::Granted(grant));
+                    return Ok((Claimed::Granted(grant), slot));
                 }
                 Acquired::Held(holder) => Some(holder),
-                Acquired::ClockStepped { .. } => None,
+                Acquired::ClockStepped { .. } => {
+                    let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
+                    let became = self.wait(claim.run, "clock_stepped", None, until).await?;
+                    return refused(Claimed::Held { holder: None, became });
+                }
             },
         };
-        let became = self.record_blocked(claim, held.as_ref(), now).await?;
-        Ok(Claimed::Held { holder: held, became })
+        let became = self.record_blocked(claim, holder.as_ref(), now).await?;
+        if !matches!(became, BlockedOutcome::Skipped(_)) {
+            self.keep_places(&[Place { run: claim.run, lock: claim.claimant.resource.clone(), slots }]).await?;
+        }
+        refused(Claimed::Held { holder, became })
     }
 
-    async fn grant_to(&mut self, claimant: &Claimant) -> Result<Acquired, StoreError> {
-        let (resource, owner) = (claimant.resource.clone(), claimant.owner.clone());
+    /// A run is refused while its job is active in another slot or under another lock.
+    async fn run_turn(
+        &mut self,
+        run: RunId,
+        trigger: &Trigger,
+        claimant: &Claimant,
+        slots: u32,
+    ) -> Result<Verdict, StoreError> {
+        let except = if slots > 1 { "" } else { claimant.resource.as_str() };
+        let query = sqlx::query(sql::OTHER_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str()).bind(except);
+        match self.optional(query).await? {
+            Some(row) => rows::holder(&row).map(Verdict::Held),
+            None => self.turn(&claimant.resource, slots, *run.as_uuid(), &claimant.owner).await,
+        }
+    }
+
+    /// Above 1, the run keeps no limit of its own: its daemon's applies, which a reload can raise.
+    async fn grant_turn(
+        &mut self,
+        run: RunId,
+        claimant: &Claimant,
+        slot: &Resource,
+        slots: u32,
+    ) -> Result<Acquired, StoreError> {
+        let acquired = self.grant_to(claimant, slot).await?;
+        if matches!(acquired, Acquired::Granted(_)) {
+            self.end_turn(&claimant.resource, slot, (slots == 1).then_some(1), *run.as_uuid()).await?;
+        }
+        Ok(acquired)
+    }
+
+    async fn grant_to(&mut self, claimant: &Claimant, slot: &Resource) -> Result<Acquired, StoreError> {
+        let (resource, owner) = (slot.clone(), claimant.owner.clone());
         self.grant(&Acquire { resource, owner, ttl: claimant.ttl, expected_now: claimant.expected_now }).await
     }
 
@@ -102,8 +149,7 @@ impl Transaction<'_> {
         self.all(query).await.map(drop)
     }
 
-    async fn already_claimed(&mut self, claim: &Claim) -> Result<Claimed, StoreError> {
-        let row = self.one(claimed_query(claim)).await?;
+    async fn already_claimed(&mut self, claim: &Claim, row: SqliteRow) -> Result<Claimed, StoreError> {
         let run = column(&row, "id")?;
         let state = column::<RunState>(&row, "state")?;
         if run == claim.run {
@@ -124,7 +170,7 @@ impl Transaction<'_> {
                     let token = column(&row, "token")?;
                     let claimant = &claim.claimant;
                     let is_own = column::<Option<&str>>(&row, "owner")? == Some(claimant.owner.public().as_str());
-                    let grant = self.own_grant(&claimant.resource, &claimant.owner, token).await?;
+                    let grant = self.own_grant(&column(&row, "resource")?, &claimant.owner, token).await?;
                     if is_own && let Some(grant) = grant {
                         return Ok(Claimed::Granted(grant));
                     }
@@ -154,58 +200,51 @@ impl Transaction<'_> {
         }))
     }
 
-    async fn is_held(&mut self, resource: &Resource) -> Result<bool, StoreError> {
-        Ok(self.optional(sqlx::query(sql::IS_HELD).bind(resource.as_str())).await?.is_some())
-    }
-
-    async fn other_run(
+    pub(super) async fn take(
         &mut self,
-        job: &JobName,
-        target: &Target,
-        resource: &Resource,
-    ) -> Result<Option<Holder>, StoreError> {
-        let query = sqlx::query(sql::OTHER_RUN).bind(job.as_str()).bind(target.as_str()).bind(resource.as_str());
-        self.optional(query).await?.as_ref().map(rows::holder).transpose()
-    }
-
-    pub(super) async fn take(&mut self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
+        run: RunId,
+        claimant: &Claimant,
+        slots: u32,
+    ) -> Result<(Taken, Turn), StoreError> {
+        const GONE: (Taken, Turn) = (Taken::Gone, Turn::Absent);
         let Some(row) = self.optional(sqlx::query(sql::TAKE_STATE).bind(run.to_string())).await? else {
-            return Ok(Taken::Gone);
+            return Ok(GONE);
         };
         let now = row.time("now")?;
         let state = column::<RunState>(&row, "state")?;
         if matches!(state, RunState::Claimed | RunState::Running) {
             // This may be a repeated call whose first reply was lost.
             let is_own = column::<Option<&str>>(&row, "owner")? == Some(claimant.owner.public().as_str());
-            let token = column(&row, "token")?;
-            let grant = if is_own { self.own_grant(&claimant.resource, &claimant.owner, token).await? } else { None };
-            return Ok(grant.map_or(Taken::Gone, Taken::Granted));
+            let (slot, token) = (column(&row, "resource")?, column(&row, "token")?);
+            let grant = if is_own { self.own_grant(&slot, &claimant.owner, token).await? } else { None };
+            return Ok(grant.map_or(GONE, |grant| (Taken::Granted(grant), Turn::Granted(slot))));
         }
         if state != RunState::Waiting {
-            return Ok(Taken::Gone);
+            return Ok(GONE);
         }
         let not_now = column::<Option<bool>>(&row, "not_now")?.unwrap_or_default();
         if not_now || self.is_drained(&claimant.host).await? || self.grants_are_suspended().await? {
-            return Ok(Taken::NotNow);
+            return Ok((Taken::NotNow, Turn::Absent));
+        }
+        if column::<Option<DateTime<Utc>>>(&row, "wait_until")?.is_some_and(|until| until <= now) {
+            return Ok(GONE);
         }
         let trigger = rows::trigger(&row)?;
         let replaces = column::<Option<&str>>(&row, "reason")? == Some("replacing");
-        if let Some(holder) = self.other_run(&trigger.job, &trigger.target, &claimant.resource).await? {
-            return self.still_held(run, &trigger, claimant, holder, replaces.then_some(now)).await;
-        }
-        if column::<Option<DateTime<Utc>>>(&row, "wait_until")?.is_some_and(|until| until <= now) {
-            return Ok(Taken::Gone);
-        }
-        match self.grant_to(claimant).await? {
-            Acquired::Held(holder) => self.still_held(run, &trigger, claimant, holder, replaces.then_some(now)).await,
-            Acquired::ClockStepped { .. } => Ok(Taken::NotNow),
-            Acquired::Granted(grant) => {
+        let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
+            Verdict::Queued(_) => return Ok((Taken::NotNow, Turn::Behind)),
+            Verdict::Full(holder) => (holder, Turn::Full),
+            Verdict::Held(holder) => (holder, Turn::Behind),
+            Verdict::Free(slot) => {
+                let Acquired::Granted(grant) = self.grant_turn(run, claimant, &slot, slots).await? else {
+                    return Ok((Taken::NotNow, Turn::Absent));
+                };
                 let query = sqlx::query(sql::TAKE)
                     .bind(run.to_string())
                     .bind(claimant.host.as_str())
                     .bind(claimant.instance.to_string())
                     .bind(claimant.owner.public().as_str())
-                    .bind(claimant.resource.as_str())
+                    .bind(slot.as_str())
                     .bind(grant.token.get())
                     .bind(timestamp(grant.acquired_at))
                     .bind(taken_from(&grant));
@@ -214,9 +253,20 @@ impl Transaction<'_> {
                 if replaces {
                     self.supersede(run, &trigger).await?;
                 }
-                Ok(Taken::Granted(grant))
+                return Ok((Taken::Granted(grant), Turn::Granted(slot)));
             }
+        };
+        // The holder may have changed. If it is not the job's own run, it came earlier, and this run waits for it.
+        if replaces && self.replace(run, &trigger, &claimant.host, &holder).await? == Some(SkipReason::Superseded) {
+            self.skip(run, SkipReason::Superseded, &holder, now).await?;
+            let by_host = sqlx::query(sql::TAKE_SKIPPED)
+                .bind(run.to_string())
+                .bind(claimant.host.as_str())
+                .bind(claimant.instance.to_string());
+            self.all(by_host).await?;
+            return Ok((Taken::Skipped(SkipReason::Superseded, holder), Turn::Absent));
         }
+        Ok((Taken::Held(holder), turn))
     }
 
     /// Records a run that its host started offline. Mirrors `cronlatch_adopt_v1` on PostgreSQL.
@@ -225,7 +275,7 @@ impl Transaction<'_> {
             return Ok(Taken::Gone);
         }
         let claimant = &claim.claimant;
-        let grant = match self.grant_to(claimant).await? {
+        let grant = match self.grant_to(claimant, &claimant.resource).await? {
             Acquired::Granted(grant) => grant,
             Acquired::Held(holder) => return Ok(Taken::Held(holder)),
             Acquired::ClockStepped { .. } => return Ok(Taken::NotNow),
@@ -250,31 +300,6 @@ impl Transaction<'_> {
         self.all(lock).await?;
         self.all(trigger_query(sql::ADOPT_CANCEL_WAITING, claim)).await?;
         Ok(Taken::Granted(grant))
-    }
-
-    /// Handles a waiting run whose lock is still held. A replacing run (`replaces` is then the current time) requests
-    /// cancellation of the current holder, or is skipped if it cannot replace that holder.
-    async fn still_held(
-        &mut self,
-        run: RunId,
-        trigger: &Trigger,
-        claimant: &Claimant,
-        holder: Holder,
-        replaces: Option<DateTime<Utc>>,
-    ) -> Result<Taken, StoreError> {
-        let Some(now) = replaces else { return Ok(Taken::Held(holder)) };
-        match self.replace(run, trigger, &claimant.host, &holder).await? {
-            None => Ok(Taken::Held(holder)),
-            Some(reason) => {
-                self.skip(run, reason, &holder, now).await?;
-                let by_host = sqlx::query(sql::TAKE_SKIPPED)
-                    .bind(run.to_string())
-                    .bind(claimant.host.as_str())
-                    .bind(claimant.instance.to_string());
-                self.all(by_host).await?;
-                Ok(Taken::Skipped(reason, holder))
-            }
-        }
     }
 
     /// If `run` is a catch-up run, delays the following ones to preserve their spacing.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 
 use super::encoding::{raw_token, timestamp};
+use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
 use crate::store::rows::{self, column};
@@ -16,25 +17,9 @@ impl Holds for SqliteStore {
         let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
         let outcome = match restore_blocker {
             Some(holder) => Acquired::Held(holder),
-            None => transaction.grant(acquire).await?,
+            None => transaction.hold(acquire, holding).await?,
         };
-        let Acquired::Granted(grant) = &outcome else {
-            return transaction.commit_and_return(outcome).await;
-        };
-        if let Some(from) = &grant.taken_from {
-            let expired = sqlx::query(sql::HOLD_EXPIRED).bind(from.token.get()).bind(timestamp(from.expired_at));
-            transaction.all(expired).await?;
-        }
-        let query = sqlx::query(sql::HOLD)
-            .bind(acquire.resource.as_str())
-            .bind(acquire.owner.public().as_str())
-            .bind(grant.token.get())
-            .bind(timestamp(grant.acquired_at))
-            .bind(holding.host.as_str())
-            .bind(&holding.user)
-            .bind(&holding.command);
-        transaction.commit_with(query).await?;
-        Ok(outcome)
+        transaction.commit_and_return(outcome).await
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
@@ -79,5 +64,29 @@ impl Holds for SqliteStore {
 
     async fn holdings(&self) -> Result<BTreeMap<FencingToken, CommandHolder>, StoreError> {
         self.fetch_all("list lock holders", sqlx::query(sql::HOLDINGS)).await?.iter().map(rows::open_hold).collect()
+    }
+}
+
+impl Transaction<'_> {
+    /// Grants a lock to a command and records the hold.
+    pub(super) async fn hold(&mut self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
+        let outcome = self.grant(acquire).await?;
+        let Acquired::Granted(grant) = &outcome else {
+            return Ok(outcome);
+        };
+        if let Some(from) = &grant.taken_from {
+            let expired = sqlx::query(sql::HOLD_EXPIRED).bind(from.token.get()).bind(timestamp(from.expired_at));
+            self.all(expired).await?;
+        }
+        let query = sqlx::query(sql::HOLD)
+            .bind(acquire.resource.as_str())
+            .bind(acquire.owner.public().as_str())
+            .bind(grant.token.get())
+            .bind(timestamp(grant.acquired_at))
+            .bind(holding.host.as_str())
+            .bind(&holding.user)
+            .bind(&holding.command);
+        self.all(query).await?;
+        Ok(outcome)
     }
 }

@@ -25,6 +25,7 @@ mod outbox;
 mod output;
 pub(super) mod owner;
 mod pruning;
+mod queues;
 mod recovery;
 mod reports;
 mod requests;

@@ -16,6 +16,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::store::history::HistoryIndex;
+use crate::store::queues::{LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
@@ -33,9 +34,17 @@ impl Runs for SqliteStore {
         Some(self)
     }
 
+    fn queues(&self) -> Option<&dyn LockQueues> {
+        Some(self)
+    }
+
     async fn claim(&self, claim: &Claim) -> Result<Claimed, StoreError> {
+        Ok(self.claim_slot(claim, 1).await?.0)
+    }
+
+    async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let mut transaction = self.begin("claim a trigger").await?;
-        let outcome = transaction.claim(claim).await?;
+        let outcome = transaction.claim(claim, slots).await?;
         transaction.commit_and_return(outcome).await
     }
 
@@ -132,8 +141,12 @@ impl Runs for SqliteStore {
     }
 
     async fn take(&self, run: RunId, claimant: &Claimant) -> Result<Taken, StoreError> {
+        Ok(self.take_slot(run, claimant, 1).await?.0)
+    }
+
+    async fn take_slot(&self, run: RunId, claimant: &Claimant, slots: u32) -> Result<(Taken, Turn), StoreError> {
         let mut transaction = self.begin("claim a waiting run").await?;
-        let outcome = transaction.take(run, claimant).await?;
+        let outcome = transaction.take(run, claimant, slots).await?;
         transaction.commit_and_return(outcome).await
     }
 

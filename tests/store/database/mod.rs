@@ -154,6 +154,11 @@ impl TestDb {
         .await;
     }
 
+    /// Makes all waiters look as if no host had confirmed their places, so that others can pass them.
+    pub async fn let_places_lapse(&self) {
+        self.sql("UPDATE lock_waiters SET seen_at = '2001-01-01T00:00:00.000Z'").await;
+    }
+
     /// Locks the matching rows (PostgreSQL) or the whole file (SQLite) from another session until the blocker ends.
     pub async fn block(&self, table: &str, condition: &str) -> Blocker {
         match self {

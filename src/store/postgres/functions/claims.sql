@@ -17,27 +17,27 @@ SET enable_seqscan = off SET jit = off AS $$
     ORDER BY i.place
 $$;
 
--- cronlatch_claim_v4 for use in a batch. If another transaction holds the job's advisory lock or the row of the free
--- lock, it writes nothing and returns 'busy', so that one claim cannot delay the others. It does not lock the row of an
--- unexpired lease, which would obstruct the holder's renewals.
-CREATE OR REPLACE FUNCTION cronlatch_claim_at_once_v1(
+-- cronlatch_claim_v5 for use in a batch. If another transaction holds the advisory lock of the job or its lock, or the
+-- row of the free lock, it writes nothing and returns 'busy', so that one claim cannot delay the others. It does not
+-- lock the row of an unexpired lease, which would obstruct the holder's renewals.
+CREATE OR REPLACE FUNCTION cronlatch_claim_at_once_v2(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_attempt integer,
     p_trigger text, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
     p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_when_held text,
-    p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer
+    p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer, p_slots integer
 ) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     c cronlatch_claim_v1;
 BEGIN
-    IF pg_try_advisory_xact_lock(1668246382, hashtext(p_job)) THEN
-        -- Only one that may be had: the row of another's lease is for its renewals.
+    IF pg_try_advisory_xact_lock(1668246382, hashtext(p_job))
+       AND (p_resource LIKE 'job:%' OR pg_try_advisory_xact_lock(1668246391, hashtext(p_resource))) THEN
         PERFORM FROM distributed_locks WHERE resource = p_resource AND expires_at <= cronlatch_now_v1()
         FOR UPDATE NOWAIT;
-        RETURN cronlatch_claim_v4(
+        RETURN cronlatch_claim_v5(
             p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, p_host, p_instance, p_owner,
             p_public_owner, p_resource, p_ttl_ms, p_expected_now, p_give_up_at, p_when_held, p_wait_ms,
-            p_start_deadline_ms, p_reruns_left);
+            p_start_deadline_ms, p_reruns_left, p_slots);
     END IF;
     c.outcome := 'busy';
     RETURN c;
@@ -46,14 +46,14 @@ EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
     RETURN c;
 END $$;
 
--- Inserts the run for a trigger and acquires its lock. If the lock is held, p_when_held decides whether the run is
+-- Inserts the run for a trigger and acquires a slot of its lock. If none is free, p_when_held decides whether the run is
 -- skipped, waits or replaces the holder. Safe to repeat after a lost response. This is a function because a single
 -- statement could neither see the winner's row nor update the row that it inserted.
-CREATE OR REPLACE FUNCTION cronlatch_claim_v4(
+CREATE OR REPLACE FUNCTION cronlatch_claim_v5(
     p_run uuid, p_job text, p_scheduled_at timestamptz, p_target text, p_origin text, p_attempt integer,
     p_trigger text, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
     p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_when_held text,
-    p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer
+    p_wait_ms bigint, p_start_deadline_ms bigint, p_reruns_left integer, p_slots integer
 ) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -114,12 +114,17 @@ BEGIN
             c.outcome := 'settled';
             RETURN c;
         END IF;
+        g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner);
         -- The claim is early, and the holder may release the lock by the scheduled time.
-        IF p_scheduled_at > t AND (
-            EXISTS (SELECT FROM distributed_locks WHERE resource = p_resource AND expires_at > t)
-            OR (cronlatch_other_run_v1(p_job, p_target, p_resource)).outcome IS NOT NULL) THEN
+        IF p_scheduled_at > t AND g.outcome <> 'free' THEN
             c.outcome := 'too_early';
             c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
+            RETURN c;
+        END IF;
+        -- The waiter for which the lock is reserved may be dead, so no trigger is skipped until it has taken the lock.
+        IF g.outcome = 'queued' AND (p_when_held <> 'wait' OR cronlatch_is_waiting_v1(p_job, p_target)) THEN
+            c.outcome := 'too_early';
+            c.early_ms := 100;
             RETURN c;
         END IF;
         INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
@@ -138,6 +143,7 @@ BEGIN
     END IF;
 
     IF NOT inserted THEN
+        g := NULL;
         c.run := r.id;
         c.host := r.host;
         c.state := r.state;
@@ -146,10 +152,10 @@ BEGIN
         c.outcome := 'already_claimed';
         IF r.id = p_run AND r.state IN ('claimed', 'running') AND r.owner = p_public_owner THEN
             -- A retry of a claim whose answer was lost.
-            SELECT p_resource, l.owner, l.token, l.acquired_at, l.expires_at
+            SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at
             INTO g.resource, g.owner, g.token, g.acquired_at, g.expires_at
             FROM distributed_locks l
-            WHERE l.resource = p_resource AND l.owner = p_owner AND l.token = r.token;
+            WHERE l.resource = r.resource AND l.owner = p_owner AND l.token = r.token;
             IF FOUND THEN
                 g.outcome := 'granted';
                 g.now := cronlatch_now_v1();
@@ -162,13 +168,15 @@ BEGIN
         RETURN c;
     END IF;
 
-    g := cronlatch_other_run_v1(p_job, p_target, p_resource);
-    IF g.outcome IS NULL THEN
-        g := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+    IF g.outcome = 'free' THEN
+        g := cronlatch_grant_turn_v1(p_run, p_resource, p_slots, g.resource, p_owner, p_ttl_ms, p_expected_now);
+    ELSE
+        g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;
     END IF;
     c.lock := g;
     IF g.outcome = 'granted' THEN
-        UPDATE runs SET token = g.token, claimed_at = g.acquired_at, taken_from = g.prev_token WHERE id = p_run;
+        UPDATE runs SET resource = g.resource, token = g.token, claimed_at = g.acquired_at, taken_from = g.prev_token
+        WHERE id = p_run;
         IF p_when_held = 'replace' THEN
             PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
         END IF;
@@ -189,15 +197,14 @@ BEGIN
         c.state := CASE WHEN p_when_held = 'wait' OR c.reason = 'replacing' THEN 'waiting' ELSE 'skipped' END;
         IF c.reason = 'replacing' THEN
             PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
-        ELSIF c.state = 'waiting' AND EXISTS (
-            -- The job's lock keeps other claims from adding a waiting run meanwhile.
-            SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
-            AND reason IN ('lock_held', 'replacing')) THEN
+        ELSIF c.state = 'waiting' AND cronlatch_is_waiting_v1(p_job, p_target) THEN
             c.state := 'skipped';
             c.reason := 'already_waiting';
         END IF;
         IF c.state = 'waiting' THEN
             c.wait_until := t + p_wait_ms * interval '1 millisecond';
+            INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES (p_run, p_resource, t, t, p_slots)
+            ON CONFLICT DO NOTHING;
         END IF;
     END IF;
     UPDATE runs
@@ -210,6 +217,13 @@ BEGIN
     FROM cronlatch_held_v1(g) AS h
     WHERE id = p_run;
     RETURN c;
+END $$;
+
+-- Whether a trigger of the job is waiting for its lock. The job's advisory lock keeps other claims from adding one.
+CREATE OR REPLACE FUNCTION cronlatch_is_waiting_v1(p_job text, p_target text) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
+                   AND reason IN ('lock_held', 'replacing'));
 END $$;
 
 -- Whether a host is drained. The shared advisory lock lasts until the claim commits; cronlatch_drain_v1 waits for it.

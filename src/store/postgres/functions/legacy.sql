@@ -27,3 +27,10 @@
 --   cronlatch_register_v2(uuid, text[], text[], text[], boolean[], bigint[])
 --   cronlatch_pause_v1(text, text, text, timestamptz)
 --   cronlatch_prune_count_v2(text, bigint, bigint)
+
+-- Superseded by migration 0013.
+--   cronlatch_claim_at_once_v1(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
+--       timestamptz, timestamptz, text, bigint, bigint, integer)
+--   cronlatch_claim_v4(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
+--       timestamptz, timestamptz, text, bigint, bigint, integer)
+--   cronlatch_take_v4(uuid, text, uuid, text, text, text, bigint, timestamptz, timestamptz)

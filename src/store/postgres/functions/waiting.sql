@@ -174,13 +174,14 @@ BEGIN
     ON CONFLICT DO NOTHING;
 END $$;
 
--- Claims a waiting run and its lock. While the lock is held, it writes only on behalf of a replacing run. Safe to
+-- Claims a waiting run and a slot of its lock if it is the run's turn. Otherwise it writes only on behalf of a replacing
+-- run, and the outcome is that of cronlatch_run_turn_v1. Safe to
 -- repeat after a lost response. A run that waited for the lock gets a full start deadline from now on. A catch-up run
 -- that starts late delays the rest of its plan (the runs with the same created_at) equally, which preserves their
 -- spacing; its own not_before advances so that the delay is not counted twice if it is requeued.
-CREATE OR REPLACE FUNCTION cronlatch_take_v4(
+CREATE OR REPLACE FUNCTION cronlatch_take_v5(
     p_run uuid, p_host text, p_instance uuid, p_owner text, p_public_owner text, p_resource text,
-    p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz
+    p_ttl_ms bigint, p_expected_now timestamptz, p_give_up_at timestamptz, p_slots integer
 ) RETURNS cronlatch_claim_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -200,10 +201,10 @@ BEGIN
     END IF;
     IF r.state IN ('claimed', 'running') AND r.owner = p_public_owner THEN
         -- The same attempt again: its first answer was lost.
-        SELECT p_resource, l.owner, l.token, l.acquired_at, l.expires_at
+        SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at
         INTO g.resource, g.owner, g.token, g.acquired_at, g.expires_at
         FROM distributed_locks l
-        WHERE l.resource = p_resource AND l.owner = p_owner AND l.token = r.token;
+        WHERE l.resource = r.resource AND l.owner = p_owner AND l.token = r.token;
         IF FOUND THEN
             g.outcome := 'granted';
             g.now := cronlatch_now_v1();
@@ -234,21 +235,15 @@ BEGIN
         c.outcome := 'not_now';
         RETURN c;
     END IF;
-    g := cronlatch_other_run_v1(r.job, r.target, p_resource);
-    IF g.outcome IS NULL THEN
-        SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1(), o.id
-        INTO g.outcome, g.resource, g.owner, g.token, g.acquired_at, g.expires_at, g.now, g.run
-        FROM distributed_locks l
-        LEFT JOIN runs o ON o.resource = l.resource AND o.token = l.token AND o.state IN ('claimed', 'running')
-        WHERE l.resource = p_resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1();
-    END IF;
-    IF g.outcome = 'held' THEN
-        c.outcome := 'held';
+    g := cronlatch_run_turn_v1(p_run, r.job, r.target, p_resource, p_slots, p_owner);
+    IF g.outcome <> 'free' THEN
+        c.outcome := g.outcome;
+        g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;
         c.lock := g;
-        IF r.reason = 'replacing' THEN
-            -- Whoever holds it now may be another one than at first.
+        IF r.reason = 'replacing' AND c.outcome <> 'queued' THEN
+            -- The holder may have changed. If it is not the job's own run, it came earlier, and this run waits for it.
             c.reason := cronlatch_replace_v1(p_run, r.job, r.target, r.scheduled_at, p_host, g.run);
-            IF c.reason <> 'replacing' THEN
+            IF c.reason = 'superseded' THEN
                 UPDATE runs
                 SET state = 'skipped', reason = c.reason, blocked_by = g.run, finished_at = cronlatch_now_v1(),
                     host = p_host, instance = p_instance, held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since,
@@ -264,11 +259,11 @@ BEGIN
     IF NOT FOUND OR r.wait_until <= cronlatch_now_v1() THEN
         RETURN c;
     END IF;
-    g := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+    g := cronlatch_grant_turn_v1(p_run, p_resource, p_slots, g.resource, p_owner, p_ttl_ms, p_expected_now);
     c.lock := g;
     IF g.outcome = 'granted' THEN
         UPDATE runs
-        SET state = 'claimed', host = p_host, instance = p_instance, owner = p_public_owner, resource = p_resource,
+        SET state = 'claimed', host = p_host, instance = p_instance, owner = p_public_owner, resource = g.resource,
             token = g.token, claimed_at = g.acquired_at, wait_until = NULL, taken_from = g.prev_token,
             -- How long it may wait for its lock is not what it has for its start.
             start_by = CASE WHEN reason IN ('lock_held', 'replacing')

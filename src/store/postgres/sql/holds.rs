@@ -5,7 +5,8 @@ pub const HOLD: &str =
 
 pub const SET_HOLD_PID: &str = "UPDATE holds SET pid = $2 WHERE token = $1 AND ended_at IS NULL";
 
-pub const RELEASE_HOLD: &str = "SELECT cronlatch_let_go_v1($1, $2, $3, $4) AS released";
+pub const RELEASE_HOLD: &str =
+    "SELECT cronlatch_let_go_v1($1, $2, $3, $4) AS released, cronlatch_has_waiters_v1($1) AS has_waiters";
 
 pub const HOLDINGS: &str =
     "SELECT token, host AS name, made_by, command, pid FROM holds WHERE ended_at IS NULL AND host IS NOT NULL";

@@ -6,7 +6,8 @@ pub const ACQUIRE: &str =
 pub const RENEW: &str =
     "SELECT expires_at, now, is_late, owner, ours, live FROM cronlatch_renew_v1($1, $2, $3, $4, $5)";
 
-pub const RELEASE: &str = "SELECT cronlatch_release_v1($1, $2, $3) AS released";
+pub const RELEASE: &str =
+    "SELECT cronlatch_release_v1($1, $2, $3) AS released, cronlatch_has_waiters_v1($1) AS has_waiters";
 
 /// Selects a lock with the run that holds it, or that held it when it was force-released.
 macro_rules! lock_columns {

@@ -14,7 +14,8 @@ pub const CLAIM: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
-    " FROM cronlatch_claim_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19) AS c"
+    "
+FROM cronlatch_claim_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20) AS c"
 );
 
 /// Takes locks in name order, so that two hosts cannot deadlock. Claims for the same lock keep their arrival order.
@@ -26,15 +27,17 @@ pub const CLAIM_BATCH: &str = concat!(
 FROM (
     SELECT * FROM unnest($1::uuid[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::integer[], $7::text[],
                          $8::text[], $9::uuid[], $10::text[], $11::text[], $12::text[], $13::bigint[],
-                         $14::timestamptz[], $15::timestamptz[], $16::text[], $17::bigint[], $18::bigint[], $19::integer[])
+                         $14::timestamptz[], $15::timestamptz[], $16::text[], $17::bigint[], $18::bigint[], $19::integer[],
+                         $20::integer[])
         WITH ORDINALITY AS i (run, job, scheduled_at, target, origin, attempt, trigger, host, instance, owner,
                               public_owner, resource, ttl_ms, expected_now, give_up_at, when_held, wait_ms,
-                              start_deadline_ms, reruns_left, place)
+                              start_deadline_ms, reruns_left, slots, place)
     ORDER BY resource, place
 ) AS i
-CROSS JOIN LATERAL cronlatch_claim_at_once_v1(
+CROSS JOIN LATERAL cronlatch_claim_at_once_v2(
     i.run, i.job, i.scheduled_at, i.target, i.origin, i.attempt, i.trigger, i.host, i.instance, i.owner, i.public_owner,
-    i.resource, i.ttl_ms, i.expected_now, i.give_up_at, i.when_held, i.wait_ms, i.start_deadline_ms, i.reruns_left) AS c"
+    i.resource, i.ttl_ms, i.expected_now, i.give_up_at, i.when_held, i.wait_ms, i.start_deadline_ms, i.reruns_left,
+    i.slots) AS c"
 );
 
 pub const ADOPT: &str = concat!(
@@ -49,10 +52,11 @@ pub const UNCLAIMED: &str = "SELECT place FROM cronlatch_unclaimed_v1($1, $2, $3
 pub const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
 
 pub const FINISH: &str = "
-SELECT recorded, lock, forced, followers, followed
+SELECT recorded, lock, forced, followers, followed, cronlatch_has_waiters_v1($4) AS has_waiters
 FROM cronlatch_finish_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
 
-pub const REQUEUE: &str = "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given";
+pub const REQUEUE: &str =
+    "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given, cronlatch_has_waiters_v1($4) AS has_waiters";
 
 pub const RETRY: &str = "
 SELECT outcome, attempt
@@ -78,11 +82,11 @@ FROM waits r CROSS JOIN clock LEFT JOIN first f ON f.job = r.job AND f.target = 
 LEFT JOIN requests q ON q.id = cronlatch_request_of_v1(r.origin) AND q.kind = 'start'
 WHERE (r.not_before IS NULL OR r.not_before <= clock.now)
   AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
-ORDER BY r.id LIMIT 1000";
+ORDER BY coalesce((SELECT min(w.since) FROM lock_waiters w WHERE w.waiter = r.id), r.created_at), r.id LIMIT 1000";
 
 pub const TAKE: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
-    " FROM cronlatch_take_v4($1, $2, $3, $4, $5, $6, $7, $8, $9) AS c"
+    " FROM cronlatch_take_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS c"
 );

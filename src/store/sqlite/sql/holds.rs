@@ -5,8 +5,7 @@
 pub const HOLD: &str = "
 INSERT INTO holds (resource, owner, token, acquired_at, host, made_by, command)
 VALUES ($1, $2, $3, $4, $5, $6, $7)
-ON CONFLICT (token) DO UPDATE SET acquired_at = excluded.acquired_at;
-COMMIT";
+ON CONFLICT (token) DO UPDATE SET acquired_at = excluded.acquired_at";
 
 /// Closes the hold of an owner whose lease expired.
 pub const HOLD_EXPIRED: &str =

@@ -62,6 +62,7 @@ mod notifications;
 pub mod outbox;
 pub mod output;
 mod pruning;
+mod queues;
 mod recovery;
 mod reports;
 mod requests;
@@ -78,6 +79,7 @@ pub(super) use jobs::*;
 pub(super) use locks::*;
 pub(super) use notifications::*;
 pub(super) use pruning::*;
+pub(super) use queues::*;
 pub(super) use recovery::*;
 pub(super) use reports::*;
 pub(super) use requests::*;
@@ -99,7 +101,9 @@ mod tests {
     use super::*;
 
     /// Statements that run frequently or under the write lock.
-    const OPEN_RUN_STATEMENTS: [&str; 26] = [
+    const OPEN_RUN_STATEMENTS: [&str; 28] = [
+        AHEAD,
+        SLOT_HOLDERS,
         LOCK_STATE,
         ANY_WAITING,
         PENDING_REQUESTS,

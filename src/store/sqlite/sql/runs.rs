@@ -18,7 +18,7 @@ INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state
 VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15)";
 
 pub const CLAIMED: &str = "
-SELECT id, host, owner, state, reason, wait_until, token FROM runs
+SELECT id, host, owner, state, reason, wait_until, resource, token FROM runs
 WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt = $5";
 
 /// Finds an offline run whose result is already recorded.
@@ -63,9 +63,6 @@ WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'runnin
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
 LIMIT 1";
 
-pub const IS_HELD: &str = "
-SELECT 1 FROM cronlatch_now_v1 c CROSS JOIN distributed_locks l WHERE l.resource = $1 AND l.expires_at > c.now";
-
 /// Finds a force-released run of a job that is still stopping.
 pub const STOPPING_RUN: &str = "
 SELECT r.id FROM cronlatch_now_v1 c CROSS JOIN runs r
@@ -75,7 +72,8 @@ WHERE r.job = $1 AND r.target = $2 AND r.state IN ('waiting', 'claimed', 'runnin
   AND l.released_at IS NULL AND l.expires_at > c.now
 LIMIT 1";
 
-pub const CLAIM_GRANTED: &str = "UPDATE runs SET token = $2, claimed_at = $3, taken_from = $4 WHERE id = $1";
+pub const CLAIM_GRANTED: &str =
+    "UPDATE runs SET token = $2, claimed_at = $3, taken_from = $4, resource = $5 WHERE id = $1";
 
 pub const ANY_WAITING: &str = "
 SELECT id FROM runs
@@ -219,10 +217,10 @@ LEFT JOIN requests q ON q.id = r.origin AND q.kind = 'start'
 WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.target IN ('', $1)
   AND (r.not_before IS NULL OR r.not_before <= c.now)
   AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
-ORDER BY +r.id LIMIT 1000";
+ORDER BY coalesce((SELECT min(p.since) FROM lock_waiters p WHERE p.waiter = r.id), r.created_at), r.id LIMIT 1000";
 
 pub const TAKE_STATE: &str = "
-SELECT c.now, r.state, r.reason, r.owner, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
+SELECT c.now, r.state, r.reason, r.owner, r.resource, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
        r.not_before > c.now
        OR EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
                   AND (j.paused_until IS NULL OR j.paused_until > c.now))

@@ -1,0 +1,227 @@
+-- Whose turn it is: the queue and the slots of a lock. See "Waiting in the queue" and "Slots" in docs/locks.md.
+
+-- Must agree with src/lock/slots.rs.
+CREATE OR REPLACE FUNCTION cronlatch_slot_name_v1(p_lock text, p_slot integer) RETURNS text LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN p_slot <= 1 THEN p_lock ELSE p_lock || '#slot' || p_slot::text END
+$$;
+
+-- Whether a waiter last confirmed its place within three seconds. A time in the future was written before a clock step.
+CREATE OR REPLACE FUNCTION cronlatch_is_present_v1(p_seen_at timestamptz, p_now timestamptz) RETURNS boolean
+LANGUAGE sql STABLE AS $$
+    SELECT p_seen_at > p_now - interval '3 seconds' AND p_seen_at < p_now + interval '1 second'
+$$;
+
+-- The commands and runs that wait for a lock. Only those that are present and ready can keep others waiting. A run is
+-- not ready while its job is paused or still running.
+CREATE OR REPLACE VIEW cronlatch_queue_v1 AS
+SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
+       cronlatch_is_present_v1(w.seen_at, cronlatch_now_v1()) AS is_present,
+       r.job IS NULL OR (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL AND (
+           NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
+                       AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
+           OR cronlatch_overrides_pause_v1(r.origin)) AS is_ready
+FROM lock_waiters w
+LEFT JOIN LATERAL (
+    SELECT job, target, origin, scheduled_at FROM runs
+    WHERE id = w.waiter AND state = 'waiting' AND wait_until > cronlatch_now_v1()
+    OFFSET 0) AS r ON true
+WHERE w.command IS NOT NULL OR r.job IS NOT NULL;
+
+-- Counts up to p_most waiters that come before p_waiter, and returns the lowest of their limits. A caller that is not in
+-- the queue comes last.
+CREATE OR REPLACE FUNCTION cronlatch_ahead_v1(p_lock text, p_waiter uuid, p_most integer, OUT ahead bigint, OUT slots integer)
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    own timestamptz := coalesce((SELECT since FROM lock_waiters WHERE waiter = p_waiter AND lock = p_lock), 'infinity');
+BEGIN
+    SELECT count(*), min(a.slots) INTO ahead, slots FROM (
+        SELECT q.slots FROM cronlatch_queue_v1 q
+        WHERE q.lock = p_lock AND (q.since, q.waiter) < (own, p_waiter) AND q.is_present AND q.is_ready
+        LIMIT p_most) AS a;
+END $$;
+
+-- Decides whether a caller may have a slot of a lock now. The outcome is 'free' with the slot's name as the resource,
+-- 'full' if no caller with this limit may, 'held' if an earlier waiter's lower limit is reached, or 'queued' if the free
+-- slots are reserved for earlier waiters. A refusal comes with the oldest holder, if there is one. The limit is the
+-- lowest of the caller's, the live daemons', the holders' and those waiters'.
+--
+-- 'free' is confirmed under an advisory lock, so two callers cannot both take the last slot. A refusal locks nothing.
+-- A job's own lock has no slots, so its row is enough.
+CREATE OR REPLACE FUNCTION cronlatch_turn_v1(p_lock text, p_slots integer, p_waiter uuid, p_owner text)
+RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    a cronlatch_grant_v1;
+    nothing cronlatch_grant_v1;
+    h record;
+    q record;
+    held text[];
+    most integer;
+    is_final boolean := p_lock LIKE 'job:%';
+BEGIN
+    LOOP
+        a := nothing;
+        a.now := cronlatch_now_v1();
+        held := '{}';
+        most := p_slots;
+        FOR h IN
+            SELECT l.*, (SELECT s.slots FROM lock_slots s WHERE s.resource = n.resource AND s.lock = p_lock) AS slots
+            FROM (SELECT cronlatch_slot_name_v1(p_lock, i) FROM generate_series(1, p_slots) AS i
+                  UNION SELECT s.resource FROM lock_slots s WHERE s.lock = p_lock) AS n (resource)
+            CROSS JOIN LATERAL (
+                SELECT * FROM distributed_locks d WHERE d.resource = n.resource AND d.expires_at > a.now OFFSET 0) AS l
+            ORDER BY l.acquired_at DESC
+        LOOP
+            IF h.owner = p_owner THEN
+                -- A repeated call, whose first answer was lost.
+                nothing.outcome := 'free';
+                nothing.resource := h.resource;
+                RETURN nothing;
+            END IF;
+            held := held || h.resource;
+            most := least(most, h.slots);
+            a.resource := h.resource;
+            a.owner := h.owner;
+            a.token := h.token;
+            a.acquired_at := h.acquired_at;
+            a.expires_at := h.expires_at;
+        END LOOP;
+        IF most > 1 THEN
+            SELECT least(most, min(m.slots)) INTO most FROM lock_limits m JOIN hosts d ON d.instance = m.instance
+            WHERE m.lock = p_lock AND d.seen_at > a.now - d.stale_after_ms * interval '1 millisecond';
+        END IF;
+        a.outcome := 'full';
+        EXIT WHEN cardinality(held) >= most;
+        IF EXISTS (SELECT FROM lock_waiters WHERE lock = p_lock) THEN
+            q := cronlatch_ahead_v1(p_lock, p_waiter, most);
+            a.outcome := CASE WHEN cardinality(held) >= least(most, q.slots) THEN 'held' ELSE 'queued' END;
+            EXIT WHEN cardinality(held) + q.ahead >= least(most, q.slots);
+        END IF;
+        IF is_final THEN
+            nothing.outcome := 'free';
+            SELECT cronlatch_slot_name_v1(p_lock, min(i)) INTO nothing.resource FROM generate_series(1, most) AS i
+            WHERE cronlatch_slot_name_v1(p_lock, i) <> ALL (held);
+            RETURN nothing;
+        END IF;
+        PERFORM pg_advisory_xact_lock(1668246391, hashtext(p_lock));
+        is_final := true;
+    END LOOP;
+    SELECT r.id INTO a.run FROM runs r
+    WHERE r.resource = a.resource AND r.token = a.token AND r.state IN ('claimed', 'running');
+    RETURN a;
+END $$;
+
+-- cronlatch_turn_v1 for a run, which is 'held' while its job is active in another slot or under another lock.
+CREATE OR REPLACE FUNCTION cronlatch_run_turn_v1(
+    p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text
+) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
+DECLARE
+    g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
+BEGIN
+    IF g.outcome IS NULL THEN
+        g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner);
+    END IF;
+    RETURN g;
+END $$;
+
+-- Removes a waiter that was granted a slot from the queue, and records the limit that lasts while it holds the slot.
+CREATE OR REPLACE FUNCTION cronlatch_end_turn_v1(p_lock text, p_resource text, p_slots integer, p_waiter uuid)
+RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    DELETE FROM lock_waiters WHERE waiter = p_waiter;
+    IF p_lock NOT LIKE 'job:%' AND NOT EXISTS (
+        SELECT FROM lock_slots WHERE resource = p_resource AND lock = p_lock AND slots IS NOT DISTINCT FROM p_slots) THEN
+        INSERT INTO lock_slots (resource, lock, slots) VALUES (p_resource, p_lock, p_slots)
+        ON CONFLICT (resource) DO UPDATE SET lock = excluded.lock, slots = excluded.slots;
+    END IF;
+END $$;
+
+-- Grants a run the slot that its turn named. An HTTP client or an older daemon may have taken that slot meanwhile, and
+-- another is then tried. Above 1, the run keeps no limit of its own: its daemon's applies, which a reload can raise.
+CREATE OR REPLACE FUNCTION cronlatch_grant_turn_v1(
+    p_run uuid, p_lock text, p_slots integer, p_resource text, p_owner text, p_ttl_ms bigint, p_expected_now timestamptz
+) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
+DECLARE
+    g cronlatch_grant_v1 := cronlatch_grant_v1(p_resource, p_owner, p_ttl_ms, p_expected_now);
+    turn cronlatch_grant_v1;
+BEGIN
+    IF g.outcome = 'held' AND p_slots > 1 THEN
+        turn := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner);
+        IF turn.outcome = 'free' THEN
+            g := cronlatch_grant_v1(turn.resource, p_owner, p_ttl_ms, p_expected_now);
+        END IF;
+    END IF;
+    IF g.outcome = 'granted' THEN
+        PERFORM cronlatch_end_turn_v1(p_lock, g.resource, CASE WHEN p_slots = 1 THEN 1 END, p_run);
+    END IF;
+    RETURN g;
+END $$;
+
+-- cronlatch_hold_v1 for a command that takes its turn. If it is refused and p_waits is set, it joins the queue or
+-- confirms its place.
+CREATE OR REPLACE FUNCTION cronlatch_hold_in_turn_v1(
+    p_lock text, p_owner text, p_public_owner text, p_ttl_ms bigint, p_expected_now timestamptz,
+    p_give_up_at timestamptz, p_host text, p_made_by text, p_command text, p_slots integer, p_waiter uuid, p_pid integer,
+    p_waits boolean
+) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
+DECLARE
+    g cronlatch_grant_v1;
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    g.now := cronlatch_now_v1();
+    IF p_give_up_at IS NULL OR p_give_up_at < g.now THEN
+        g.outcome := 'too_late';
+        RETURN g;
+    END IF;
+    g := cronlatch_turn_v1(p_lock, p_slots, p_waiter, p_owner);
+    IF g.outcome = 'free' THEN
+        g := cronlatch_hold_v1(g.resource, p_owner, p_public_owner, p_ttl_ms, p_expected_now, p_give_up_at, p_host,
+                               p_made_by, p_command);
+    END IF;
+    IF g.outcome = 'granted' THEN
+        PERFORM cronlatch_end_turn_v1(p_lock, g.resource, p_slots, p_waiter);
+    ELSIF g.outcome IN ('held', 'full', 'queued') AND p_waits THEN
+        INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots, host, made_by, command, pid)
+        VALUES (p_waiter, p_lock, g.now, g.now, p_slots, p_host, p_made_by, p_command, p_pid)
+        ON CONFLICT (waiter, lock) DO UPDATE SET seen_at = excluded.seen_at
+        WHERE excluded.seen_at - lock_waiters.seen_at NOT BETWEEN interval '0' AND interval '500 milliseconds';
+    END IF;
+    RETURN g;
+END $$;
+
+-- Adds runs to their queues or confirms their places. Many hosts do so at once, so it waits for no other's update.
+CREATE OR REPLACE FUNCTION cronlatch_keep_places_v1(p_runs uuid[], p_locks text[], p_slots integer[])
+RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots)
+    SELECT i.run, i.lock, t, t, i.slots FROM unnest(p_runs, p_locks, p_slots) AS i (run, lock, slots)
+    WHERE NOT EXISTS (SELECT FROM lock_waiters w WHERE w.waiter = i.run AND w.lock = i.lock OFFSET 0)
+    ORDER BY i.run
+    ON CONFLICT DO NOTHING;
+    UPDATE lock_waiters w SET seen_at = t, slots = due.slots
+    FROM (
+        SELECT i.* FROM unnest(p_runs, p_locks, p_slots) AS i (run, lock, slots)
+        CROSS JOIN LATERAL (
+            SELECT FROM lock_waiters o
+            WHERE o.waiter = i.run AND o.lock = i.lock
+              AND t - o.seen_at NOT BETWEEN interval '-1 second' AND interval '500 milliseconds'
+            FOR UPDATE SKIP LOCKED) AS locked
+        OFFSET 0) AS due
+    WHERE w.waiter = due.run AND w.lock = due.lock;
+END $$;
+
+-- Whether anyone waits for the lock of which p_resource is a slot.
+CREATE OR REPLACE FUNCTION cronlatch_has_waiters_v1(p_resource text) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM lock_waiters w
+        WHERE w.lock = ANY (ARRAY[p_resource, regexp_replace(p_resource, '#slot[0-9]+$', '')])
+          AND cronlatch_is_present_v1(w.seen_at, cronlatch_now_v1()));
+END $$;

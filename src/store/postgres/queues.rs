@@ -1,0 +1,80 @@
+//! Implements [`LockQueues`]. The decisions are in `functions/queues.sql`.
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use uuid::Uuid;
+
+use super::claims::saturating_i32;
+use super::decode::acquired;
+use super::{PostgresStore, sql};
+use crate::fleet::InstanceId;
+use crate::lock::Resource;
+use crate::store::queues::{self, CommandTurn, HeldInTurn, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::rows::{Row, column};
+use crate::store::{Acquire, CommandHolder, StoreError};
+
+#[async_trait]
+impl LockQueues for PostgresStore {
+    async fn hold_in_turn(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+        turn: &CommandTurn,
+    ) -> Result<HeldInTurn, StoreError> {
+        let query = |timing| {
+            self.hold_query(sql::HOLD_IN_TURN, acquire, holder, timing)
+                .bind(saturating_i32(turn.slots))
+                .bind(turn.waiter)
+                .bind(turn.pid)
+                .bind(turn.waits)
+                .bind(saturating_i32(turn.slots + NEAR_THE_FRONT))
+        };
+        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        let is_reserved = row.text("lock_outcome")? == "queued";
+        Ok(HeldInTurn {
+            acquired: (!is_reserved).then(|| acquired(&row, sent)).transpose()?,
+            resource: column::<Option<Resource>>(&row, "resource")?.unwrap_or_else(|| acquire.resource.clone()),
+            is_near_the_front: column(&row, "is_near")?,
+        })
+    }
+
+    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
+        let query = self.query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter);
+        self.release_and_notify("leave a lock's queue", query).await.map(drop)
+    }
+
+    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+        let query = self
+            .query(sql::KEEP_PLACES)
+            .bind(places.iter().map(|place| *place.run.as_uuid()).collect::<Vec<_>>())
+            .bind(places.iter().map(|place| place.lock.as_str()).collect::<Vec<_>>())
+            .bind(places.iter().map(|place| saturating_i32(place.slots)).collect::<Vec<_>>());
+        self.fetch_all("keep places in lock queues", query).await.map(drop)
+    }
+
+    async fn released(&self) {
+        self.released.notified().await;
+    }
+
+    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+        queues::waiters(&self.fetch_all("list lock queues", self.query(sql::WAITERS)).await?)
+    }
+
+    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
+        let query = self
+            .query(sql::SET_LIMITS)
+            .bind(*instance.as_uuid())
+            .bind(limits.keys().map(Resource::as_str).collect::<Vec<_>>())
+            .bind(limits.values().copied().map(saturating_i32).collect::<Vec<_>>());
+        self.fetch_all("register the slots of locks", query).await.map(drop)
+    }
+
+    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError> {
+        self.fetch_all("read the slots of locks", self.query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
+    }
+
+    async fn prune_queues(&self) -> Result<(), StoreError> {
+        self.fetch_all("prune lock queues", self.query(sql::PRUNE_QUEUES)).await.map(drop)
+    }
+}

@@ -1,0 +1,40 @@
+//! Statements for the queues and slots of locks.
+
+pub const HOLD_IN_TURN: &str = concat!(
+    "SELECT ",
+    grant_columns!("g"),
+    ", (cronlatch_ahead_v1($1, $11, $14)).ahead < $14 AS is_near
+FROM cronlatch_hold_in_turn_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13) AS g"
+);
+
+pub const LEAVE_QUEUE: &str = "
+WITH gone AS (DELETE FROM lock_waiters WHERE waiter = $2 AND lock = $1 RETURNING 1)
+SELECT EXISTS (SELECT FROM gone) AND cronlatch_has_waiters_v1($1) AS has_waiters";
+
+pub const KEEP_PLACES: &str = "SELECT FROM cronlatch_keep_places_v1($1, $2, $3)";
+
+pub const WAITERS: &str = "
+SELECT lock, waiter, since, job, scheduled_at, is_present,
+       host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
+FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
+
+pub const SET_LIMITS: &str = "
+WITH removed AS (DELETE FROM lock_limits WHERE instance = $1 AND lock <> ALL ($2))
+INSERT INTO lock_limits (lock, instance, slots)
+SELECT i.lock, $1, i.slots FROM unnest($2::text[], $3::integer[]) AS i (lock, slots)
+ON CONFLICT (lock, instance) DO UPDATE SET slots = excluded.slots";
+
+pub const LIMITS: &str = "
+SELECT m.lock, min(m.slots) AS slots FROM lock_limits m JOIN hosts h ON h.instance = m.instance
+WHERE h.seen_at > cronlatch_now_v1() - h.stale_after_ms * interval '1 millisecond'
+GROUP BY m.lock";
+
+pub const PRUNE_QUEUES: &str = "
+WITH places AS (
+    DELETE FROM lock_waiters w
+    WHERE seen_at NOT BETWEEN cronlatch_now_v1() - interval '10 minutes' AND cronlatch_now_v1() + interval '10 minutes'
+      AND NOT EXISTS (SELECT FROM runs r WHERE r.id = w.waiter AND r.state = 'waiting' OFFSET 0)
+), slots AS (
+    DELETE FROM lock_slots s WHERE NOT EXISTS (SELECT FROM distributed_locks l WHERE l.resource = s.resource)
+)
+DELETE FROM lock_limits m WHERE NOT EXISTS (SELECT FROM hosts h WHERE h.instance = m.instance)";

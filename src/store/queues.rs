@@ -1,0 +1,148 @@
+//! The queue and the slots of a lock, which decide whose turn it is.
+//!
+//! Waiting runs and commands are served in the order in which they joined. A waiter confirms its place about once a
+//! second. One that has not done so for [`PRESENCE`] keeps its place but is passed over, so a dead command or a run that
+//! no host can start blocks nobody. [`Locks::acquire`](super::Locks::acquire) and [`Holds::hold`](super::Holds::hold)
+//! ignore the queue, as the lock contract requires.
+//!
+//! A lock with several slots is several ordinary locks (see `lock/slots.rs`). A slot is granted only while the number
+//! of holders is below the lowest limit of the caller, the live daemons, the holders and the waiters ahead.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use uuid::Uuid;
+
+use super::rows::{self, Row, column};
+use super::{Acquire, Acquired, CommandHolder, StoreError};
+use crate::fleet::InstanceId;
+use crate::lock::Resource;
+use crate::trigger::RunId;
+
+/// How long a confirmation lasts. Also in `cronlatch_is_present_v1` and SQLite's `cronlatch_queue_v1`.
+pub(crate) const PRESENCE: Duration = Duration::from_secs(3);
+
+/// Waiters beyond a lock's slots are counted only up to this number.
+pub(super) const NEAR_THE_FRONT: u32 = 8;
+
+/// What the queue made of an attempt to take a waiting run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Turn {
+    /// The run was granted this slot.
+    Granted(Resource),
+    /// No slot is free, so no other run with the same limit can have one either.
+    Full,
+    /// The run must wait for earlier waiters, or for its job's previous run.
+    Behind,
+    /// The run cannot start for a reason other than its lock, or is no longer waiting.
+    Absent,
+}
+
+/// A run that the caller could start if it had the lock.
+#[derive(Clone, Debug)]
+pub struct Place {
+    pub run: RunId,
+    pub lock: Resource,
+    pub slots: u32,
+}
+
+/// A command's request for a slot.
+#[derive(Clone, Debug)]
+pub struct CommandTurn {
+    /// The same in all attempts of one command.
+    pub waiter: Uuid,
+    pub slots: u32,
+    /// The process that waits.
+    pub pid: i32,
+    /// Whether to join the queue, or confirm the place in it, if the lock is refused.
+    pub waits: bool,
+}
+
+/// The result of [`LockQueues::hold_in_turn`].
+#[derive(Clone, Debug)]
+pub struct HeldInTurn {
+    /// `None` if a slot is free but reserved for an earlier waiter.
+    pub acquired: Option<Acquired>,
+    /// The slot, if one was granted.
+    pub resource: Resource,
+    /// Whether few enough waiters are ahead that the command's turn may come soon.
+    pub is_near_the_front: bool,
+}
+
+/// An entry in a queue.
+#[derive(Clone, Debug)]
+pub struct Waiter {
+    pub lock: String,
+    pub since: DateTime<Utc>,
+    pub who: Waiting,
+    /// Counted from 1. `None` for a run that no host can start at the moment.
+    pub position: Option<usize>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Waiting {
+    Run { run: RunId, job: String, scheduled_at: DateTime<Utc> },
+    Command(CommandHolder),
+}
+
+/// Operations on the queues of locks. [`Runs::claim_slot`](super::Runs::claim_slot) and
+/// [`Runs::take_slot`](super::Runs::take_slot) take the turns of runs.
+#[async_trait]
+pub trait LockQueues: Send + Sync {
+    /// Like [`Holds::hold`](super::Holds::hold), but only if it is the command's turn. Repeat it after an error.
+    async fn hold_in_turn(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+        turn: &CommandTurn,
+    ) -> Result<HeldInTurn, StoreError>;
+
+    /// Removes a command from the queue. Idempotent.
+    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError>;
+
+    /// Adds runs to the end of their queues, or confirms their places. Idempotent.
+    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError>;
+
+    /// Waits until a lock that has waiters may have been released. On PostgreSQL that needs a
+    /// [`Listener`](super::Listener) that is being polled, so callers also retry once a second. Cancel safe.
+    async fn released(&self);
+
+    /// Returns all queues, ordered by lock and place.
+    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError>;
+
+    /// Replaces the limits of a daemon, which apply to all callers while it is live. Idempotent.
+    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError>;
+
+    /// Returns the lowest limit of the live daemons for each lock that has one.
+    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError>;
+
+    /// Deletes abandoned places, and the slots and limits of locks and daemons that have been pruned.
+    async fn prune_queues(&self) -> Result<(), StoreError>;
+}
+
+/// Decodes the rows of `cronlatch_queue_v1`, which must be in order, and numbers them.
+pub(super) fn waiters(rows: &[impl Row]) -> Result<Vec<Waiter>, StoreError> {
+    let mut lengths = BTreeMap::<String, usize>::new();
+    let mut waiters = Vec::with_capacity(rows.len());
+    for row in rows {
+        let (lock, is_present) = (column::<String>(row, "lock")?, column::<bool>(row, "is_present")?);
+        let who = match rows::holding(row)? {
+            Some(_) if !is_present => continue,
+            Some(command) => Waiting::Command(command),
+            None => {
+                let (run, job) = (column(row, "waiter")?, column(row, "job")?);
+                Waiting::Run { run, job, scheduled_at: column(row, "scheduled_at")? }
+            }
+        };
+        let length = lengths.entry(lock.clone()).or_default();
+        *length += usize::from(is_present);
+        waiters.push(Waiter { lock, since: column(row, "since")?, who, position: is_present.then_some(*length) });
+    }
+    Ok(waiters)
+}
+
+pub(super) fn limit(row: &impl Row) -> Result<(String, u32), StoreError> {
+    Ok((column(row, "lock")?, u32::try_from(row.integer("slots")?).map_err(rows::malformed)?))
+}

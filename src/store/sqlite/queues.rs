@@ -1,0 +1,169 @@
+//! Implements [`LockQueues`], and decides whose turn it is. Mirrors `functions/queues.sql` on PostgreSQL.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+use super::transaction::Transaction;
+use super::{SqliteStore, sql};
+use crate::fleet::InstanceId;
+use crate::lock::{Owner, Resource};
+use crate::store::queues::{self, CommandTurn, HeldInTurn, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::rows::{self, Row, column};
+use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
+
+/// SQLite has no notifications, so waiters poll.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Whether a caller may have a slot now. A refusal comes with the oldest holder.
+pub(super) enum Verdict {
+    Free(Resource),
+    /// No caller with this limit may.
+    Full(Holder),
+    /// The lower limit of an earlier waiter is reached, or the caller's job is still running.
+    Held(Holder),
+    /// The free slots are reserved for earlier waiters.
+    Queued(Option<Holder>),
+}
+
+#[async_trait]
+impl LockQueues for SqliteStore {
+    async fn hold_in_turn(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+        turn: &CommandTurn,
+    ) -> Result<HeldInTurn, StoreError> {
+        let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
+        let (lock, mut resource) = (&acquire.resource, acquire.resource.clone());
+        let verdict = match restore_blocker {
+            Some(holder) => Verdict::Held(holder),
+            None => transaction.turn(lock, turn.slots, turn.waiter, &acquire.owner).await?,
+        };
+        let acquired = match verdict {
+            Verdict::Free(slot) => {
+                resource = slot.clone();
+                Some(transaction.hold(&Acquire { resource: slot, ..acquire.clone() }, holder).await?)
+            }
+            Verdict::Full(holder) | Verdict::Held(holder) => Some(Acquired::Held(holder)),
+            Verdict::Queued(_) => None,
+        };
+        match acquired {
+            Some(Acquired::Granted(_)) => transaction.end_turn(lock, &resource, Some(turn.slots), turn.waiter).await?,
+            Some(Acquired::Held(_)) | None if turn.waits => {
+                let query = sqlx::query(sql::QUEUE_COMMAND)
+                    .bind(turn.waiter.to_string())
+                    .bind(lock.as_str())
+                    .bind(turn.slots)
+                    .bind(holder.host.as_str())
+                    .bind(&holder.user)
+                    .bind(&holder.command)
+                    .bind(turn.pid);
+                transaction.all(query).await?;
+            }
+            _ => {}
+        }
+        let near = turn.slots + NEAR_THE_FRONT;
+        let is_near_the_front = transaction.ahead(lock, turn.waiter, near).await?.0 < i64::from(near);
+        transaction.commit_and_return(HeldInTurn { acquired, resource, is_near_the_front }).await
+    }
+
+    async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
+        let query = sqlx::query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter.to_string());
+        self.write("leave a lock's queue", query).await.map(drop)
+    }
+
+    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+        let mut transaction = self.begin("keep places in lock queues").await?;
+        transaction.keep_places(places).await?;
+        transaction.commit().await
+    }
+
+    async fn released(&self) {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+
+    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+        queues::waiters(&self.fetch_all("list lock queues", sqlx::query(sql::WAITERS)).await?)
+    }
+
+    async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
+        let query = sqlx::query(sql::SET_LIMITS).bind(instance.to_string()).bind(json!(limits).to_string());
+        self.write("register the slots of locks", query).await.map(drop)
+    }
+
+    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError> {
+        self.fetch_all("read the slots of locks", sqlx::query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
+    }
+
+    async fn prune_queues(&self) -> Result<(), StoreError> {
+        self.write("prune lock queues", sqlx::query(sql::PRUNE_QUEUES)).await.map(drop)
+    }
+}
+
+impl Transaction<'_> {
+    pub(super) async fn turn(
+        &mut self,
+        lock: &Resource,
+        slots: u32,
+        waiter: Uuid,
+        owner: &Owner,
+    ) -> Result<Verdict, StoreError> {
+        let names: Vec<_> = (1..=slots.max(1)).filter_map(|number| lock.slot(number)).collect();
+        let rows = self.all(sqlx::query(sql::SLOT_HOLDERS).bind(lock.as_str()).bind(json!(names).to_string())).await?;
+        let mut most = i64::from(slots);
+        let mut holders = Vec::new();
+        for row in &rows {
+            for limit in ["slots", "daemon_slots"] {
+                most = most.min(column::<Option<i64>>(row, limit)?.unwrap_or(most));
+            }
+            match column::<Option<&str>>(row, "owner")? {
+                // A repeated call, whose first answer was lost.
+                Some(holder) if holder == owner.reveal() => return Ok(Verdict::Free(column(row, "resource")?)),
+                Some(_) => holders.push(rows::holder(row)?),
+                None => {}
+            }
+        }
+        let free = names.into_iter().find(|name| holders.iter().all(|holder| holder.resource != *name));
+        let (count, oldest) = (i64::try_from(holders.len()).unwrap_or(i64::MAX), holders.into_iter().next());
+        let (Some(free), true) = (free, count < most) else {
+            return oldest.map(Verdict::Full).ok_or_else(rows::missing);
+        };
+        if !column::<bool>(rows::first(&rows)?, "has_waiters")? {
+            return Ok(Verdict::Free(free));
+        }
+        let (ahead, their_limit) = self.ahead(lock, waiter, slots).await?;
+        let most = most.min(their_limit.unwrap_or(most));
+        Ok(match oldest {
+            Some(oldest) if count >= most => Verdict::Held(oldest),
+            oldest if count + ahead >= most => Verdict::Queued(oldest),
+            _ => Verdict::Free(free),
+        })
+    }
+
+    /// Returns the number of waiters before `waiter`, up to `most`, and the lowest of their limits.
+    async fn ahead(&mut self, lock: &Resource, waiter: Uuid, most: u32) -> Result<(i64, Option<i64>), StoreError> {
+        let row = self.one(sqlx::query(sql::AHEAD).bind(lock.as_str()).bind(waiter.to_string()).bind(most)).await?;
+        Ok((row.bigint("ahead")?, column(&row, "slots")?))
+    }
+
+    /// Removes a waiter that was granted a slot from the queue, and records the limit that lasts while it holds the slot.
+    pub(super) async fn end_turn(
+        &mut self,
+        lock: &Resource,
+        slot: &Resource,
+        limit: Option<u32>,
+        waiter: Uuid,
+    ) -> Result<(), StoreError> {
+        let query = sqlx::query(sql::END_TURN).bind(lock.as_str()).bind(slot.as_str()).bind(limit);
+        self.all(query.bind(waiter.to_string())).await.map(drop)
+    }
+
+    pub(super) async fn keep_places(&mut self, places: &[Place]) -> Result<(), StoreError> {
+        let places: Value = places.iter().map(|it| json!([it.run.to_string(), it.lock, it.slots])).collect();
+        self.all(sqlx::query(sql::KEEP_PLACES).bind(places.to_string())).await.map(drop)
+    }
+}

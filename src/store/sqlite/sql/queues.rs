@@ -1,0 +1,84 @@
+//! Statements for the queues and slots of locks.
+
+macro_rules! live_limits {
+    () => {
+        "lock_limits m JOIN hosts h ON h.instance = m.instance
+WHERE h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1),
+                           '-' || (h.stale_after_ms / 1000.0) || ' seconds')"
+    };
+}
+
+/// The holders of a lock, oldest first, or one row without a holder. `$2` lists the names of the caller's slots.
+pub const SLOT_HOLDERS: &str = concat!(
+    "
+SELECT c.now, l.resource, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS lock_run, s.slots,
+       EXISTS (SELECT 1 FROM lock_waiters WHERE lock = $1) AS has_waiters,
+       (SELECT min(m.slots) FROM ",
+    live_limits!(),
+    " AND m.lock = $1) AS daemon_slots
+FROM cronlatch_now_v1 c
+LEFT JOIN distributed_locks l ON l.expires_at > c.now AND l.resource IN (
+    SELECT value FROM json_each($2) UNION SELECT resource FROM lock_slots WHERE lock = $1)
+LEFT JOIN lock_slots s ON s.resource = l.resource AND s.lock = $1
+LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
+                AND r.state <> 'waiting'
+ORDER BY l.acquired_at"
+);
+
+/// Counts up to `$3` waiters that come before `$2`. A caller that is not in the queue comes last.
+pub const AHEAD: &str = "
+SELECT count(*) AS ahead, min(slots) AS slots FROM (
+    SELECT q.slots FROM cronlatch_queue_v1 q
+    WHERE q.lock = $1 AND q.is_present AND q.is_ready
+      AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
+    LIMIT $3)";
+
+pub const END_TURN: &str = "
+DELETE FROM lock_waiters WHERE waiter = $4;
+INSERT INTO lock_slots (resource, lock, slots) SELECT $2, $1, $3 WHERE $1 NOT GLOB 'job:*'
+ON CONFLICT (resource) DO UPDATE SET lock = excluded.lock, slots = excluded.slots
+WHERE lock <> excluded.lock OR slots IS NOT excluded.slots";
+
+/// Rewrites a confirmed place at most twice a second. The clock has only milliseconds, so a new place is put after the
+/// last one explicitly.
+macro_rules! join_queue {
+    ($waiters:literal) => {
+        concat!(
+            "
+INSERT INTO lock_waiters (waiter, lock, slots, host, made_by, command, pid, seen_at, since)
+SELECT i.*, c.now, max(c.now, coalesce((
+    SELECT strftime('%Y-%m-%dT%H:%M:%fZ', max(w.since), '+0.001 seconds') FROM lock_waiters w WHERE w.lock = i.lock), ''))
+FROM (",
+            $waiters,
+            ") i CROSS JOIN cronlatch_now_v1 c WHERE true
+ON CONFLICT (waiter, lock) DO UPDATE SET seen_at = excluded.seen_at, slots = excluded.slots
+WHERE seen_at NOT BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-0.5 seconds') AND excluded.seen_at"
+        )
+    };
+}
+
+pub const QUEUE_COMMAND: &str = join_queue!("SELECT $1, $2 AS lock, $3, $4, $5, $6, $7");
+
+/// `$1` is an array of runs, each an array of its ID, lock and limit.
+pub const KEEP_PLACES: &str =
+    join_queue!("SELECT value ->> 0, value ->> 1 AS lock, value ->> 2, NULL, NULL, NULL, NULL FROM json_each($1)");
+
+pub const LEAVE_QUEUE: &str = "DELETE FROM lock_waiters WHERE waiter = $2 AND lock = $1";
+
+pub const WAITERS: &str = "
+SELECT lock, waiter, since, job, scheduled_at, is_present,
+       host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
+FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
+
+pub const SET_LIMITS: &str = "
+DELETE FROM lock_limits WHERE instance = $1;
+INSERT INTO lock_limits (lock, instance, slots) SELECT key, $1, value FROM json_each($2)";
+
+pub const LIMITS: &str = concat!("SELECT m.lock, min(m.slots) AS slots FROM ", live_limits!(), " GROUP BY m.lock");
+
+pub const PRUNE_QUEUES: &str = "
+DELETE FROM lock_waiters
+WHERE abs(julianday(seen_at) - julianday((SELECT now FROM cronlatch_now_v1))) > 10.0 / 1440
+  AND NOT EXISTS (SELECT 1 FROM runs r WHERE r.id = waiter AND r.state = 'waiting');
+DELETE FROM lock_slots WHERE resource NOT IN (SELECT resource FROM distributed_locks);
+DELETE FROM lock_limits WHERE instance NOT IN (SELECT instance FROM hosts)";
