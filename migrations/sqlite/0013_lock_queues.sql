@@ -15,8 +15,9 @@ CREATE TABLE lock_waiters (
 CREATE INDEX lock_waiters_in_order ON lock_waiters (lock, since, waiter);
 
 CREATE TABLE lock_slots (
-    resource TEXT NOT NULL PRIMARY KEY,
-    lock     TEXT NOT NULL,
+    resource TEXT    NOT NULL PRIMARY KEY,
+    lock     TEXT    NOT NULL,
+    token    INTEGER NOT NULL,
     slots    INTEGER
 );
 CREATE INDEX lock_slots_by_lock ON lock_slots (lock);

@@ -12,6 +12,7 @@ on_both_databases!(
     a_command_gets_a_lock_that_a_job_always_wants,
     commands_and_jobs_are_served_in_order_and_show_their_positions,
     a_dead_or_interrupted_waiter_does_not_block_the_queue,
+    triggers_that_a_dead_waiter_delayed_start_in_order,
 );
 
 const WAITS: [&str; 3] = ["lock = \"shared\"", "overlap = \"wait\"", "wait_for = \"5m\""];
@@ -95,4 +96,23 @@ fn a_dead_or_interrupted_waiter_does_not_block_the_queue(stage: &Fixture) {
     assert!(!stage.file("happened").exists());
     let listed = stage.ask(&["locks"]).stdout;
     assert!(listed.contains("sync") && listed.contains("none available") && !listed.contains("pid"), "{listed}");
+}
+
+fn triggers_that_a_dead_waiter_delayed_start_in_order(stage: &Fixture) {
+    let holder = hold(stage);
+    let schedule = stage.schedule.clone().job("tick", EVERY_SECOND, "true", &["lock = \"shared\""]);
+    stage.fleet.configure("web-2", &schedule.on("web-2"));
+    let _daemon = Daemon::start("web-2", &stage.fleet.config_path("web-2"));
+    stage.database.wait_for_run("tick", "is skipped", |run| run.state == "skipped");
+    let killed = stage.start(&["--wait", "infinite"], "true");
+    wait_for_queue(stage, 1);
+    killed.kill9();
+    release(stage, holder);
+    let mut runs = eventually_some("three runs", WAIT_TIMEOUT, || {
+        let mut runs = stage.database.runs_of("tick");
+        runs.retain(|run| run.trigger == "schedule");
+        (runs.iter().filter(|run| run.state == "succeeded").count() >= 3).then_some(runs)
+    });
+    runs.sort_by_key(|run| run.scheduled_at);
+    assert!(runs.iter().filter_map(|run| run.token).is_sorted(), "{runs:#?}");
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cronlatch::clock::Expected;
 use cronlatch::store::{BlockedOutcome, Claim, Claimed, RunKey, StoreError, Taken, WhenHeld};
 
 use super::database::TestDb;
@@ -17,6 +18,9 @@ on_both_databases!(
     a_holder_without_slots_excludes_everyone,
     a_client_that_knows_no_slots_occupies_the_first,
     free_slots_are_reserved_for_as_many_waiters,
+    no_slot_is_granted_beside_one_that_a_clock_step_expired,
+    a_holders_limit_ends_with_its_grant,
+    a_slot_acquired_by_its_own_name_is_counted,
 );
 
 fn shared(host: &Host, job: &str) -> Claim {
@@ -175,4 +179,33 @@ async fn free_slots_are_reserved_for_as_many_waiters(db: &TestDb) {
         let (taken, _) = host.store.take_slot(waiters[index].run, &waiters[index].claimant, 2).await.unwrap();
         assert_eq!(taken.is_granted(), is_granted, "{index}: {taken:?}");
     }
+}
+
+async fn no_slot_is_granted_beside_one_that_a_clock_step_expired(db: &TestDb) {
+    let (host, [first, _]) = fill(db, 2).await;
+    finish(&host, &first).await;
+    db.freeze_clock(noon() + 2 * TTL).await;
+    for (job, slots) in [("holder-1", 2), ("alone", 1)] {
+        let mut claim = Claim { trigger: host.claim(job, noon() + SECOND).trigger, ..shared(&host, job) };
+        claim.claimant.expected_now = Some(Expected::new(noon() + SECOND));
+        let (answer, _) = host.store.claim_slot(&claim, slots).await.unwrap();
+        assert!(matches!(answer, Claimed::Held { holder: None, became: BlockedOutcome::Waiting { .. } }), "{answer:?}");
+    }
+}
+
+async fn a_holders_limit_ends_with_its_grant(db: &TestDb) {
+    let (host, [alone]) = fill(db, 1).await;
+    finish(&host, &alone).await;
+    acquire(&host.store, "db", "client").await;
+    assert!(try_run(&host, "a", 2).await.is_some());
+}
+
+async fn a_slot_acquired_by_its_own_name_is_counted(db: &TestDb) {
+    let (host, keys) = fill::<2>(db, 2).await;
+    for key in &keys {
+        finish(&host, key).await;
+    }
+    host.run(&Claim { claimant: host.claimant("db#slot2"), ..host.claim("by-name", noon()) }).await;
+    assert!(try_run(&host, "alone", 1).await.is_none());
+    assert!(try_run(&host, "a", 2).await.is_some() && try_run(&host, "b", 2).await.is_none());
 }

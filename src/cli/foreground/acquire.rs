@@ -187,8 +187,9 @@ struct Releases<'a> {
 impl Releases<'_> {
     /// Waits until the lock may have been released. Cancel safe.
     async fn next(&mut self) {
-        if !std::mem::replace(&mut self.has_tried, true) {
+        if !self.has_tried {
             self.listener = self.store.listen().await.ok().flatten();
+            self.has_tried = true;
             // The lock may have been released meanwhile.
             return;
         }

@@ -124,8 +124,9 @@ impl Dispatcher {
         // The database refuses a claim that is too early, but it does not know the splay, so that is waited for here.
         let mut early_by =
             if due.job.start_delay.is_zero() { Duration::ZERO } else { due.time_until_due(self.ctx.clock.now()) };
+        let mut kept_guard = None;
         loop {
-            let ready = self.until_ready(&due, early_by);
+            let ready = self.until_ready(&due, early_by, kept_guard.take());
             let ready = self.defer_on_upgrade(std::slice::from_ref(&due), ready).await.flatten();
             let Some((claim_guard, admitted)) = ready else { return };
             // The offline scheduler of a starting daemon may have run it meanwhile.
@@ -133,7 +134,10 @@ impl Dispatcher {
                 return;
             }
             let outcome = self.claimer.send_until_answered(&mut pending, &mut due).await;
-            drop((claim_guard, standby_permit.take()));
+            // While the lock is passing to a waiter, the job's later triggers stay behind this one.
+            let is_delayed = matches!(outcome, ClaimOutcome::TooEarly(_)) && due.due_at() <= self.ctx.clock.now();
+            kept_guard = is_delayed.then_some(claim_guard);
+            drop(standby_permit.take());
             match outcome {
                 // The slot is released, so that the trigger blocks nothing while it waits.
                 ClaimOutcome::TooEarly(by) => early_by = by,
@@ -159,9 +163,12 @@ impl Dispatcher {
     }
 
     /// Waits until the trigger is due, holds its job's claim mutex and is admitted; `None` if it is given up. Cancel safe.
-    async fn until_ready(&self, due: &DueTrigger, early_by: Duration) -> Option<(OwnedMutexGuard<()>, Admitted)> {
+    async fn until_ready(&self, due: &DueTrigger, early_by: Duration, kept_guard: Option<OwnedMutexGuard<()>>) -> Option<(OwnedMutexGuard<()>, Admitted)> {
         if !self.admission.until_due(due, early_by).await {
             return None;
+        }
+        if let Some(claim_guard) = kept_guard {
+            return Some((claim_guard, self.admission.admit(due).await?));
         }
         // A newer trigger displaces this one only once it is late or the database is unreachable.
         let displaceable = async {

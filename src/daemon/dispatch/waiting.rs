@@ -56,8 +56,8 @@ struct PollState {
     queued: Option<Pin<Box<dyn Future<Output = Slot> + Send>>>,
     /// A slot for the next attempt of this poll.
     spare: Option<Slot>,
-    /// Whether the last poll left runs in the queue of a lock.
-    has_places: bool,
+    /// The runs that the last poll left in the queue of a lock.
+    places: Vec<Place>,
 }
 
 struct Attempt {
@@ -90,16 +90,18 @@ impl WaitingRuns {
                 }
                 continue;
             }
+            let began = BootInstant::now();
             let has_failed = self.db.health.observe(self.poll(&mut state).await).is_none();
+            let (has_places, took) = (!state.places.is_empty(), BootInstant::now().since(began));
             let expects_change =
-                has_failed || !state.in_doubt.is_empty() || state.has_places || !self.blocked.is_empty();
+                has_failed || !state.in_doubt.is_empty() || has_places || !self.blocked.is_empty();
             state.spare = None;
             tokio::select! {
                 Some(slot) = async { Some(state.queued.as_mut()?.await) } => {
                     (state.spare, state.queued) = (Some(slot), None);
                 }
                 () = tokio::time::sleep(INTERVAL), if expects_change => {}
-                Some(()) = async { self.db.store.queues()?.released().await; Some(()) }, if state.has_places => {}
+                () = self.until_released(took), if has_places => {}
                 () = self.ctx.wakeups.waiting_runs.notified() => {}
                 () = self.ctx.handover.quiescing(), if state.in_doubt.is_empty() => {}
                 () = self.ctx.stop_level_reached(|new| new != level) => {}
@@ -107,8 +109,22 @@ impl WaitingRuns {
         }
     }
 
+    /// Releases are not reported by lock, so the pause keeps the polls that they cause to a third of the time.
+    async fn until_released(&self, poll_duration: Duration) {
+        let Some(queues) = self.db.store.queues() else { return std::future::pending().await };
+        tokio::join!(queues.released(), tokio::time::sleep(poll_duration * 2));
+    }
+
+    async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
+        let Some(queues) = self.db.store.queues().filter(|_| !places.is_empty()) else { return Ok(()) };
+        queues.keep_places(places).await.or_else(|error| match error {
+            StoreError::Busy { .. } => Ok(()),
+            error => Err(error),
+        })
+    }
+
     async fn poll(&self, state: &mut PollState) -> Result<(), StoreError> {
-        state.has_places = false;
+        let earlier_places = std::mem::take(&mut state.places);
         // These come first and regardless of the list: a run that was granted to this host is no longer listed.
         let mut result = Ok(());
         for attempt in std::mem::take(&mut state.in_doubt) {
@@ -126,7 +142,13 @@ impl WaitingRuns {
             return Ok(());
         }
         let (mut result, mut places, mut full_locks) = (Ok(()), Vec::new(), HashSet::new());
+        let mut confirm_at = BootInstant::now() + INTERVAL / 2;
         for run in waiting.into_iter().take_while(|_| !self.is_winding_down()) {
+            // The places must not lapse during a long poll.
+            if confirm_at.has_passed() {
+                self.keep_places(&earlier_places).await?;
+                confirm_at = BootInstant::now() + INTERVAL;
+            }
             let Some(attempt) = self.prepare(run, state) else { continue };
             let Attempt { claim, job, .. } = &attempt;
             let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_slots() };
@@ -148,15 +170,9 @@ impl WaitingRuns {
                 Err(error) => result = Err(error),
             }
         }
-        if let Some(queues) = self.db.store.queues().filter(|_| !places.is_empty()) {
-            // A trigger must not wait for the slot during this call.
-            (state.has_places, state.spare) = (true, None);
-            match queues.keep_places(&places).await {
-                Ok(()) | Err(StoreError::Busy { .. }) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        result
+        // A trigger must not wait for the spare slot during the next call.
+        (state.places, state.spare) = (places, None);
+        self.keep_places(&state.places).await.and(result)
     }
 
     fn is_winding_down(&self) -> bool {

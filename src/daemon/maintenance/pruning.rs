@@ -38,7 +38,7 @@ pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegist
             }
             resume_after = pruned.next;
         }
-        if let Some(queues) = db.store.queues().filter(|_| interval == INTERVAL) {
+        if let Some(queues) = db.store.queues() {
             db.health.on_error(queues.prune_queues().await);
         }
     }

@@ -109,7 +109,7 @@ impl Transaction<'_> {
         let query = sqlx::query(sql::OTHER_RUN).bind(trigger.job.as_str()).bind(trigger.target.as_str()).bind(except);
         match self.optional(query).await? {
             Some(row) => rows::holder(&row).map(Verdict::Held),
-            None => self.turn(&claimant.resource, slots, *run.as_uuid(), &claimant.owner).await,
+            None => self.turn(&request(claimant, &claimant.resource), slots, *run.as_uuid()).await,
         }
     }
 
@@ -121,16 +121,11 @@ impl Transaction<'_> {
         slot: &Resource,
         slots: u32,
     ) -> Result<Acquired, StoreError> {
-        let acquired = self.grant_to(claimant, slot).await?;
-        if matches!(acquired, Acquired::Granted(_)) {
-            self.end_turn(&claimant.resource, slot, (slots == 1).then_some(1), *run.as_uuid()).await?;
+        let acquired = self.grant(&request(claimant, slot)).await?;
+        if let Acquired::Granted(grant) = &acquired {
+            self.end_turn(&claimant.resource, slot, grant.token, (slots == 1).then_some(1), *run.as_uuid()).await?;
         }
         Ok(acquired)
-    }
-
-    async fn grant_to(&mut self, claimant: &Claimant, slot: &Resource) -> Result<Acquired, StoreError> {
-        let (resource, owner) = (slot.clone(), claimant.owner.clone());
-        self.grant(&Acquire { resource, owner, ttl: claimant.ttl, expected_now: claimant.expected_now }).await
     }
 
     async fn insert_run(&mut self, claim: &Claim, now: DateTime<Utc>) -> Result<(), StoreError> {
@@ -275,7 +270,7 @@ impl Transaction<'_> {
             return Ok(Taken::Gone);
         }
         let claimant = &claim.claimant;
-        let grant = match self.grant_to(claimant, &claimant.resource).await? {
+        let grant = match self.grant(&request(claimant, &claimant.resource)).await? {
             Acquired::Granted(grant) => grant,
             Acquired::Held(holder) => return Ok(Taken::Held(holder)),
             Acquired::ClockStepped { .. } => return Ok(Taken::NotNow),
@@ -310,6 +305,11 @@ impl Transaction<'_> {
         }
         Ok(())
     }
+}
+
+fn request(claimant: &Claimant, slot: &Resource) -> Acquire {
+    let (resource, owner) = (slot.clone(), claimant.owner.clone());
+    Acquire { resource, owner, ttl: claimant.ttl, expected_now: claimant.expected_now }
 }
 
 /// Builds the query for an existing run with the claim's trigger and attempt.

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use chrono::TimeDelta;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
+use crate::clock::BootInstant;
 use crate::fleet::InstanceId;
-use crate::lock::{Owner, Resource};
+use crate::lock::{FencingToken, Resource};
 use crate::store::queues::{self, CommandTurn, HeldInTurn, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{self, Row, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
@@ -41,7 +43,7 @@ impl LockQueues for SqliteStore {
         let (lock, mut resource) = (&acquire.resource, acquire.resource.clone());
         let verdict = match restore_blocker {
             Some(holder) => Verdict::Held(holder),
-            None => transaction.turn(lock, turn.slots, turn.waiter, &acquire.owner).await?,
+            None => transaction.turn(acquire, turn.slots, turn.waiter).await?,
         };
         let acquired = match verdict {
             Verdict::Free(slot) => {
@@ -52,7 +54,7 @@ impl LockQueues for SqliteStore {
             Verdict::Queued(_) => None,
         };
         match acquired {
-            Some(Acquired::Granted(_)) => transaction.end_turn(lock, &resource, Some(turn.slots), turn.waiter).await?,
+            Some(Acquired::Granted(ref grant)) => transaction.end_turn(lock, &resource, grant.token, Some(turn.slots), turn.waiter).await?,
             Some(Acquired::Held(_)) | None if turn.waits => {
                 let query = sqlx::query(sql::QUEUE_COMMAND)
                     .bind(turn.waiter.to_string())
@@ -105,34 +107,36 @@ impl LockQueues for SqliteStore {
 }
 
 impl Transaction<'_> {
-    pub(super) async fn turn(
-        &mut self,
-        lock: &Resource,
-        slots: u32,
-        waiter: Uuid,
-        owner: &Owner,
-    ) -> Result<Verdict, StoreError> {
+    /// After a clock step, the holder of an expired slot may still be running. That slot is then named, and its grant
+    /// refused.
+    pub(super) async fn turn(&mut self, acquire: &Acquire, slots: u32, waiter: Uuid) -> Result<Verdict, StoreError> {
+        let Acquire { resource: lock, owner, expected_now, .. } = acquire;
         let names: Vec<_> = (1..=slots.max(1)).filter_map(|number| lock.slot(number)).collect();
         let rows = self.all(sqlx::query(sql::SLOT_HOLDERS).bind(lock.as_str()).bind(json!(names).to_string())).await?;
-        let mut most = i64::from(slots);
-        let mut holders = Vec::new();
+        let (first, mut holders, mut expired) = (rows::first(&rows)?, Vec::new(), None);
+        let mut most = column::<Option<i64>>(first, "daemon_slots")?.unwrap_or(i64::MAX).min(i64::from(slots));
         for row in &rows {
-            for limit in ["slots", "daemon_slots"] {
-                most = most.min(column::<Option<i64>>(row, limit)?.unwrap_or(most));
-            }
-            match column::<Option<&str>>(row, "owner")? {
+            let Some(secret_owner) = column::<Option<&str>>(row, "owner")? else { continue };
+            let holder = rows::holder(row)?;
+            if holder.remaining.is_zero() {
+                expired = Some(holder.resource);
+            } else if secret_owner == owner.reveal() {
                 // A repeated call, whose first answer was lost.
-                Some(holder) if holder == owner.reveal() => return Ok(Verdict::Free(column(row, "resource")?)),
-                Some(_) => holders.push(rows::holder(row)?),
-                None => {}
+                return Ok(Verdict::Free(holder.resource));
+            } else {
+                most = most.min(column::<Option<i64>>(row, "slots")?.unwrap_or(most));
+                holders.push(holder);
             }
         }
-        let free = names.into_iter().find(|name| holders.iter().all(|holder| holder.resource != *name));
+        let now = first.time("now")?;
+        let has_stepped = expected_now.is_some_and(|it| (now - it.at(BootInstant::now())).abs() > TimeDelta::seconds(1));
+        let is_free = |name: &Resource| holders.iter().all(|holder| holder.resource != *name);
+        let free = expired.filter(|_| has_stepped).or_else(|| names.into_iter().find(is_free));
         let (count, oldest) = (i64::try_from(holders.len()).unwrap_or(i64::MAX), holders.into_iter().next());
         let (Some(free), true) = (free, count < most) else {
             return oldest.map(Verdict::Full).ok_or_else(rows::missing);
         };
-        if !column::<bool>(rows::first(&rows)?, "has_waiters")? {
+        if !column::<bool>(first, "has_waiters")? {
             return Ok(Verdict::Free(free));
         }
         let (ahead, their_limit) = self.ahead(lock, waiter, slots).await?;
@@ -155,11 +159,12 @@ impl Transaction<'_> {
         &mut self,
         lock: &Resource,
         slot: &Resource,
+        token: FencingToken,
         limit: Option<u32>,
         waiter: Uuid,
     ) -> Result<(), StoreError> {
         let query = sqlx::query(sql::END_TURN).bind(lock.as_str()).bind(slot.as_str()).bind(limit);
-        self.all(query.bind(waiter.to_string())).await.map(drop)
+        self.all(query.bind(waiter.to_string()).bind(token.get())).await.map(drop)
     }
 
     pub(super) async fn keep_places(&mut self, places: &[Place]) -> Result<(), StoreError> {

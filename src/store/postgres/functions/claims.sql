@@ -114,7 +114,7 @@ BEGIN
             c.outcome := 'settled';
             RETURN c;
         END IF;
-        g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner);
+        g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now);
         -- The claim is early, and the holder may release the lock by the scheduled time.
         IF p_scheduled_at > t AND g.outcome <> 'free' THEN
             c.outcome := 'too_early';

@@ -14,7 +14,7 @@ $$;
 -- The commands and runs that wait for a lock. Only those that are present and ready can keep others waiting. A run is
 -- not ready while its job is paused or still running.
 CREATE OR REPLACE VIEW cronlatch_queue_v1 AS
-SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
+SELECT w.lock, w.waiter, w.since, w.seen_at, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
        cronlatch_is_present_v1(w.seen_at, cronlatch_now_v1()) AS is_present,
        r.job IS NULL OR (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL AND (
            NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
@@ -34,10 +34,13 @@ LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     own timestamptz := coalesce((SELECT since FROM lock_waiters WHERE waiter = p_waiter AND lock = p_lock), 'infinity');
+    t timestamptz := cronlatch_now_v1();
 BEGIN
     SELECT count(*), min(a.slots) INTO ahead, slots FROM (
         SELECT q.slots FROM cronlatch_queue_v1 q
-        WHERE q.lock = p_lock AND (q.since, q.waiter) < (own, p_waiter) AND q.is_present AND q.is_ready
+        WHERE q.lock = p_lock AND (q.since, q.waiter) < (own, p_waiter)
+          -- Unlike q.is_present, this is checked before the run is looked up.
+          AND cronlatch_is_present_v1(q.seen_at, t) AND q.is_ready
         LIMIT p_most) AS a;
 END $$;
 
@@ -48,8 +51,11 @@ END $$;
 --
 -- 'free' is confirmed under an advisory lock, so two callers cannot both take the last slot. A refusal locks nothing.
 -- A job's own lock has no slots, so its row is enough.
-CREATE OR REPLACE FUNCTION cronlatch_turn_v1(p_lock text, p_slots integer, p_waiter uuid, p_owner text)
-RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
+--
+-- After a clock step, the holder of an expired slot may still be running. That slot is then named, and its grant refused.
+CREATE OR REPLACE FUNCTION cronlatch_turn_v1(
+    p_lock text, p_slots integer, p_waiter uuid, p_owner text, p_expected_now timestamptz
+) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     a cronlatch_grant_v1;
@@ -57,6 +63,7 @@ DECLARE
     h record;
     q record;
     held text[];
+    expired text;
     most integer;
     is_final boolean := p_lock LIKE 'job:%';
 BEGIN
@@ -64,16 +71,22 @@ BEGIN
         a := nothing;
         a.now := cronlatch_now_v1();
         held := '{}';
+        expired := NULL;
         most := p_slots;
         FOR h IN
-            SELECT l.*, (SELECT s.slots FROM lock_slots s WHERE s.resource = n.resource AND s.lock = p_lock) AS slots
+            SELECT l.*, (SELECT s.slots FROM lock_slots s
+                         WHERE s.resource = n.resource AND s.token = coalesce(
+                             (SELECT f.from_token FROM forced_releases f WHERE f.token = l.token), l.token)) AS slots
             FROM (SELECT cronlatch_slot_name_v1(p_lock, i) FROM generate_series(1, p_slots) AS i
                   UNION SELECT s.resource FROM lock_slots s WHERE s.lock = p_lock) AS n (resource)
             CROSS JOIN LATERAL (
-                SELECT * FROM distributed_locks d WHERE d.resource = n.resource AND d.expires_at > a.now OFFSET 0) AS l
+                SELECT * FROM distributed_locks d WHERE d.resource = n.resource AND d.released_at IS NULL OFFSET 0) AS l
             ORDER BY l.acquired_at DESC
         LOOP
-            IF h.owner = p_owner THEN
+            IF h.expires_at <= a.now THEN
+                expired := h.resource;
+                CONTINUE;
+            ELSIF h.owner = p_owner THEN
                 -- A repeated call, whose first answer was lost.
                 nothing.outcome := 'free';
                 nothing.resource := h.resource;
@@ -102,6 +115,9 @@ BEGIN
             nothing.outcome := 'free';
             SELECT cronlatch_slot_name_v1(p_lock, min(i)) INTO nothing.resource FROM generate_series(1, most) AS i
             WHERE cronlatch_slot_name_v1(p_lock, i) <> ALL (held);
+            IF abs(extract(epoch FROM a.now - p_expected_now)) > 1 THEN
+                nothing.resource := coalesce(expired, nothing.resource);
+            END IF;
             RETURN nothing;
         END IF;
         PERFORM pg_advisory_xact_lock(1668246391, hashtext(p_lock));
@@ -114,27 +130,27 @@ END $$;
 
 -- cronlatch_turn_v1 for a run, which is 'held' while its job is active in another slot or under another lock.
 CREATE OR REPLACE FUNCTION cronlatch_run_turn_v1(
-    p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text
+    p_run uuid, p_job text, p_target text, p_lock text, p_slots integer, p_owner text, p_expected_now timestamptz
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
 DECLARE
     g cronlatch_grant_v1 := cronlatch_other_run_v1(p_job, p_target, CASE WHEN p_slots > 1 THEN '' ELSE p_lock END);
 BEGIN
     IF g.outcome IS NULL THEN
-        g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner);
+        g := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner, p_expected_now);
     END IF;
     RETURN g;
 END $$;
 
 -- Removes a waiter that was granted a slot from the queue, and records the limit that lasts while it holds the slot.
-CREATE OR REPLACE FUNCTION cronlatch_end_turn_v1(p_lock text, p_resource text, p_slots integer, p_waiter uuid)
+-- A caller that asked for a slot by its own name leaves the record of that slot's lock alone.
+CREATE OR REPLACE FUNCTION cronlatch_end_turn_v1(p_lock text, g cronlatch_grant_v1, p_slots integer, p_waiter uuid)
 RETURNS void LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     DELETE FROM lock_waiters WHERE waiter = p_waiter;
-    IF p_lock NOT LIKE 'job:%' AND NOT EXISTS (
-        SELECT FROM lock_slots WHERE resource = p_resource AND lock = p_lock AND slots IS NOT DISTINCT FROM p_slots) THEN
-        INSERT INTO lock_slots (resource, lock, slots) VALUES (p_resource, p_lock, p_slots)
-        ON CONFLICT (resource) DO UPDATE SET lock = excluded.lock, slots = excluded.slots;
+    IF p_lock !~ '^job:|#slot[0-9]+$' THEN
+        INSERT INTO lock_slots (resource, lock, token, slots) VALUES (g.resource, p_lock, g.token, p_slots)
+        ON CONFLICT (resource) DO UPDATE SET token = excluded.token, slots = excluded.slots;
     END IF;
 END $$;
 
@@ -148,13 +164,13 @@ DECLARE
     turn cronlatch_grant_v1;
 BEGIN
     IF g.outcome = 'held' AND p_slots > 1 THEN
-        turn := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner);
+        turn := cronlatch_turn_v1(p_lock, p_slots, p_run, p_owner, p_expected_now);
         IF turn.outcome = 'free' THEN
             g := cronlatch_grant_v1(turn.resource, p_owner, p_ttl_ms, p_expected_now);
         END IF;
     END IF;
     IF g.outcome = 'granted' THEN
-        PERFORM cronlatch_end_turn_v1(p_lock, g.resource, CASE WHEN p_slots = 1 THEN 1 END, p_run);
+        PERFORM cronlatch_end_turn_v1(p_lock, g, CASE WHEN p_slots = 1 THEN 1 END, p_run);
     END IF;
     RETURN g;
 END $$;
@@ -175,13 +191,13 @@ BEGIN
         g.outcome := 'too_late';
         RETURN g;
     END IF;
-    g := cronlatch_turn_v1(p_lock, p_slots, p_waiter, p_owner);
+    g := cronlatch_turn_v1(p_lock, p_slots, p_waiter, p_owner, p_expected_now);
     IF g.outcome = 'free' THEN
         g := cronlatch_hold_v1(g.resource, p_owner, p_public_owner, p_ttl_ms, p_expected_now, p_give_up_at, p_host,
                                p_made_by, p_command);
     END IF;
     IF g.outcome = 'granted' THEN
-        PERFORM cronlatch_end_turn_v1(p_lock, g.resource, p_slots, p_waiter);
+        PERFORM cronlatch_end_turn_v1(p_lock, g, p_slots, p_waiter);
     ELSIF g.outcome IN ('held', 'full', 'queued') AND p_waits THEN
         INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots, host, made_by, command, pid)
         VALUES (p_waiter, p_lock, g.now, g.now, p_slots, p_host, p_made_by, p_command, p_pid)

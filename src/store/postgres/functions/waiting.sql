@@ -235,7 +235,7 @@ BEGIN
         c.outcome := 'not_now';
         RETURN c;
     END IF;
-    g := cronlatch_run_turn_v1(p_run, r.job, r.target, p_resource, p_slots, p_owner);
+    g := cronlatch_run_turn_v1(p_run, r.job, r.target, p_resource, p_slots, p_owner, p_expected_now);
     IF g.outcome <> 'free' THEN
         c.outcome := g.outcome;
         g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;

@@ -8,7 +8,7 @@ WHERE h.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_
     };
 }
 
-/// The holders of a lock, oldest first, or one row without a holder. `$2` lists the names of the caller's slots.
+/// The unreleased slots of a lock, oldest first, or one row without a slot. `$2` lists the names of the caller's slots.
 pub const SLOT_HOLDERS: &str = concat!(
     "
 SELECT c.now, l.resource, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS lock_run, s.slots,
@@ -17,9 +17,10 @@ SELECT c.now, l.resource, l.owner, l.token, l.acquired_at, l.expires_at, r.id AS
     live_limits!(),
     " AND m.lock = $1) AS daemon_slots
 FROM cronlatch_now_v1 c
-LEFT JOIN distributed_locks l ON l.expires_at > c.now AND l.resource IN (
+LEFT JOIN distributed_locks l ON l.released_at IS NULL AND l.resource IN (
     SELECT value FROM json_each($2) UNION SELECT resource FROM lock_slots WHERE lock = $1)
-LEFT JOIN lock_slots s ON s.resource = l.resource AND s.lock = $1
+LEFT JOIN lock_slots s ON s.resource = l.resource
+    AND s.token = coalesce((SELECT f.from_token FROM forced_releases f WHERE f.token = l.token), l.token)
 LEFT JOIN runs r ON r.resource = l.resource AND r.token = l.token AND r.state IN ('waiting', 'claimed', 'running')
                 AND r.state <> 'waiting'
 ORDER BY l.acquired_at"
@@ -33,11 +34,12 @@ SELECT count(*) AS ahead, min(slots) AS slots FROM (
       AND (q.since, q.waiter) < (coalesce((SELECT since FROM lock_waiters WHERE waiter = $2 AND lock = $1), 'z'), $2)
     LIMIT $3)";
 
+/// A caller that asked for a slot by its own name leaves the record of that slot's lock alone.
 pub const END_TURN: &str = "
 DELETE FROM lock_waiters WHERE waiter = $4;
-INSERT INTO lock_slots (resource, lock, slots) SELECT $2, $1, $3 WHERE $1 NOT GLOB 'job:*'
-ON CONFLICT (resource) DO UPDATE SET lock = excluded.lock, slots = excluded.slots
-WHERE lock <> excluded.lock OR slots IS NOT excluded.slots";
+INSERT INTO lock_slots (resource, lock, slots, token)
+SELECT $2, $1, $3, $5 WHERE $1 NOT GLOB 'job:*' AND NOT ($1 GLOB '*[0-9]' AND rtrim($1, '0123456789') GLOB '*#slot')
+ON CONFLICT (resource) DO UPDATE SET token = excluded.token, slots = excluded.slots";
 
 /// Rewrites a confirmed place at most twice a second. The clock has only milliseconds, so a new place is put after the
 /// last one explicitly.
