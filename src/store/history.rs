@@ -2,9 +2,13 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+use super::StoreError;
+use super::rows::{self, Row, column};
+use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::FencingToken;
 use crate::trigger::{Origin, RangeKind, RunId, RunIdSuffix, RunState, Target, TriggerKind};
@@ -63,6 +67,47 @@ impl RunFilter {
             (Some(_), ..) => HistoryIndex::EndedOtherwise,
         }
     }
+}
+
+/// The conditions that a page of runs and a page of ranges share.
+#[derive(Clone, Copy, Debug)]
+pub struct PageQuery<'a> {
+    pub(crate) job: Option<&'a JobName>,
+    /// The host of a run, or the target of a range.
+    pub(crate) host: Option<&'a HostName>,
+    /// The earliest scheduled time.
+    pub(crate) since: DateTime<Utc>,
+    pub(crate) limit: u32,
+}
+
+/// Reads the history in descending order of scheduled time and ID. Neither ever changes, so a position stays valid
+/// while rows are added or pruned.
+///
+/// The trait is `pub` only because [`Reports::pages`](super::Reports::pages) mentions it. It is not exported.
+#[async_trait]
+pub trait HistoryPages: Send + Sync {
+    /// Returns the runs in one of `states` whose scheduled time and ID are less than `before`. `states` must have no
+    /// duplicates.
+    async fn run_page(
+        &self,
+        query: PageQuery<'_>,
+        states: &[&str],
+        before: (DateTime<Utc>, Uuid),
+    ) -> Result<Vec<RunRow>, StoreError>;
+
+    /// Returns, with their IDs, the ranges of one of `kinds` that start by `until` and whose last scheduled time and ID
+    /// are less than `before`.
+    async fn range_page(
+        &self,
+        query: PageQuery<'_>,
+        kinds: &[&str],
+        until: DateTime<Utc>,
+        before: (DateTime<Utc>, i64),
+    ) -> Result<Vec<(u64, MissedRow)>, StoreError>;
+}
+
+pub(super) fn range_with_id(row: &impl Row) -> Result<(u64, MissedRow), StoreError> {
+    Ok((column(row, "id")?, rows::missed_row(row)?))
 }
 
 /// A stored range of triggers that did not run.

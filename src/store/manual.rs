@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+use super::rows::{self, Row, column};
 use super::{Cancel, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::{Job, JobName, RunOn};
@@ -131,6 +132,44 @@ pub trait Starts: Send + Sync {
 
     /// Returns who requested a trigger, or `None` if it was not manual or the request has been pruned.
     async fn started_by(&self, origin: &Origin) -> Result<Option<StartedBy>, StoreError>;
+
+    /// Requests by ID. Without them, there are no idempotency keys.
+    #[doc(hidden)]
+    fn submissions(&self) -> Option<&dyn Submissions> {
+        None
+    }
+}
+
+/// A request for a manual trigger, open or closed.
+#[derive(Clone, Debug)]
+pub struct StoredStart {
+    pub(crate) start: OpenStart,
+    pub(crate) is_closed: bool,
+    /// The text that was passed to [`Submissions::request_starts_once`].
+    pub(crate) receipt: Option<String>,
+}
+
+/// The trait is `pub` only because [`Starts::submissions`] mentions it. It is not exported.
+#[async_trait]
+pub trait Submissions: Send + Sync {
+    /// Stores `first` with `receipt`, and a copy of it for each ID and host in `others`, in one transaction. Returns
+    /// `false` and stores nothing if a request with the ID of `first` exists.
+    ///
+    /// A request with a receipt is not pruned within 24 hours, even by older daemons.
+    async fn request_starts_once(
+        &self,
+        first: &ManualRequest,
+        others: &[(Uuid, Option<HostName>)],
+        receipt: &str,
+    ) -> Result<bool, StoreError>;
+
+    /// Returns a request, or `None` if it does not exist or has been pruned.
+    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError>;
+}
+
+pub(super) fn stored_start(row: &impl Row) -> Result<StoredStart, StoreError> {
+    let is_closed = !row.is_null("done_at")?;
+    Ok(StoredStart { start: rows::open_start(row)?, is_closed, receipt: column(row, "receipt")? })
 }
 
 impl OpenStart {

@@ -83,12 +83,14 @@ pub use drains::{DrainRequest, Drained, Drains, HostDrain};
 pub use error::{SchemaError, StoreError};
 pub use fleet::{Fleet, HostHeartbeat, Hosts};
 pub use forced_release::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
+pub(crate) use history::PageQuery;
 pub use history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
 pub use holds::{CommandHolder, Holds};
 pub use jobs::{Disagreement, JobHost, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob, Resumed};
 pub use locks::{
     Acquire, Acquired, Grant, Holder, LockRow, Locks, Loss, PreviousOwner, Released, Renewal, Renewed, WriteBarrier,
 };
+pub(crate) use manual::StoredStart;
 pub use manual::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedBy, Starts};
 pub use notices::{Notices, NotificationLease, NotifiedState, OutcomeSubject, TriggerOutcome};
 pub use open::{Location, OpenOptions, open, open_pair};

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::StoreError;
-use super::history::{MissedRow, RunRow};
+use super::history::{HistoryPages, MissedRow, RunRow};
 use super::holds::CommandHolder;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
@@ -212,6 +212,12 @@ pub trait Reports: Send + Sync {
     /// The records from which health is judged. Without them, only [`Self::last_outcomes`] is considered.
     #[doc(hidden)]
     fn health_records(&self) -> Option<&dyn HealthRecords> {
+        None
+    }
+
+    /// The history by scheduled time. Without it, the history cannot be filtered by host or end time.
+    #[doc(hidden)]
+    fn pages(&self) -> Option<&dyn HistoryPages> {
         None
     }
 }

@@ -1,9 +1,10 @@
-//! Implements [`Reports`], [`HealthRecords`] and [`Timelines`]: reports, outage records and the lock timeline.
+//! Implements [`Reports`], [`HealthRecords`], [`HistoryPages`] and [`Timelines`].
 
 use std::ops::Range;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use uuid::Uuid;
 
 use super::decode::lock_use;
 use super::{PostgresStore, Statement, sql};
@@ -11,6 +12,7 @@ use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
 use crate::job::outline::{HostJobs, JobOutlines};
 use crate::lock::Resource;
+use crate::store::history::{HistoryPages, PageQuery, range_with_id};
 use crate::store::reports::{HealthRecords, scan_start};
 use crate::store::rows::{self, column};
 use crate::store::timeline::TimelineParams;
@@ -86,6 +88,58 @@ impl Reports for PostgresStore {
 
     fn health_records(&self) -> Option<&dyn HealthRecords> {
         Some(self)
+    }
+
+    fn pages(&self) -> Option<&dyn HistoryPages> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl HistoryPages for PostgresStore {
+    async fn run_page(
+        &self,
+        query: PageQuery<'_>,
+        states: &[&str],
+        before: (DateTime<Utc>, Uuid),
+    ) -> Result<Vec<RunRow>, StoreError> {
+        let sql = match (query.job, query.host) {
+            (None, None) => sql::PAGE,
+            (None, Some(_)) => sql::PAGE_OF_HOST,
+            (Some(_), None) => sql::PAGE_OF_JOB,
+            (Some(_), Some(_)) => sql::PAGE_OF_JOB_AND_HOST,
+        };
+        let statement = self
+            .unprepared_query(sql)
+            .bind(states)
+            .bind(query.job.map(JobName::as_str))
+            .bind(query.host.map(HostName::as_str))
+            .bind(query.since)
+            .bind(before.0)
+            .bind(before.1)
+            .bind(i64::from(query.limit));
+        self.fetch_map("list runs", statement, rows::run_row).await
+    }
+
+    async fn range_page(
+        &self,
+        query: PageQuery<'_>,
+        kinds: &[&str],
+        until: DateTime<Utc>,
+        before: (DateTime<Utc>, i64),
+    ) -> Result<Vec<(u64, MissedRow)>, StoreError> {
+        let sql = if query.job.is_some() { sql::RANGE_PAGE_OF_JOB } else { sql::RANGE_PAGE };
+        let statement = self
+            .unprepared_query(sql)
+            .bind(kinds)
+            .bind(query.job.map(JobName::as_str))
+            .bind(query.host.map(HostName::as_str))
+            .bind(query.since)
+            .bind(before.0)
+            .bind(before.1)
+            .bind(i64::from(query.limit))
+            .bind(until);
+        self.fetch_map("list missed triggers", statement, range_with_id).await
     }
 }
 

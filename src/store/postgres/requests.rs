@@ -1,13 +1,13 @@
-//! Implements [`Requests`] and [`Starts`]: cancellations, manual triggers and the poll that finds them.
+//! Implements [`Requests`], [`Starts`] and [`Submissions`]: cancellations, manual triggers and the poll that finds them.
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::{PostgresStore, sql};
+use super::{PostgresStore, Statement, sql};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
-use crate::store::manual::parameters_json;
+use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
 use crate::store::rows::{self, column, millis};
 use crate::store::{
     Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, Notified, OpenCancel, OpenStart,
@@ -72,15 +72,8 @@ impl Starts for PostgresStore {
             .query(sql::REQUEST_START)
             .bind(start.request)
             .bind(start.job.as_str())
-            .bind(start.host.as_ref().map(HostName::as_str))
-            .bind(&start.by)
-            .bind(&start.reason)
-            .bind(start.even_if_paused)
-            .bind(parameters_json(&start.particulars))
-            .bind(start.particulars.rerun_of.map(|original| *original.run.as_uuid()))
-            .bind(start.particulars.rerun_of.map(|original| original.scheduled_at))
-            .bind(start.at);
-        let rows = self.fetch_and_notify("request a run", query).await?;
+            .bind(start.host.as_ref().map(HostName::as_str));
+        let rows = self.fetch_and_notify("request a run", bind_details(query, start)).await?;
         column(rows::first(&rows)?, "at")
     }
 
@@ -122,4 +115,42 @@ impl Starts for PostgresStore {
         let rows = self.fetch_all("read who requested a run", self.query(sql::STARTED_BY).bind(request)).await?;
         rows.first().map(rows::started_by).transpose()
     }
+
+    fn submissions(&self) -> Option<&dyn Submissions> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Submissions for PostgresStore {
+    async fn request_starts_once(
+        &self,
+        first: &ManualRequest,
+        others: &[(Uuid, Option<HostName>)],
+        receipt: &str,
+    ) -> Result<bool, StoreError> {
+        let copies = others.iter().map(|(id, host)| (*id, host.as_ref().map(HostName::as_str)));
+        let (ids, hosts): (Vec<_>, Vec<_>) =
+            std::iter::once((first.request, first.host.as_ref().map(HostName::as_str))).chain(copies).unzip();
+        let query = self.query(sql::REQUEST_STARTS_ONCE).bind(ids).bind(first.job.as_str()).bind(hosts);
+        let query = bind_details(query, first).bind(receipt);
+        Ok(!self.fetch_and_notify("request a run", query).await?.is_empty())
+    }
+
+    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+        let query = self.query(sql::STORED_START).bind(request);
+        Ok(self.fetch_map("read a request", query, stored_start).await?.pop())
+    }
+}
+
+/// Binds parameters 4 to 10 of the statements that insert requests.
+fn bind_details<'q>(query: Statement<'q>, start: &ManualRequest) -> Statement<'q> {
+    query
+        .bind(&start.by)
+        .bind(&start.reason)
+        .bind(start.even_if_paused)
+        .bind(parameters_json(&start.particulars))
+        .bind(start.particulars.rerun_of.map(|original| *original.run.as_uuid()))
+        .bind(start.particulars.rerun_of.map(|original| original.scheduled_at))
+        .bind(start.at)
 }

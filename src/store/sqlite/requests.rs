@@ -1,14 +1,14 @@
-//! Implements [`Requests`] and [`Starts`]: cancellations, manual triggers and the poll that finds them.
+//! Implements [`Requests`], [`Starts`] and [`Submissions`]: cancellations, manual triggers and the poll that finds them.
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
 use super::encoding::timestamp;
-use super::{SqliteStore, sql};
-use crate::fleet::InstanceId;
+use super::{SqliteStore, Statement, sql};
+use crate::fleet::{HostName, InstanceId};
 use crate::job::JobName;
-use crate::store::manual::parameters_json;
+use crate::store::manual::{StoredStart, Submissions, parameters_json, stored_start};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     Cancel, CancelOutcome, CancelledStart, Listener, ManualRequest, MissedStart, OpenCancel, OpenStart,
@@ -85,18 +85,7 @@ impl Requests for SqliteStore {
 impl Starts for SqliteStore {
     async fn request_start(&self, start: &ManualRequest) -> Result<DateTime<Utc>, StoreError> {
         let mut transaction = self.begin("request a run").await?;
-        let query = sqlx::query(sql::REQUEST_START)
-            .bind(start.request.to_string())
-            .bind(start.job.as_str())
-            .bind(start.host.as_ref().map(|host| host.as_str().to_owned()))
-            .bind(&start.by)
-            .bind(&start.reason)
-            .bind(start.even_if_paused)
-            .bind(parameters_json(&start.particulars))
-            .bind(start.particulars.rerun_of.map(|original| original.run.to_string()))
-            .bind(start.particulars.rerun_of.map(|original| timestamp(original.scheduled_at)))
-            .bind(start.at.map(timestamp));
-        let at = transaction.one(query).await?.time("at")?;
+        let at = transaction.one(insert_request(start)).await?.time("at")?;
         transaction.commit_and_return(at).await
     }
 
@@ -147,4 +136,50 @@ impl Starts for SqliteStore {
         let rows = self.fetch_all("read who requested a run", query).await?;
         rows.first().map(rows::started_by).transpose()
     }
+
+    fn submissions(&self) -> Option<&dyn Submissions> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Submissions for SqliteStore {
+    async fn request_starts_once(
+        &self,
+        first: &ManualRequest,
+        others: &[(Uuid, Option<HostName>)],
+        receipt: &str,
+    ) -> Result<bool, StoreError> {
+        let id = first.request.to_string();
+        let mut transaction = self.begin("request a run").await?;
+        if transaction.optional(sqlx::query(sql::STORED_START).bind(&id)).await?.is_some() {
+            return transaction.commit_and_return(false).await;
+        }
+        transaction.all(insert_request(first)).await?;
+        transaction.all(sqlx::query(sql::SET_RECEIPT).bind(&id).bind(receipt)).await?;
+        for (copy, host) in others {
+            let host = host.as_ref().map(HostName::as_str);
+            transaction.all(sqlx::query(sql::COPY_START).bind(&id).bind(copy.to_string()).bind(host)).await?;
+        }
+        transaction.commit_and_return(true).await
+    }
+
+    async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
+        let query = sqlx::query(sql::STORED_START).bind(request.to_string());
+        Ok(self.fetch_map("read a request", query, stored_start).await?.pop())
+    }
+}
+
+fn insert_request(start: &ManualRequest) -> Statement<'_> {
+    sqlx::query(sql::REQUEST_START)
+        .bind(start.request.to_string())
+        .bind(start.job.as_str())
+        .bind(start.host.as_ref().map(|host| host.as_str().to_owned()))
+        .bind(&start.by)
+        .bind(&start.reason)
+        .bind(start.even_if_paused)
+        .bind(parameters_json(&start.particulars))
+        .bind(start.particulars.rerun_of.map(|original| original.run.to_string()))
+        .bind(start.particulars.rerun_of.map(|original| timestamp(original.scheduled_at)))
+        .bind(start.at.map(timestamp))
 }

@@ -120,3 +120,13 @@ BEGIN
     UPDATE jobs SET pruned_through = greatest(pruned_through, through) WHERE name = p_job AND through IS NOT NULL;
     RETURN gone;
 END $$;
+
+-- Trigger function on requests. Keeps the request that stands for an idempotency key from being pruned for 24 hours,
+-- whichever daemon prunes and however short its retention is.
+CREATE OR REPLACE FUNCTION cronlatch_keep_receipt_v1() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF OLD.made_at > cronlatch_now_v1() - interval '24 hours' THEN
+        RETURN NULL;
+    END IF;
+    RETURN OLD;
+END $$;

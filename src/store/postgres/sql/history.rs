@@ -135,3 +135,77 @@ WHERE ($1::text IS NULL OR job = $1) AND ($2::timestamptz IS NULL OR range_to >=
   AND ($3::text IS NULL OR kind = $3)
   AND ($5::uuid IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
 ORDER BY id DESC LIMIT $4";
+
+/// Selects the newest `$limit` ended runs with one key of a `runs_ended_by_*` index.
+///
+/// The key is an expression that only one index has, which leaves the planner no choice of index. The subqueries hide
+/// the bounds and the limit from it: if it expected fewer rows than the limit, it would read and sort all matches.
+macro_rules! ended {
+    ($key:literal, $limit:literal) => {
+        concat!(
+            "(SELECT scheduled_at, id FROM runs WHERE state || '' NOT IN ('waiting', 'claimed', 'running') AND ",
+            $key,
+            " AND scheduled_at >= (SELECT $4::timestamptz) AND (scheduled_at, id) < ((SELECT $5::timestamptz), $6::uuid)
+            ORDER BY scheduled_at DESC, id DESC LIMIT (SELECT ",
+            $limit,
+            "::bigint))"
+        )
+    };
+}
+
+/// A page of runs in the states `$1`, of job `$2` and host `$3`, scheduled since `$4` and ordered before (`$5`, `$6`).
+/// Merges the newest `$7` runs of each final state with the open runs, which are few.
+macro_rules! page {
+    ($($ended:tt)+) => {
+        concat!(
+            "WITH open AS MATERIALIZED (
+    SELECT scheduled_at, id, job, host, state FROM runs WHERE state IN ('waiting', 'claimed', 'running')
+), found AS MATERIALIZED (
+    SELECT e.* FROM unnest($1::text[]) AS wanted (name) CROSS JOIN LATERAL ",
+            $($ended)+,
+            " e
+    UNION ALL
+    SELECT scheduled_at, id FROM open
+    WHERE state = ANY($1) AND ($2::text IS NULL OR job = $2) AND ($3::text IS NULL OR host = $3)
+      AND scheduled_at >= $4 AND (scheduled_at, id) < ($5, $6)
+    ORDER BY scheduled_at DESC, id DESC LIMIT $7
+)",
+            history_columns!(),
+            "WHERE id = ANY (ARRAY(SELECT id FROM found)) ORDER BY scheduled_at DESC, id DESC"
+        )
+    };
+}
+
+pub const PAGE: &str = page!(ended!("state COLLATE \"C\" = name", "$7"));
+
+pub const PAGE_OF_HOST: &str = page!(ended!("(state || ' ' || host) COLLATE \"C\" = name || ' ' || $3", "$7"));
+
+pub const PAGE_OF_JOB: &str = page!(ended!("(state || ' ' || job) COLLATE \"C\" = name || ' ' || $2", "$7"));
+
+/// Searches the job's index entries, starting at the host's newest run, so a retired or unknown host costs nothing.
+pub const PAGE_OF_JOB_AND_HOST: &str = page!(concat!(
+    "(SELECT r.* FROM ",
+    ended!("(state || ' ' || host) COLLATE \"C\" = name || ' ' || $3", "1"),
+    " newest CROSS JOIN LATERAL (
+        SELECT scheduled_at, id FROM runs WHERE state || '' NOT IN ('waiting', 'claimed', 'running')
+          AND (state || ' ' || job) COLLATE \"C\" = name || ' ' || $2 AND host = (SELECT $3::text)
+          AND scheduled_at >= (SELECT $4::timestamptz) AND (scheduled_at, id) <= (newest.scheduled_at, newest.id)
+        ORDER BY scheduled_at DESC, id DESC LIMIT (SELECT $7::bigint)) r)"
+));
+
+/// A page of ranges of the kinds `$1`. The parameters are those of `page!`, and `$8` is the latest start.
+macro_rules! range_page {
+    ($index_condition:literal) => {
+        concat!(
+            "SELECT id, job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges WHERE ",
+            $index_condition,
+            " AND kind = ANY($1::text[]) AND ($3::text IS NULL OR target = $3)
+  AND range_to >= $4 AND (range_to, id) < ($5, $6) AND range_from <= $8
+ORDER BY range_to DESC, id DESC LIMIT $7"
+        )
+    };
+}
+
+pub const RANGE_PAGE: &str = range_page!("count >= 0");
+
+pub const RANGE_PAGE_OF_JOB: &str = range_page!("job = $2");

@@ -128,3 +128,27 @@ SELECT id FROM runs WHERE job = $1 AND scheduled_at = $2 AND origin = $3 ORDER B
 
 pub const STARTED_BY: &str =
     "SELECT made_by, reason, parameters, rerun_of, rerun_at FROM requests WHERE id = $1 AND kind = 'start'";
+
+/// Inserts the first request of `$1` with the receipt `$11`. Only if it is new, inserts the others as its copies. A
+/// concurrent repetition waits for this statement and then inserts nothing.
+pub const REQUEST_STARTS_ONCE: &str = "
+WITH first AS (
+    INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
+                          start_at, receipt)
+    SELECT ($1::uuid[])[1], 'start', $2, ($3::text[])[1], $4, c.now, $5, $6, $7, $8, $9,
+           CASE WHEN $10 > c.now THEN $10 END, $11
+    FROM cronlatch_now_v1() AS c (now)
+    ON CONFLICT (id) DO NOTHING
+    RETURNING *
+), others AS (
+    INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
+                          start_at)
+    SELECT o.id, kind, job, o.host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at, start_at
+    FROM first CROSS JOIN unnest($1[2:], $3[2:]) AS o (id, host)
+)
+SELECT id FROM first";
+
+pub const STORED_START: &str = "
+SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at,
+       done_at, receipt
+FROM requests WHERE id = $1 AND kind = 'start'";

@@ -102,6 +102,22 @@ pub const HISTORY_INDEXES: &[HistoryIndex] = &[
     // ID suffixes, reversed, because users copy the suffix from a listing. The timestamp prefix stays the same for
     // hours, so new entries touch few pages however large the index is.
     history_index!("runs_by_id_end", "((left(id::text, 6) || reverse(right(id::text, 12))) COLLATE \"C\")"),
+    // Pages by scheduled time; see `page!` in `history.rs`. A run enters these once, when it ends. No other statement
+    // implies the condition, so they change no other plan.
+    history_index!(
+        "runs_ended_by_time",
+        "((state COLLATE \"C\"), scheduled_at, id) WHERE state || '' NOT IN ('waiting', 'claimed', 'running')"
+    ),
+    history_index!(
+        "runs_ended_by_host",
+        "(((state || ' ' || host) COLLATE \"C\"), scheduled_at, id) \
+         WHERE state || '' NOT IN ('waiting', 'claimed', 'running')"
+    ),
+    history_index!(
+        "runs_ended_by_job",
+        "(((state || ' ' || job) COLLATE \"C\"), scheduled_at, id, host) \
+         WHERE state || '' NOT IN ('waiting', 'claimed', 'running')"
+    ),
 ];
 
 pub const INDEX_STATES: &str = "

@@ -111,3 +111,71 @@ WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2)
   AND ($3 IS NULL OR kind = $3)
   AND ($5 IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
 ORDER BY id DESC LIMIT $4";
+
+/// Selects `$columns` of the newest ended runs in the wanted state from a `runs_ended_by_*` index.
+macro_rules! ended {
+    ($columns:literal, $index:literal, $condition:expr, $limit:literal) => {
+        concat!(
+            "(SELECT ",
+            $columns,
+            " FROM runs INDEXED BY ",
+            $index,
+            " WHERE state NOT IN ('waiting', 'claimed', 'running') AND state = wanted.value AND scheduled_at >= $4 AND ",
+            $condition,
+            " ORDER BY scheduled_at DESC, id DESC LIMIT ",
+            $limit,
+            ")"
+        )
+    };
+}
+
+/// A page of runs in the states `$1`, of job `$2` and host `$3`, scheduled since `$4` and ordered before (`$5`, `$6`).
+/// Merges the newest `$7` runs of each final state with the open runs, which are few.
+macro_rules! page {
+    ($index:literal, $condition:expr) => {
+        concat!(
+            history_columns!(),
+            "WHERE rowid IN (
+    SELECT r.rowid FROM json_each($1) wanted CROSS JOIN runs r WHERE r.rowid IN ",
+            ended!("rowid", $index, $condition, "$7"),
+            "
+    UNION ALL
+    SELECT rowid FROM runs INDEXED BY runs_open_by_job
+    WHERE state IN ('waiting', 'claimed', 'running') AND state IN (SELECT value FROM json_each($1))
+      AND ($2 IS NULL OR job = $2) AND ($3 IS NULL OR host = $3) AND scheduled_at >= $4 AND (scheduled_at, id) < ($5, $6))
+ORDER BY scheduled_at DESC, id DESC LIMIT $7"
+        )
+    };
+}
+
+pub const PAGE: &str = page!("runs_ended_by_time", "(scheduled_at, id) < ($5, $6)");
+
+pub const PAGE_OF_HOST: &str = page!("runs_ended_by_host", "host = $3 AND (scheduled_at, id) < ($5, $6)");
+
+pub const PAGE_OF_JOB: &str = page!("runs_ended_by_job", "job = $2 AND (scheduled_at, id) < ($5, $6)");
+
+/// Searches the job's index entries, starting at the host's newest run, so a retired or unknown host costs nothing.
+pub const PAGE_OF_JOB_AND_HOST: &str = page!(
+    "runs_ended_by_job",
+    concat!(
+        "job = $2 AND host = $3 AND (scheduled_at, id) <= ",
+        ended!("scheduled_at, id", "runs_ended_by_host", "host = $3 AND (scheduled_at, id) < ($5, $6)", "1")
+    )
+);
+
+/// A page of ranges of the kinds `$1`. The parameters are those of `page!`, and `$8` is the latest start.
+macro_rules! range_page {
+    ($index_condition:literal) => {
+        concat!(
+            "SELECT id, job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges WHERE ",
+            $index_condition,
+            " AND range_from <= $8 AND ($3 IS NULL OR target = $3) AND kind IN (SELECT value FROM json_each($1))
+  AND range_to >= $4 AND (range_to, id) < ($5, $6)
+ORDER BY range_to DESC, id DESC LIMIT $7"
+        )
+    };
+}
+
+pub const RANGE_PAGE: &str = range_page!("count >= 0");
+
+pub const RANGE_PAGE_OF_JOB: &str = range_page!("job = $2");

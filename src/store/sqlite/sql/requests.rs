@@ -106,3 +106,17 @@ SELECT id FROM runs WHERE job = $1 AND scheduled_at = $2 AND origin = $3 ORDER B
 
 pub const STARTED_BY: &str =
     "SELECT made_by, reason, parameters, rerun_of, rerun_at FROM requests WHERE id = $1 AND kind = 'start'";
+
+pub const SET_RECEIPT: &str = "UPDATE requests SET receipt = $2 WHERE id = $1";
+
+/// Inserts a copy of request `$1` with another ID and host.
+pub const COPY_START: &str = "
+INSERT INTO requests (id, kind, job, host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at,
+                      start_at)
+SELECT $2, kind, job, $3, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at, start_at
+FROM requests WHERE id = $1";
+
+pub const STORED_START: &str = "
+SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at,
+       done_at, receipt
+FROM requests WHERE id = $1 AND kind = 'start'";
