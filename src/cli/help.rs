@@ -8,7 +8,7 @@ use super::Arguments;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Set up", &["demo", "check", "next", "import", "doctor", "selftest"]),
     ("Run", &["daemon", "lock", "run", "env"]),
-    ("Inspect", &["status", "runs", "logs", "why", "locks", "contention"]),
+    ("Inspect", &["status", "jobs", "runs", "logs", "why", "locks", "contention"]),
     ("Control", &["trigger", "rerun", "cancel", "pause", "resume", "hosts", "notify"]),
     ("Maintain", &["migrate", "completions"]),
 ];

@@ -1,7 +1,6 @@
 //! Writes to standard output and standard error, and formats values that several commands display.
 
 use std::io::Write;
-use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
@@ -40,10 +39,6 @@ pub(super) fn print_notice(message: &str) {
     if !message.is_empty() {
         writeln!(std::io::stderr().lock(), "cronlatch: {}", escape::diagnostic(message)).ok();
     }
-}
-
-pub(super) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Formats a time like `2026-12-02 08:00:00Z (5m ago)`.

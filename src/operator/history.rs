@@ -2,6 +2,8 @@
 
 mod blocked;
 pub(crate) mod chain;
+pub(crate) mod json;
+pub(crate) mod page;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
@@ -193,7 +195,8 @@ pub async fn entries(
     };
     if lists_skipped {
         let within = page_times(store, filter, &runs).await?;
-        ranges.extend(blocked::blocked_triggers(store, filter.job.as_ref(), &within, filter.limit).await?);
+        let accepts_job = |name: &str| filter.job.as_ref().is_none_or(|job| job.as_str() == name);
+        ranges.extend(blocked::blocked_triggers(store, accepts_job, |_| true, &within, filter.limit).await?);
     }
     Ok(interleave(runs, ranges, limit))
 }

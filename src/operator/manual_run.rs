@@ -1,5 +1,6 @@
 //! Validates and submits manual triggers.
 
+pub(crate) mod idempotency;
 mod rerun;
 
 use chrono::{DateTime, Utc};
@@ -61,20 +62,9 @@ impl RunRequest {
         row: &JobRow,
         local: Option<LocalJob<'_>>,
     ) -> Result<Result<Vec<SubmittedTrigger>, Refusal>, StoreError> {
-        let (live, known) = (store.hosts().await?, store.known_hosts().await?);
-        // Drains and pauses are ignored for a future trigger, because they may have ended by then.
-        let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
-        let targets = match self.validate(row, local, ClusterHosts { live: &live, known: &known, drains: &drains }) {
+        let targets = match self.targets(store, row, local).await? {
             Ok(targets) => targets,
-            Err(refusal) => {
-                // A daemon that starts while the database is behind does not register, so it looks dead.
-                let behind = match refusal.because {
-                    RefusalKind::Unavailable => restored::behind_with_fix(&store.counter().await?),
-                    _ => None,
-                };
-                let text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
-                return Ok(Err(Refusal { text, ..refusal }));
-            }
+            Err(refusal) => return Ok(Err(refusal)),
         };
         let mut submitted = Vec::with_capacity(targets.len());
         for host in targets {
@@ -83,9 +73,32 @@ impl RunRequest {
         Ok(Ok(submitted))
     }
 
-    async fn submit_one(&self, store: &SharedStore, host: Option<HostName>) -> Result<SubmittedTrigger, StoreError> {
-        let request = Uuid::now_v7();
-        let record = ManualRequest {
+    /// Validates the request and returns the host of each trigger to store. Cancel safe.
+    pub(crate) async fn targets(
+        &self,
+        store: &SharedStore,
+        row: &JobRow,
+        local: Option<LocalJob<'_>>,
+    ) -> Result<Result<Vec<Option<HostName>>, Refusal>, StoreError> {
+        let (live, known) = (store.hosts().await?, store.known_hosts().await?);
+        // Drains and pauses are ignored for a future trigger, because they may have ended by then.
+        let drains = if self.at.is_none() { store.drains().await? } else { Vec::new() };
+        match self.validate(row, local, ClusterHosts { live: &live, known: &known, drains: &drains }) {
+            Ok(targets) => Ok(Ok(targets)),
+            Err(refusal) => {
+                // A daemon that starts while the database is behind does not register, so it looks dead.
+                let behind = match refusal.because {
+                    RefusalKind::Unavailable => restored::behind_with_fix(&store.counter().await?),
+                    _ => None,
+                };
+                let text = format!("cannot start job {}: {}", self.job, behind.as_ref().unwrap_or(&refusal.text));
+                Ok(Err(Refusal { text, ..refusal }))
+            }
+        }
+    }
+
+    fn record(&self, request: Uuid, host: Option<HostName>) -> ManualRequest {
+        ManualRequest {
             request,
             job: self.job.clone(),
             host,
@@ -94,7 +107,12 @@ impl RunRequest {
             even_if_paused: self.even_if_paused,
             at: self.at,
             particulars: self.particulars.clone(),
-        };
+        }
+    }
+
+    async fn submit_one(&self, store: &SharedStore, host: Option<HostName>) -> Result<SubmittedTrigger, StoreError> {
+        let request = Uuid::now_v7();
+        let record = self.record(request, host);
         let at = match store.request_start(&record).await {
             // Resending is safe, because the request ID makes the call idempotent.
             Err(error) if error.may_have_committed() => store.request_start(&record).await?,

@@ -3,6 +3,7 @@
 //! - Cluster state: [`ClusterStatus`] and [`HostRoster`] read it, and [`health`] finds its problems.
 //! - This host: `drift` compares the configuration files with the daemon's `load_record`.
 //! - Runs: [`history`] finds and lists them, [`run_details`] describes one, and [`why`] explains a trigger.
+//! - JSON: the listings, `history::json` and `status::json` define the objects of both `--json` and the HTTP API.
 //! - Actions: [`manual_run`], [`cancel`], [`pause`] and [`held_locks`].
 //!
 //! This layer returns data and sentences and leaves their layout to the caller. It reaches the database only through
@@ -16,15 +17,18 @@ pub(crate) mod drift;
 pub mod health;
 pub mod held_locks;
 pub mod history;
+pub(crate) mod host_listing;
+pub(crate) mod job_listing;
 pub(crate) mod load_record;
 pub(crate) mod lock_listing;
 pub mod manual_run;
 pub mod overdue;
 pub mod pause;
+pub(crate) mod redaction;
 mod refusal;
 pub mod restored;
 pub mod run_details;
-mod status;
+pub(crate) mod status;
 mod suggest;
 pub(crate) mod time_zones;
 pub mod timestamp;
@@ -47,4 +51,9 @@ pub fn parse_reason(text: &str) -> Result<String, String> {
         return Err(format!("expected at most {MAX_REASON_CHARS} characters"));
     }
     Ok(text.trim().to_owned())
+}
+
+/// Converts a duration for a JSON field that ends in `_ms`.
+pub(crate) fn millis(duration: std::time::Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

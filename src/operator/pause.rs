@@ -1,5 +1,7 @@
 //! Messages about pausing and resuming a job. Each is one line including its newline, or empty.
 
+use std::time::Duration;
+
 use chrono::{DateTime, Utc};
 
 use super::timestamp;
@@ -43,6 +45,14 @@ pub fn recorded_as_missed(runs: u64) -> String {
         0 => String::new(),
         1 => "1 waiting run was recorded as missed.\n".to_owned(),
         many => format!("{many} waiting runs were recorded as missed.\n"),
+    }
+}
+
+/// Parses the length of a pause.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+    match humantime::parse_duration(text) {
+        Ok(duration) if !duration.is_zero() => Ok(duration),
+        _ => Err("expected a duration such as 30m, 2h or 1d".to_owned()),
     }
 }
 

@@ -1,5 +1,8 @@
 //! Reads the state of the cluster for `cronlatch status` and the web overview.
 
+pub(crate) mod json;
+pub(crate) mod report;
+
 use chrono::TimeDelta;
 
 use super::history::open_runs;

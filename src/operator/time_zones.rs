@@ -54,6 +54,11 @@ pub(crate) async fn host_versions(store: &SharedStore) -> Result<TzdataReport, S
 impl TzdataReport {
     pub(crate) async fn read(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
         load_shared_rules(store).await?;
+        Self::read_with_loaded_rules(store, jobs).await
+    }
+
+    /// Leaves the rules of this process as they are, because a daemon maintains them itself.
+    pub(crate) async fn read_with_loaded_rules(store: &SharedStore, jobs: &[Arc<Job>]) -> Result<Self, StoreError> {
         let hosts = host_versions(store).await?.hosts;
         let mut zones = tzdata::cluster_histories();
         zones.retain(|history| jobs.iter().any(|job| job.schedule.rules_zone() == Some(history.zone())));

@@ -1,21 +1,21 @@
 //! `cronlatch hosts`: lists, drains, undrains and forgets hosts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cli::process::requester;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
-use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
-use crate::operator::time_zones::host_versions;
+use crate::operator::host_listing::{HostJson, HostState, read_hosts};
 use crate::operator::{did_you_mean, parse_reason};
-use crate::store::{DrainRequest, Drained, HostDrain, SharedStore, StoreError};
+use crate::store::{DrainRequest, Drained};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -74,16 +74,6 @@ struct Drain {
     wait: bool,
 }
 
-/// The state of one host name. `newest` is its most recently seen daemon.
-struct HostState {
-    name: HostName,
-    newest: Option<HostRow>,
-    is_alive: bool,
-    tzdata: Option<String>,
-    running: u64,
-    drain: Option<HostDrain>,
-}
-
 impl Hosts {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
@@ -98,7 +88,7 @@ impl Hosts {
     fn list(&self, db: &Database) -> Result<(), Failure> {
         let known = db.query_checked(read_hosts)?;
         if self.json {
-            return print_json(&known.iter().map(HostState::to_json).collect::<Vec<_>>());
+            return print_json(&known.iter().map(|host| json!(HostJson::from(host))).collect::<Vec<_>>());
         }
         if known.is_empty() {
             return print("No hosts are registered.\n");
@@ -191,32 +181,6 @@ fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
     ))
 }
 
-/// Returns every host that has a registered daemon or is drained.
-async fn read_hosts(store: &SharedStore) -> Result<Vec<HostState>, StoreError> {
-    let alive: BTreeSet<InstanceId> = store.hosts().await?.into_iter().map(|host| host.instance).collect();
-    let daemons = store.known_hosts().await?;
-    let mut active = store.under_way().await?;
-    let mut drains: BTreeMap<HostName, HostDrain> =
-        store.drains().await?.into_iter().map(|drain| (drain.host.clone(), drain)).collect();
-    let mut newest: BTreeMap<HostName, HostRow> = BTreeMap::new();
-    for daemon in daemons {
-        if newest.get(&daemon.name).is_none_or(|known| known.seen_at < daemon.seen_at) {
-            newest.insert(daemon.name.clone(), daemon);
-        }
-    }
-    let names: BTreeSet<HostName> = newest.keys().chain(drains.keys()).cloned().collect();
-    let versions = host_versions(store).await?;
-    let known = |name: HostName| HostState {
-        tzdata: newest.get(&name).and_then(|host| versions.version_of(host.instance)),
-        is_alive: newest.get(&name).is_some_and(|host| alive.contains(&host.instance)),
-        newest: newest.remove(&name),
-        running: active.remove(name.as_str()).unwrap_or_default(),
-        drain: drains.remove(&name),
-        name,
-    };
-    Ok(names.into_iter().map(known).collect())
-}
-
 impl HostState {
     fn state(&self) -> &'static str {
         match (&self.newest, &self.drain) {
@@ -241,23 +205,6 @@ impl HostState {
             drained.unwrap_or_default(),
             self.newest.as_ref().map(|host| host.version.clone()).unwrap_or_default(),
         ]
-    }
-
-    fn to_json(&self) -> Value {
-        let (newest, drain) = (self.newest.as_ref(), self.drain.as_ref());
-        json!({
-            "host": self.name.as_str(),
-            "alive": self.is_alive,
-            "stopping": newest.is_some_and(|host| self.is_alive && host.draining),
-            "seen_at": newest.map(|host| timestamp::json(host.seen_at)),
-            "running": self.running,
-            "version": newest.map(|host| host.version.as_str()),
-            "tzdata": self.tzdata,
-            "drained": drain.is_some(),
-            "drained_since": drain.map(|drain| timestamp::json(drain.from)),
-            "drained_by": drain.map(|drain| drain.by.as_str()),
-            "drained_reason": drain.and_then(|drain| drain.reason.as_deref()),
-        })
     }
 }
 

@@ -14,6 +14,7 @@ mod doctor;
 mod env;
 mod hosts;
 pub(super) mod import;
+mod jobs;
 mod lock;
 mod locks;
 mod logs;
@@ -95,6 +96,8 @@ enum Command {
     Env(env::Env),
     /// Show hosts, running and waiting jobs, and problems
     Status(status::Status),
+    /// List the jobs with their state, last run and next scheduled time
+    Jobs(jobs::Jobs),
     /// Show the run history, newest first
     Runs(runs::Runs),
     /// Show the output of a run
@@ -147,6 +150,7 @@ impl Arguments {
             Command::Hosts(hosts) => hosts.run(&path),
             Command::Notify(notify) => notify.run(&path),
             Command::Locks(locks) => locks.run(&path),
+            Command::Jobs(jobs) => jobs.run(&path),
             Command::Runs(runs) => runs.run(&path),
             Command::Logs(logs) => logs.run(&path),
             Command::Why(why) => why.run(&path),

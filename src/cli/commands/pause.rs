@@ -31,7 +31,7 @@ pub(super) struct Pause {
     #[arg(long, value_name = "TIME", value_parser = parse, conflicts_with = "for_")]
     until: Option<TimeInput>,
     /// Resume automatically after this duration, such as 2h
-    #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = parse_pause_duration)]
+    #[arg(long = "for", id = "for_", value_name = "DURATION", value_parser = pause::parse_duration)]
     duration: Option<Duration>,
 }
 
@@ -145,11 +145,4 @@ impl Jobs {
 
 fn never_loaded(job: &JobName) -> Failure {
     Failure::usage(format!("no job {:?}: no daemon has ever loaded it", job.as_str()))
-}
-
-fn parse_pause_duration(text: &str) -> Result<Duration, String> {
-    match humantime::parse_duration(text) {
-        Ok(duration) if !duration.is_zero() => Ok(duration),
-        _ => Err("expected a duration such as 30m, 2h or 1d".to_owned()),
-    }
 }

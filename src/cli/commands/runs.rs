@@ -4,28 +4,33 @@ use std::path::Path;
 
 use chrono::{DateTime, Utc};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cli::args::resolve_time;
 use crate::cli::lookup::{find_run, single_run, unknown_job};
-use crate::cli::output::{millis, output_tail, time_with_age};
+use crate::cli::output::{output_tail, time_with_age};
 use crate::cli::table::{Column, Overflow, table, width};
-use crate::cli::{Database, Failure, print, print_json, timestamp};
+use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::human;
+use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::did_you_mean;
+use crate::operator::history::json::{DetailsJson, EntryJson};
+use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{Entry, StateFilter, describe_range, entries, parse_state_filter};
-use crate::operator::history::{UPSTREAM_FAILED, failed_upstream, find, newest, newest_run, range_state};
+use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
 use crate::store::{RunFilter, RunRow, StartedBy};
-use crate::trigger::RerunOf;
+use crate::trigger::{RerunOf, RunState};
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 #[command(after_help = "Examples:
   cronlatch runs backup -n 5                      # The last five runs of a job
   cronlatch runs --state failed,lost --since 24h  # Failures in the last day
+  cronlatch runs --host web-1 --until 08:00       # What a host ran up to a time
   cronlatch runs show a390bfce                    # The details of one run")]
 pub(super) struct Runs {
     #[command(subcommand)]
@@ -39,6 +44,12 @@ pub(super) struct Runs {
     /// Show runs since a time, a date or a duration ago, such as 24h
     #[arg(long, value_name = "TIME", value_parser = parse)]
     since: Option<TimeInput>,
+    /// Show runs scheduled at or before a time, a date or a duration ago
+    #[arg(long, value_name = "TIME", value_parser = parse)]
+    until: Option<TimeInput>,
+    /// Show only the runs of this host
+    #[arg(long, value_parser = |name: &str| HostName::new(name))]
+    host: Option<HostName>,
     /// Show runs older than the run with this ID (or at least six hex digits from its start or end)
     #[arg(long, value_name = "ID")]
     before: Option<String>,
@@ -75,21 +86,15 @@ impl Runs {
         let job = self.job.as_deref().map(JobName::new).transpose();
         let job = job.map_err(|error| Failure::usage(error.to_string()))?;
         let db = Database::open(path)?;
-        let since = resolve_time("--since", self.since.as_ref(), db.timezone(), Utc::now(), TimeDirection::Past)?;
-        let before = match &self.before {
-            Some(id) => {
-                let none = || Failure::usage(format!("no run {id:?} in the history; check the ID, or omit `--before`"));
-                Some(single_run(db.query_checked(async |store| find(store, id).await)?, id, none)?.run)
-            }
-            None => None,
-        };
-        let filter = RunFilter { job, since, before, ..newest(self.limit) };
-        let entries = db.query_checked(async |store| entries(store, &filter, &self.state).await)?;
-        if let (Some(job), true) = (&filter.job, entries.is_empty()) {
+        let entries = self.read(&db, job.as_ref())?;
+        if let (Some(job), true) = (&job, entries.is_empty()) {
             require_known(&db, job, path)?;
         }
+        if let (Some(host), true) = (&self.host, entries.is_empty()) {
+            note_unknown_host(&db, host)?;
+        }
         if self.json {
-            return print_json(&entries.iter().map(entry_json).collect::<Vec<_>>());
+            return print_json(&entries.iter().map(|entry| json!(EntryJson::from(entry))).collect::<Vec<_>>());
         }
         if entries.is_empty() {
             return print("No runs found.\n");
@@ -105,6 +110,52 @@ impl Runs {
             _ => Ok(()),
         }
     }
+
+    fn read(&self, db: &Database, job: Option<&JobName>) -> Result<Vec<Entry>, Failure> {
+        let now = Utc::now();
+        let since = resolve_time("--since", self.since.as_ref(), db.timezone(), now, TimeDirection::Past)?;
+        let until = resolve_time("--until", self.until.as_ref(), db.timezone(), now, TimeDirection::Past)?;
+        if let Some((since, until)) = since.zip(until).filter(|(since, until)| since > until) {
+            let (since, until) = (timestamp::utc(since), timestamp::utc(until));
+            return Err(Failure::usage(format!(
+                "`--until` ({until}) is before `--since` ({since}); swap or change them"
+            )));
+        }
+        let before = match &self.before {
+            Some(id) => {
+                let none = || Failure::usage(format!("no run {id:?} in the history; check the ID, or omit `--before`"));
+                Some(single_run(db.query_checked(async |store| find(store, id).await)?, id, none)?)
+            }
+            None => None,
+        };
+        let (job, host) = (job.cloned(), self.host.clone());
+        if self.is_ordered_by_scheduled_time() {
+            let (states, cursor) = (self.state.clone(), before.as_ref().map(Position::of_run));
+            let filter = PageFilter { job, host, states, since, until, cursor, limit: self.limit };
+            return Ok(db.query_checked(async |store| filter.read(store).await)?.entries);
+        }
+        let filter = RunFilter { job, since, before: before.map(|row| row.run), ..newest(self.limit) };
+        db.query_checked(async |store| entries(store, &filter, &self.state).await)
+    }
+
+    /// Other listings of all jobs are in order of creation, so that a late retry or catch-up run appears at the top. That
+    /// order has no index for these filters.
+    fn is_ordered_by_scheduled_time(&self) -> bool {
+        self.host.is_some()
+            || self.until.is_some()
+            || self.job.is_some() && !self.state.is_empty()
+            || self.state.contains(&StateFilter::Run(RunState::Succeeded))
+    }
+}
+
+/// Points out a possible typo. It is not an error, because the history outlives a host's registration.
+fn note_unknown_host(db: &Database, host: &HostName) -> Result<(), Failure> {
+    let known = db.query(async |store| store.known_hosts().await)?;
+    if known.iter().all(|known| known.name != *host) {
+        let suggestion = did_you_mean(host.as_str(), known.iter().map(|known| known.name.as_str()));
+        print_notice(&format!("no host {:?} is registered{suggestion}", host.as_str()));
+    }
+    Ok(())
 }
 
 /// Fails if the job is in neither the configuration nor the history. Passes if a configuration file has problems,
@@ -143,50 +194,6 @@ fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
     }
 }
 
-pub(super) fn run_json(row: &RunRow) -> Value {
-    json!({
-        "id": row.run.to_string(),
-        "job": row.job,
-        "scheduled_at": timestamp::json(row.scheduled_at),
-        "target": row.target.as_str(),
-        "attempt": row.attempt,
-        "trigger": row.kind.as_str(),
-        "state": row.state.as_str(),
-        "host": row.host,
-        "lock": row.resource,
-        "token": row.token.map(crate::lock::FencingToken::get),
-        "claimed_at": row.claimed_at.map(timestamp::json),
-        "started_at": row.started_at.map(timestamp::json),
-        "finished_at": row.finished_at.map(timestamp::json),
-        "wait_until": row.wait_until.map(timestamp::json),
-        "exit_code": row.exit_code,
-        "signal": row.signal,
-        "reason": row.reason,
-        "blocked_by": row.blocked_by.map(|run| run.to_string()),
-        "cpu_ms": row.cpu.map(millis),
-        "memory_peak_kib": row.memory_peak_kib,
-        "output_tail": row.output_tail,
-    })
-}
-
-fn entry_json(entry: &Entry) -> Value {
-    match entry {
-        Entry::Run(run) => run_json(run),
-        Entry::Range(missed) => json!({
-            "id": null,
-            "job": missed.job,
-            "scheduled_at": timestamp::json(missed.from),
-            "scheduled_until": timestamp::json(missed.to),
-            "target": missed.target.as_str(),
-            "count": missed.count,
-            "state": range_state(missed),
-            "reason": failed_upstream(missed).map_or(missed.reason.as_str(), |_| UPSTREAM_FAILED),
-            "upstream": failed_upstream(missed),
-            "finished_at": timestamp::json(missed.recorded_at),
-        }),
-    }
-}
-
 #[derive(Args, Debug)]
 struct Show {
     /// A run ID (or at least six hex digits from its start or end), or a job name for its active run, otherwise its
@@ -202,19 +209,11 @@ impl Show {
     fn run(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
         let row = find_run(&db, &self.run)?;
-        let RunContext { blocker, started_by, held } = db.query(async |store| RunContext::read(store, &row).await)?;
+        let context = db.query(async |store| RunContext::read(store, &row).await)?;
         if self.json {
-            let mut object = run_json(&row);
-            object["asked_by"] = started_by.as_ref().map(|request| request.by.as_str()).into();
-            object["asked_reason"] = started_by.as_ref().and_then(|request| request.reason.as_deref()).into();
-            let holding = held.as_ref().and_then(|held| held.holding.as_ref());
-            object["holder_host"] = held.as_ref().and_then(|held| held.host.as_deref()).into();
-            object["holder_user"] = holding.map(|holding| holding.user.as_str()).into();
-            object["holder_command"] = holding.map(|holding| holding.command.as_str()).into();
-            object["holder_pid"] = holding.and_then(|holding| holding.pid).into();
-            add_request_fields(&mut object, started_by.as_ref());
-            return print_json(&[object]);
+            return print_json(&[json!(DetailsJson::new(&row, &context))]);
         }
+        let RunContext { blocker, started_by, held } = context;
         let held = held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
         print(&run_details(&row, blocker.as_ref(), held, started_by.as_ref(), Utc::now()))
     }
@@ -262,12 +261,4 @@ fn run_details(
         text += &format!("\nEnd of the output:\n{tail}");
     }
     text
-}
-
-/// Adds the parameters and the rerun fields of a manual trigger.
-fn add_request_fields(object: &mut Value, started_by: Option<&StartedBy>) {
-    let rerun_of = started_by.and_then(|request| request.particulars.rerun_of);
-    object["parameters"] = started_by.map(|request| json!(request.particulars.parameters)).unwrap_or(json!({}));
-    object["rerun_of"] = rerun_of.and_then(RerunOf::original).map(|run| run.to_string()).into();
-    object["rerun_scheduled_at"] = rerun_of.map(|of| timestamp::json(of.scheduled_at)).into();
 }

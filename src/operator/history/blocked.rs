@@ -9,7 +9,6 @@ use std::ops::Range;
 use chrono::{DateTime, Utc};
 
 use super::chain::{Cause, Graph, Outcome, Records};
-use crate::job::JobName;
 use crate::store::{MissedRow, SharedStore, StoreError};
 use crate::trigger::{RangeKind, Target};
 
@@ -27,23 +26,26 @@ pub(crate) fn failed_upstream(range: &MissedRow) -> Option<&str> {
     range.reason.strip_prefix(UPSTREAM_FAILED)?.strip_prefix("; ")
 }
 
-/// Returns the newest `limit` blocked triggers of one job or of all jobs, newest first. Cancel safe.
+/// Returns the newest `limit` blocked triggers that both filters accept, newest first, and any others with the same
+/// scheduled time as the last. Cancel safe.
 pub(super) async fn blocked_triggers(
     store: &SharedStore,
-    job: Option<&JobName>,
+    accepts_job: impl Fn(&str) -> bool,
+    accepts_line: impl Fn(&MissedRow) -> bool,
     within: &Range<DateTime<Utc>>,
     limit: u32,
 ) -> Result<Vec<MissedRow>, StoreError> {
     let graph = Graph::read(store).await?;
     let mut wanted: BTreeSet<&str> = graph.downstream_jobs().collect();
-    wanted.retain(|name| job.is_none_or(|job| job.as_str() == *name));
-    let mut blocked = Vec::new();
+    wanted.retain(|name| accepts_job(name));
+    let mut blocked: Vec<MissedRow> = Vec::new();
     if wanted.is_empty() {
         return Ok(blocked);
     }
     let sources = Vec::from_iter(graph.ancestors(wanted.iter().copied()));
     let mut records = Records::read(store, &sources, within).await?;
-    let failures = records.failures(store, &sources, within, (limit.max(MAX_FAILURES), limit as usize)).await?;
+    // A page may have shown all the lines of the newest time, so a range has to supply one more.
+    let failures = records.failures(store, &sources, within, (limit.max(MAX_FAILURES), limit as usize + 1)).await?;
     let failures: Vec<_> = failures.into_iter().rev().collect();
     for chunk in failures.chunks(TIMES_PER_QUERY) {
         let (mut candidates, mut needed) = (Vec::new(), Vec::new());
@@ -54,10 +56,14 @@ pub(super) async fn blocked_triggers(
         }
         records.load_runs(store, &needed).await?;
         for (job, at) in candidates {
-            blocked.extend(graph.causes(&records, job, at).iter().filter_map(|causes| line(&graph, job, at, causes)));
-            if blocked.len() >= limit as usize {
-                return Ok(blocked);
+            if blocked.len() >= limit as usize && blocked.last().is_some_and(|last| last.to != at) {
+                break;
             }
+            let causes = graph.causes(&records, job, at);
+            blocked.extend(causes.iter().filter_map(|causes| line(&graph, job, at, causes)).filter(&accepts_line));
+        }
+        if blocked.len() >= limit as usize {
+            break;
         }
     }
     Ok(blocked)

@@ -2,19 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::{Report, host_names, state_since};
-use crate::cli::output::millis;
-use crate::cli::timestamp;
+use super::report::{Report, host_names, state_since};
 use crate::fleet::{HostName, HostRow};
 use crate::lock::FencingToken;
 use crate::operator::drift::Drift;
 use crate::operator::health::{Finding, Problem, Severity};
 use crate::operator::restored::highest_seen_token;
 use crate::operator::time_zones::TzdataReport;
+use crate::operator::{millis, timestamp};
 use crate::store::outbox::Undelivered;
 use crate::store::{Disagreement, HostDrain, OpenStart, PausedJob, RunRow, Silence, TokenCounter};
 
-pub(super) fn render(report: &Report) -> Vec<Value> {
+pub(crate) fn render(report: &Report) -> Vec<Value> {
     let Report { status, tzdata, drift, .. } = report;
     let health = Severity::of(&report.problems);
     let live = status.roll.live.iter().map(|host| host_json("host", host, tzdata, drift.as_ref(), health));
@@ -33,11 +32,11 @@ pub(super) fn render(report: &Report) -> Vec<Value> {
 
 /// The output of `--check --json`. [`render`] does not list problems: it must keep returning the same objects as earlier
 /// releases do for the same cluster.
-pub(super) fn problems(problems: &[Problem]) -> Vec<Value> {
+pub(crate) fn problems(problems: &[Problem]) -> Vec<Value> {
     problems.iter().map(|it| problem(it.kind.as_str(), &it.finding)).collect()
 }
 
-pub(super) fn problem(kind: &str, finding: &Finding) -> Value {
+pub(crate) fn problem(kind: &str, finding: &Finding) -> Value {
     json!({
         "kind": kind,
         "severity": finding.severity.label().to_lowercase(),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::{Report, json};
+use super::{Report, json, read_report};
 use crate::cli::{Database, Failure, print, print_json, timestamp};
 use crate::clock::{counted, human};
 use crate::operator::ClusterStatus;
@@ -49,7 +49,7 @@ fn gather(path: &Path, selected_jobs: &[String]) -> Result<Report, Failure> {
     let report = db.block_on(async |store| {
         let read = async {
             store.check_schema().await?;
-            Report::read(store, path, db.config(), selected_jobs).await
+            read_report(store, path, db.config(), selected_jobs).await
         };
         match tokio::time::timeout(TIMEOUT, read).await {
             Ok(report) => Ok(report?),

@@ -1,26 +1,25 @@
 //! `cronlatch status`: shows the hosts, the active runs and any problems.
 
 mod check;
-mod json;
 mod text;
 mod watch;
 
 use std::path::Path;
 use std::process::ExitCode;
 
-use chrono::{DateTime, Utc};
+use chrono::Utc;
 use clap::Args;
 
 use self::watch::watch;
 use super::daemon::detect_drift;
 use crate::cli::{Database, Failure, print, print_json};
 use crate::config::Loaded;
-use crate::fleet::HostName;
 use crate::operator::ClusterStatus;
-use crate::operator::drift::Drift;
-use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
-use crate::operator::time_zones::TzdataReport;
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::operator::health::LocalFiles;
+use crate::operator::status::json;
+use crate::operator::status::report::{Report, Viewpoint, host_names, state_since};
+use crate::operator::time_zones::load_shared_rules;
+use crate::store::{SharedStore, StoreError};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -53,7 +52,7 @@ impl Status {
 
     fn show(&self, path: &Path) -> Result<(), Failure> {
         let db = Database::open(path)?;
-        let read = async |store: &SharedStore| Report::read(store, path, db.config(), &[]).await;
+        let read = async |store: &SharedStore| read_report(store, path, db.config(), &[]).await;
         if self.watch {
             return watch(&db, async |store| read(store).await.map(|report| text::render(&report, Utc::now())));
         }
@@ -65,34 +64,15 @@ impl Status {
     }
 }
 
-/// What every form of `status` shows.
-struct Report {
-    status: ClusterStatus,
-    inputs: HealthInputs,
-    problems: Vec<Problem>,
-    tzdata: TzdataReport,
-    drift: Option<Drift>,
-}
-
-impl Report {
-    /// Unless `jobs` is empty, leaves out the problems, runs and pauses of other jobs.
-    async fn read(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Self, StoreError> {
-        let is_selected = |job: &str| jobs.is_empty() || jobs.iter().any(|name| name == job);
-        let mut status = ClusterStatus::read(store).await?;
-        let mut inputs = HealthInputs::read(store).await?;
-        let tzdata = TzdataReport::read(store, &loaded.jobs).await?;
-        let local_jobs = loaded.jobs.iter().map(|job| &**job).filter(|job| is_selected(job.name.as_str()));
-        let (files, now) = (LocalFiles::Read { problems: count_file_problems(loaded, &status) }, inputs.read_at);
-        let local = health::local_problems(files, local_jobs, &inputs, now);
-        let mut problems = health::with(health::problems(&status, &inputs, now), local);
-        problems.retain(|problem| problem.finding.job.as_deref().is_none_or(is_selected));
-        inputs.names.retain(|job| is_selected(job.as_str()));
-        status.open.retain(|run| is_selected(&run.job));
-        status.paused.retain(|paused| is_selected(&paused.job));
-        // This reads the files again, because they can change during `--watch`.
-        let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
-        Ok(Self { status, inputs, problems, tzdata, drift })
-    }
+/// Unless `jobs` is empty, leaves out the problems, runs and pauses of other jobs.
+async fn read_report(store: &SharedStore, path: &Path, loaded: &Loaded, jobs: &[String]) -> Result<Report, StoreError> {
+    load_shared_rules(store).await?;
+    let status = ClusterStatus::read(store).await?;
+    let files = LocalFiles::Read { problems: count_file_problems(loaded, &status) };
+    // This reads the files again, because they can change during `--watch`.
+    let drift = loaded.settings.as_ref().and_then(|settings| detect_drift(path, settings, &status.roll.live));
+    let viewpoint = Viewpoint { local_jobs: &loaded.jobs, files, selected_jobs: jobs, sees_commands: true };
+    Ok(Report { drift, ..Report::read(store, status, viewpoint).await? })
 }
 
 /// Only a daemon needs jobs, so files without any are no problem on a machine that just monitors the cluster.
@@ -100,13 +80,4 @@ fn count_file_problems(loaded: &Loaded, status: &ClusterStatus) -> usize {
     let host = loaded.settings.as_ref().map(|settings| &settings.daemon.host);
     let has_daemon = status.roll.live.iter().any(|daemon| Some(&daemon.name) == host);
     loaded.problems.iter().filter(|problem| has_daemon || problem.wrong != "No jobs are defined.").count()
-}
-
-/// Returns when the run entered its current state.
-fn state_since(run: &RunRow) -> DateTime<Utc> {
-    run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at)
-}
-
-fn host_names(hosts: &[HostName]) -> Vec<&str> {
-    hosts.iter().map(HostName::as_str).collect()
 }

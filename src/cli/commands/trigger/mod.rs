@@ -10,7 +10,6 @@ use clap::Args;
 use serde_json::json;
 
 use self::follow::{Request, RequestWatcher};
-use super::runs::run_json;
 use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::lookup::unregistered_job;
 use crate::cli::output::output_tail;
@@ -20,6 +19,7 @@ use crate::clock::human;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
+use crate::operator::history::json::RunJson;
 use crate::operator::manual_run::{LocalJob, RunRequest};
 use crate::operator::{parse_reason, restored};
 use crate::run::is_whole_tail;
@@ -177,7 +177,8 @@ impl Trigger {
 
     fn print_result(&self, db: &Database, requests: &[Request], deadline: Option<Duration>) -> Result<(), Failure> {
         if self.options.json {
-            print_json(&requests.iter().filter_map(|request| request.run.as_ref()).map(run_json).collect::<Vec<_>>())?;
+            let runs = requests.iter().filter_map(|request| request.run.as_ref());
+            print_json(&runs.map(|run| json!(RunJson::from(run))).collect::<Vec<_>>())?;
         }
         if self.options.wait {
             for request in requests.iter().filter(|_| !self.options.json) {

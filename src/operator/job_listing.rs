@@ -1,0 +1,184 @@
+//! Lists the jobs with their current state, and gives them the JSON form that the CLI and the API share.
+//!
+//! The database knows the names, pauses and runs of all jobs. Definitions come from the local configuration, so a job
+//! that only other hosts have is listed without one.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::history::json::RunJson;
+use super::history::open_runs;
+use super::{millis, timestamp};
+use crate::job::{Accepts, Job, JobName, Parameter};
+use crate::store::{PausedJob, RunRow, SharedStore, StoreError};
+use crate::trigger::RunState;
+
+#[derive(Debug)]
+pub(crate) struct ListedJob {
+    pub name: JobName,
+    pub definition: Option<Arc<Job>>,
+    pub pause: Option<PausedJob>,
+    /// The number of claimed and running runs.
+    pub running: usize,
+    pub waiting: usize,
+    /// The run with the latest scheduled time, without its output.
+    pub last_run: Option<RunRow>,
+}
+
+/// Returns the names of the jobs that a daemon has or that are in `local`, sorted. Cancel safe.
+pub(crate) async fn current_names(store: &SharedStore, local: &[Arc<Job>]) -> Result<Vec<JobName>, StoreError> {
+    let mut names = BTreeSet::from_iter(store.job_names().await?);
+    for former in store.former_jobs().await? {
+        names.remove(&former);
+    }
+    names.extend(local.iter().map(|job| job.name.clone()));
+    Ok(names.into_iter().collect())
+}
+
+/// Reads the state of the named jobs. Cancel safe.
+pub(crate) async fn read_jobs(
+    store: &SharedStore,
+    names: &[JobName],
+    local: &[Arc<Job>],
+) -> Result<Vec<ListedJob>, StoreError> {
+    let only = names.first().filter(|_| names.len() == 1);
+    let (paused, open) = (store.paused_jobs().await?, open_runs(store, only).await?);
+    let newest = store.newest_of_each(names, 1).await?;
+    let definitions: BTreeMap<_, _> = local.iter().map(|job| (&job.name, job)).collect();
+    let mut paused: HashMap<_, _> = paused.into_iter().map(|pause| (pause.job.clone(), pause)).collect();
+    let mut newest: HashMap<_, _> = newest.into_iter().map(|run| (run.job.clone(), run)).collect();
+    let mut counts: HashMap<(&str, bool), usize> = HashMap::new();
+    for run in &open {
+        *counts.entry((&run.job, run.state == RunState::Waiting)).or_default() += 1;
+    }
+    let listed = |name: &JobName| ListedJob {
+        name: name.clone(),
+        definition: definitions.get(name).map(|job| Arc::clone(job)),
+        pause: paused.remove(name.as_str()),
+        running: counts.get(&(name.as_str(), false)).copied().unwrap_or_default(),
+        waiting: counts.get(&(name.as_str(), true)).copied().unwrap_or_default(),
+        last_run: newest.remove(name.as_str()),
+    };
+    Ok(names.iter().map(listed).collect())
+}
+
+impl ListedJob {
+    pub(crate) fn state(&self) -> &'static str {
+        match self {
+            Self { pause: Some(_), .. } => "paused",
+            Self { running: 1.., .. } => "running",
+            Self { waiting: 1.., .. } => "waiting",
+            Self { definition: Some(job), .. } if !job.enabled => "disabled",
+            _ => "idle",
+        }
+    }
+
+    /// Returns the next scheduled time that does not fall in the current pause.
+    pub(crate) fn next_at(&self, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let job = self.definition.as_ref().filter(|job| job.enabled)?;
+        let after = match &self.pause {
+            // A trigger at the very end of a pause runs.
+            Some(pause) => now.max(pause.until? - chrono::TimeDelta::milliseconds(1)),
+            None => now,
+        };
+        job.schedule.next_after(after)
+    }
+
+    pub(crate) fn to_json(&self, now: DateTime<Utc>) -> JobJson {
+        let (job, pause) = (self.definition.as_deref(), self.pause.as_ref());
+        JobJson {
+            name: self.name.to_string(),
+            state: self.state(),
+            running: self.running,
+            waiting: self.waiting,
+            paused: pause.is_some(),
+            paused_since: pause.map(|pause| timestamp::json(pause.from)),
+            paused_until: pause.and_then(|pause| pause.until).map(timestamp::json),
+            paused_by: pause.and_then(|pause| pause.by.clone()),
+            paused_reason: pause.and_then(|pause| pause.reason.clone()),
+            last_run: self.last_run.as_ref().map(RunJson::from),
+            configured: job.is_some(),
+            next_at: self.next_at(now).map(timestamp::json),
+            description: job.and_then(|job| job.description.clone()),
+            enabled: job.map(|job| job.enabled),
+            schedule: job.map(Job::describe_schedule),
+            expressions: job.map(|job| job.schedule.expressions().map(str::to_owned).collect()),
+            timezone: job.map(|job| job.schedule.zone().name()),
+            after: job.map(|job| job.after.iter().map(JobName::to_string).collect()),
+            lock: job.map(|job| job.resource.to_string()),
+            slots: job.map(Job::lock_slots),
+            timeout_ms: job.and_then(|job| job.timeout).map(millis),
+            retries: job.map(|job| job.retries.most),
+            command: job.map(|job| job.command.argv()),
+            parameters: job.map(|job| job.parameters.iter().map(ParameterJson::from).collect()),
+        }
+    }
+}
+
+/// A job and its current state.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Job)]
+pub(crate) struct JobJson {
+    name: String,
+    /// The first that applies of `paused`, `running`, `waiting`, `disabled` and `idle`.
+    state: &'static str,
+    /// The number of claimed and running runs.
+    running: usize,
+    /// The number of waiting runs.
+    waiting: usize,
+    paused: bool,
+    paused_since: Option<String>,
+    paused_until: Option<String>,
+    paused_by: Option<String>,
+    paused_reason: Option<String>,
+    /// The run with the latest scheduled time, without its output.
+    last_run: Option<RunJson>,
+    /// Whether this host's configuration has the job. If not, the fields of its definition and `next_at` are null.
+    configured: bool,
+    /// The next scheduled time after any pause.
+    next_at: Option<String>,
+    description: Option<String>,
+    enabled: Option<bool>,
+    /// The schedule in words.
+    schedule: Option<String>,
+    /// The cron expressions.
+    expressions: Option<Vec<String>>,
+    timezone: Option<&'static str>,
+    /// The upstream jobs.
+    after: Option<Vec<String>>,
+    lock: Option<String>,
+    slots: Option<u32>,
+    timeout_ms: Option<u64>,
+    retries: Option<u32>,
+    /// The program and its arguments.
+    command: Option<Vec<String>>,
+    parameters: Option<Vec<ParameterJson>>,
+}
+
+/// A value that a manual trigger can pass to a job.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Parameter)]
+struct ParameterJson {
+    name: String,
+    description: Option<String>,
+    /// A parameter without a default is required.
+    default: Option<String>,
+    values: Option<Vec<String>>,
+    pattern: Option<String>,
+}
+
+impl From<&Parameter> for ParameterJson {
+    fn from(parameter: &Parameter) -> Self {
+        let Parameter { name, description, default, accepts } = parameter.clone();
+        let (values, pattern) = match accepts {
+            Accepts::Anything => (None, None),
+            Accepts::Values(values) => (Some(values), None),
+            Accepts::Pattern(pattern) => (None, Some(pattern.into())),
+        };
+        Self { name, description, default, values, pattern }
+    }
+}

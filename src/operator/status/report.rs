@@ -1,0 +1,68 @@
+//! Combines the state of the cluster with its problems, for `cronlatch status` and the API.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+
+use super::ClusterStatus;
+use crate::fleet::HostName;
+use crate::job::Job;
+use crate::operator::drift::Drift;
+use crate::operator::health::{self, HealthInputs, LocalFiles, Problem};
+use crate::operator::redaction::redact_health;
+use crate::operator::time_zones::TzdataReport;
+use crate::store::{RunRow, SharedStore, StoreError};
+
+/// What every form of `status` shows.
+pub(crate) struct Report {
+    pub status: ClusterStatus,
+    pub inputs: HealthInputs,
+    pub problems: Vec<Problem>,
+    pub tzdata: TzdataReport,
+    /// Set by a caller that can read the daemon's files.
+    pub drift: Option<Drift>,
+}
+
+/// What the reporting host knows, and what the reader wants and may see.
+#[derive(Clone, Copy)]
+pub(crate) struct Viewpoint<'a> {
+    pub local_jobs: &'a [Arc<Job>],
+    pub files: LocalFiles,
+    /// Unless this is empty, the problems, runs and pauses of other jobs are left out.
+    pub selected_jobs: &'a [String],
+    pub sees_commands: bool,
+}
+
+impl Report {
+    /// Reads what `status` lacks. Cancel safe.
+    pub(crate) async fn read(
+        store: &SharedStore,
+        mut status: ClusterStatus,
+        viewpoint: Viewpoint<'_>,
+    ) -> Result<Self, StoreError> {
+        let Viewpoint { local_jobs, files, selected_jobs, sees_commands } = viewpoint;
+        let mut inputs = HealthInputs::read(store).await?;
+        if !sees_commands {
+            redact_health(&mut inputs);
+        }
+        let tzdata = TzdataReport::read_with_loaded_rules(store, local_jobs).await?;
+        let is_selected = |job: &str| selected_jobs.is_empty() || selected_jobs.iter().any(|name| name == job);
+        let local_jobs = local_jobs.iter().map(|job| &**job).filter(|job| is_selected(job.name.as_str()));
+        let local = health::local_problems(files, local_jobs, &inputs, inputs.read_at);
+        let mut problems = health::with(health::problems(&status, &inputs, inputs.read_at), local);
+        problems.retain(|problem| problem.finding.job.as_deref().is_none_or(is_selected));
+        inputs.names.retain(|job| is_selected(job.as_str()));
+        status.open.retain(|run| is_selected(&run.job));
+        status.paused.retain(|paused| is_selected(&paused.job));
+        Ok(Self { status, inputs, problems, tzdata, drift: None })
+    }
+}
+
+/// Returns when the run entered its current state.
+pub(crate) fn state_since(run: &RunRow) -> DateTime<Utc> {
+    run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at)
+}
+
+pub(crate) fn host_names(hosts: &[HostName]) -> Vec<&str> {
+    hosts.iter().map(HostName::as_str).collect()
+}
