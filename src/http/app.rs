@@ -7,6 +7,7 @@ use chrono_tz::Tz;
 
 use super::api::metrics_cache::MetricsCache;
 use super::api::state::{ApiState, Readiness};
+use super::api::v1::Workers;
 use super::auth::Access;
 use super::ui::auth::Authenticator;
 use super::ui::flash::FlashStore;
@@ -51,7 +52,8 @@ impl App {
             clock: clock.clone(),
             data: pages,
         };
-        let api = ApiState { access, host, store, clock, vitals, call_timeout, readiness, metrics: Arc::new(tables) };
+        let (metrics, workers) = (Arc::new(tables), Workers::default());
+        let api = ApiState { access, host, timezone, store, clock, vitals, call_timeout, readiness, metrics, workers };
         (Arc::new(api), Arc::new(ui))
     }
 }

@@ -16,13 +16,32 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads and deserializes a JSON object. Invalid syntax is a 400 error and invalid content is a 422 error.
 pub async fn json<T: DeserializeOwned>(request: Request) -> Result<T, Problem> {
-    if !has_media_type(request.headers(), "application/json") {
-        let detail = "Send the body with `Content-Type: application/json` and without a Content-Encoding header.";
-        return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
+    require_json(request.headers())?;
+    parse_object(&read_all(request.into_body()).await?)
+}
+
+/// Like [`json`], but an empty body needs no content type and gives the default value.
+pub async fn optional_json<T: DeserializeOwned + Default>(request: Request) -> Result<T, Problem> {
+    let (head, body) = request.into_parts();
+    let bytes = read_all(body).await?;
+    if bytes.is_empty() {
+        return Ok(T::default());
     }
-    let bytes = read_all(request.into_body()).await?;
+    require_json(&head.headers)?;
+    parse_object(&bytes)
+}
+
+fn require_json(headers: &HeaderMap) -> Result<(), Problem> {
+    if has_media_type(headers, "application/json") {
+        return Ok(());
+    }
+    let detail = "Send the body with `Content-Type: application/json` and without a Content-Encoding header.";
+    Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail))
+}
+
+fn parse_object<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     // A derived `Deserialize` would also accept an array of the field values.
-    let parsed = bytes.trim_ascii_start().starts_with(b"{").then(|| serde_json::from_slice(&bytes));
+    let parsed = bytes.trim_ascii_start().starts_with(b"{").then(|| serde_json::from_slice(bytes));
     let malformed =
         |error| Problem::new(StatusCode::BAD_REQUEST, format!("The request body is not valid JSON: {error}"));
     let detail = match parsed {
@@ -32,7 +51,7 @@ pub async fn json<T: DeserializeOwned>(request: Request) -> Result<T, Problem> {
         None => "The request body must be a JSON object.".to_owned(),
     };
     // Deserialization stops at the first invalid value, so a syntax error may still follow it.
-    serde_json::from_slice::<IgnoredAny>(&bytes).map_err(malformed)?;
+    serde_json::from_slice::<IgnoredAny>(bytes).map_err(malformed)?;
     Err(Problem::unprocessable(detail))
 }
 

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use crate::store::StoreError;
 
 /// Advice for a request that failed after it may have been committed.
-pub const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner.";
+pub const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner or `Idempotency-Key`.";
 
 /// An error response, sent as RFC 9457 problem details.
 #[derive(Debug)]
@@ -50,6 +50,10 @@ impl Problem {
 
     pub fn not_found(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, detail)
+    }
+
+    pub fn conflict(detail: impl Into<String>) -> Self {
+        Self::new(StatusCode::CONFLICT, detail)
     }
 
     pub fn unknown_path() -> Self {

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::error_handling::HandleErrorLayer;
-use axum::middleware::{from_fn, from_fn_with_state, map_response};
-use axum::response::IntoResponse;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
+use axum::response::{IntoResponse, Response};
 use axum::{BoxError, Router};
 use tokio_util::task::TaskTracker;
 use tower::ServiceBuilder;
@@ -18,7 +19,7 @@ use super::api::state::ApiState;
 use super::middleware::{
     NewRequestId, REQUEST_ID, add_nosniff, check_host_and_log_errors, drop_invalid_request_id, run_to_completion,
 };
-use super::problem::{OUTCOME_UNKNOWN, Problem, method_not_allowed};
+use super::problem::{OUTCOME_UNKNOWN, Problem, ProblemDetail, method_not_allowed};
 use super::ui::pages::error::render_error_page;
 use super::ui::routes::ui_routes;
 use super::ui::state::UiState;
@@ -47,10 +48,21 @@ pub fn build_router(api: &Arc<ApiState>, ui: &Arc<UiState>, tasks: TaskTracker) 
         .layer(map_response(add_nosniff))
         .layer(CatchPanicLayer::custom(|_| Problem::internal().into_response()))
         .layer(from_fn(check_host_and_log_errors))
+        .layer(from_fn(keep_api_errors_as_json))
         .layer(from_fn_with_state(ui.host.clone(), render_error_page))
         .layer(PropagateRequestIdLayer::new(REQUEST_ID))
         .layer(SetRequestIdLayer::new(REQUEST_ID, NewRequestId))
         .layer(from_fn(drop_invalid_request_id))
+}
+
+/// Keeps an error under `/api/` from being rendered as a page. Some HTTP libraries accept `text/html` by default.
+async fn keep_api_errors_as_json(request: Request, next: Next) -> Response {
+    let is_api = request.uri().path().starts_with("/api/");
+    let mut response = next.run(request).await;
+    if is_api {
+        response.extensions_mut().remove::<ProblemDetail>();
+    }
+    response
 }
 
 async fn limit_exceeded(error: BoxError) -> Problem {

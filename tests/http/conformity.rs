@@ -21,7 +21,11 @@ fn schemathesis_finds_no_violations() {
     let stage = Fixture::tcp(&format!("token_file = {tokens:?}"));
     let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
 
+    stage.fleet.trigger("web-1", "idle");
+    let first = |table: &str| stage.database.query(&format!("SELECT id FROM {table}")).remove(0);
+
     let mut command = Command::new(program);
+    command.env("RUN_ID", first("runs")).env("REQUEST_ID", first("requests"));
     command.arg("--config-file").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/http/schemathesis.toml"));
     command.args([
         "run",

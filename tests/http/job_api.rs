@@ -1,1 +1,301 @@
-//! Filled in by a following commit.
+//! The JSON API for jobs and runs.
+
+use std::thread;
+
+use serde_json::{Value, json};
+
+use crate::http::fixtures::{Fixture, READ, WRITE, idle, on_both, tokens};
+use crate::support::cli::run_cli;
+use crate::support::client::{Endpoint, Reply};
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
+
+on_both!(pages_neither_skip_nor_repeat_lines);
+
+/// The path of the job `a/b ü`.
+const JOB: &str = "jobs/a%2Fb%20%C3%BC";
+
+fn jobs(schedule: Schedule) -> Schedule {
+    let parameters = "parameters = { day = { default = \"secret-default\" } }";
+    schedule
+        .job("\"a/b ü\"", NEVER, "echo secret-output $CRONLATCH_PARAM_DAY", &[parameters])
+        .job("everywhere", NEVER, "true", &["run_on = \"every\""])
+        .job("long", NEVER, "exec sleep 60", &[])
+        .table("broken", NEVER, &["command = [\"/nowhere/secret-program\"]"])
+}
+
+#[track_caller]
+fn call(door: &Endpoint, method: &str, path: &str, headers: &[(&str, &str)], body: Option<Value>) -> Reply {
+    door.connect().ask(method, &format!("/api/v1/{path}"), headers, body.as_ref())
+}
+
+#[track_caller]
+fn expect(status: u16, reply: &Reply) -> Value {
+    assert_eq!(reply.status, status, "{}", String::from_utf8_lossy(&reply.body));
+    reply.json()
+}
+
+#[track_caller]
+fn get(door: &Endpoint, path: &str) -> Value {
+    expect(200, &call(door, "GET", path, &[], None))
+}
+
+#[track_caller]
+fn post(door: &Endpoint, path: &str, body: Value) -> Reply {
+    call(door, "POST", path, &[], Some(body))
+}
+
+/// Follows a request until `is_reached` accepts it, and returns its run.
+fn follow(door: &Endpoint, request: &Value, is_reached: impl Fn(&Value) -> bool) -> Value {
+    let path = format!("requests/{}", request["request"].as_str().unwrap());
+    eventually_some(&path, WAIT_TIMEOUT, || Some(get(door, &path)).filter(&is_reached))["run"].clone()
+}
+
+fn final_run(door: &Endpoint, request: &Value) -> Value {
+    follow(door, request, |state| state["finished"] == true)
+}
+
+fn run_path(run: &Value, action: &str) -> String {
+    format!("runs/{}{action}", run["id"].as_str().unwrap())
+}
+
+fn sqlite_stage() -> Fixture {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    Fixture::with(fleet, database, jobs)
+}
+
+#[test]
+fn a_script_triggers_follows_reruns_and_cancels_runs() {
+    let stage = sqlite_stage();
+    let (door, config) = (&stage.door, stage.fleet.config_path("web-1"));
+    let long = expect(202, &call(door, "POST", "jobs/long/trigger", &[], None));
+    let reply = post(door, &format!("{JOB}/trigger"), json!({"parameters": {"day": "7"}, "reason": "empty table"}));
+    let request = expect(202, &reply);
+    assert_eq!(reply.header("location").unwrap(), format!("../../requests/{}", request["request"].as_str().unwrap()));
+    let run = final_run(door, &request);
+    assert_eq!((&run["job"], &run["state"]), (&json!("a/b ü"), &json!("succeeded")));
+    let output = || Some(get(door, &run_path(&run, "/output"))).filter(|output| output["finished"] == true);
+    assert_eq!(eventually_some("the output is complete", WAIT_TIMEOUT, output)["output"], "secret-output 7\n");
+    let details = get(door, &run_path(&run, ""));
+    assert_eq!(details["asked_reason"], "empty table");
+    assert!(details["asked_by"].as_str().unwrap().ends_with("@web-1"), "{details}");
+    assert_eq!(run_cli(&config, &["runs", "show", "a/b ü", "--json"]).objects(), [details]);
+    assert_eq!(run_cli(&config, &["jobs", "a/b ü", "--json"]).objects(), [get(door, JOB)]);
+    post(door, &run_path(&run, "/cancel"), json!({})).problem(409);
+    let rerun = expect(202, &post(door, &run_path(&run, "/rerun"), json!({})));
+
+    let running = follow(door, &long, |state| state["run"]["state"] == "running");
+    assert_eq!(get(door, "jobs/long")["state"], "running");
+    assert!(get(door, "locks?lock=job:long")[0]["run"] == running["id"]);
+    post(door, &run_path(&running, "/rerun"), json!({})).problem(409);
+    expect(202, &post(door, &run_path(&running, "/cancel"), json!({"reason": "hangs"})));
+    assert!(final_run(door, &long)["reason"].as_str().unwrap().ends_with("@web-1: hangs"));
+    let repeated = get(door, &run_path(&final_run(door, &rerun), ""));
+    assert_eq!((&repeated["rerun_of"], &repeated["parameters"]), (&run["id"], &json!({"day": "7"})));
+
+    let later = expect(202, &post(door, "jobs/long/trigger", json!({"at": "in 2h"})));
+    let cancel = format!("runs/{}/cancel", later["request"].as_str().unwrap());
+    assert_eq!(expect(200, &post(door, &cancel, json!({})))["state"], "cancelled");
+
+    let paused = expect(200, &post(door, "jobs/long/pause", json!({"reason": "new disks"})));
+    assert_eq!((&paused["paused_reason"], &paused["next_at"]), (&json!("new disks"), &Value::Null));
+    assert!(post(door, "jobs/long/trigger", json!({})).problem(409).contains("\"even_if_paused\": true"));
+    let table = run_cli(&config, &["jobs"]).stdout;
+    assert!(table.lines().any(|line| line.starts_with("long ") && line.contains("paused")), "{table}");
+    assert_eq!(expect(200, &call(door, "POST", "jobs/long/resume", &[], None))["paused"], false);
+    assert_eq!(get(door, "jobs").as_array().unwrap().len(), 5);
+    assert_eq!((&get(door, "hosts")[0]["host"], &get(door, "status")[0]["kind"]), (&json!("web-1"), &json!("host")));
+    assert_eq!(get(door, "contention?lock=job:long&since=1h")[0]["grants"], 1);
+}
+
+#[test]
+fn errors_name_the_field_and_pages_on_other_sites_cannot_act() {
+    let stage = sqlite_stage();
+    let door = &stage.door;
+    for (path, status, expected) in [
+        ("jobs/lnog", 404, "did you mean \"long\"?"),
+        ("runs?job=lnog", 404, "did you mean \"long\"?"),
+        ("runs/0123456789/output", 404, "0123456789"),
+        ("requests/none", 404, "none"),
+        ("locks?lock=job:lnog", 404, "did you mean \"job:long\"?"),
+        ("contention?lock=job:lnog", 404, "did you mean \"job:long\"?"),
+        ("nothing", 404, "openapi.json"),
+        ("runs?stat=failed", 422, "did you mean \"state\"?"),
+        ("runs?state=failed&state=broken", 422, "`state`"),
+        ("runs?limit=0", 422, "`limit`"),
+        ("runs?limit=1&limit=2", 422, "`limit`"),
+        ("runs?cursor=x", 422, "`cursor`"),
+        ("runs?since=2026-12-01T00:00:00+01:00", 422, "%2B"),
+        ("runs?since=1h&until=2h", 422, "`until`"),
+        ("hosts?host=web-1", 422, "`host`"),
+    ] {
+        let detail = call(door, "GET", path, &[("accept", "text/html")], None).problem(status);
+        assert!(detail.contains(expected), "{path}: {detail}");
+    }
+    for (path, body, status, expected) in [
+        ("jobs/lnog/trigger", json!({}), 404, "lnog"),
+        ("jobs/lnog/pause", json!({}), 404, "lnog"),
+        ("jobs/lnog/resume", json!({}), 404, "lnog"),
+        ("jobs/long/trigger?host=web-1", json!({}), 422, "`host`"),
+        ("jobs/long/trigger", json!({"params": {}}), 422, "`params`"),
+        ("jobs/long/trigger", json!({"parameters": {"day": "1"}}), 422, "`parameters`"),
+        ("jobs/long/trigger", json!({"host": "web-2"}), 422, "`host`"),
+        ("jobs/long/trigger", json!({"at": "1h ago"}), 422, "`at`"),
+        ("jobs/long/trigger", json!({"even_if_paused": "yes"}), 422, "`even_if_paused`"),
+        ("jobs/long/pause", json!({"reason": 7}), 422, "`reason`"),
+        ("jobs/long/pause", json!({"until": "2020-01-01"}), 422, "`until`"),
+        ("jobs/long/pause", json!({"until": "2h", "for": "2h"}), 422, "`for`"),
+    ] {
+        let detail = post(door, path, body).problem(status);
+        assert!(detail.contains(expected), "{path}: {detail}");
+    }
+    for header in [("origin", "http://other.example"), ("sec-fetch-site", "cross-site"), ("host", "other.example")] {
+        call(door, "POST", "jobs/long/trigger", &[header], None).problem(403);
+        assert_eq!(expect(200, &call(door, "GET", "jobs/long", &[header], None))["command"], Value::Null);
+    }
+    call(door, "POST", "jobs/long/trigger", &[("idempotency-key", "\"\"")], None).problem(422);
+    assert!(stage.database.rows("requests").is_empty() && stage.database.rows("pauses").is_empty());
+}
+
+#[test]
+fn a_client_without_a_token_gets_no_output_commands_or_parameters() {
+    let stage = Fixture::tcp_with("", jobs);
+    let (door, config) = (&stage.door, stage.fleet.config_path("web-1"));
+    run_cli(&config, &["trigger", "a/b ü", "--wait", "--param", "day=secret-value"]);
+    run_cli(&config, &["trigger", "broken", "--wait"]);
+    run_cli(&config, &["lock", "deploy", "--", "/nowhere/secret-program"]);
+    assert!(run_cli(&config, &["status", "--check", "--json"]).stdout.contains("secret-program"));
+    let runs = get(door, "runs")["runs"].as_array().unwrap().clone();
+    assert_eq!(runs.len(), 2);
+    let mut paths =
+        ["jobs", JOB, "runs", "locks", "status", "status?check=true", "contention"].map(String::from).to_vec();
+    paths.extend(runs.iter().map(|run| run_path(run, "")));
+    paths.extend(stage.database.query("SELECT 'requests/' || id FROM requests"));
+    for path in paths {
+        let text = get(door, &path).to_string();
+        assert!(!text.contains("secret"), "{path}: {text}");
+    }
+    call(door, "GET", &run_path(&runs[0], "/output"), &[], None).problem(403);
+    post(door, "jobs/long/trigger", json!({})).problem(403);
+}
+
+#[test]
+fn a_read_token_sees_commands_and_only_a_write_token_acts() {
+    let (_folder, keys) = tokens();
+    let stage = Fixture::tcp(&keys);
+    let with = |token: &str, method, path| {
+        call(&stage.door, method, path, &[("authorization", &format!("Bearer {token}"))], None)
+    };
+    call(&stage.door, "GET", "jobs", &[], None).problem(401);
+    assert_eq!(expect(200, &with(READ, "GET", "jobs/idle"))["command"], json!(["/bin/sh", "-c", "true"]));
+    with(READ, "POST", "jobs/idle/pause").problem(403);
+    assert_eq!(expect(200, &with(WRITE, "POST", "jobs/idle/pause"))["paused_by"], "http@127.0.0.1");
+}
+
+#[test]
+fn a_key_runs_once_across_hosts() {
+    let (mut fleet, database) = (Fleet::new(), Database::postgres());
+    let (schedule, folder) = (jobs(idle(&fleet, &database)), fleet.folder().to_owned());
+    let socket = |host: &str| folder.join(format!("{host}.sock"));
+    fleet.start(&["a", "b"], |host| {
+        format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket(host).display())
+    });
+    fleet.wait_until_up();
+    let doors = ["a", "b"].map(|host| Endpoint::Unix(socket(host)));
+    let keyed = |door, key, path: &str, body| call(door, "POST", path, &[("idempotency-key", key)], body);
+    let path = "jobs/everywhere/trigger";
+    let replies: Vec<Reply> = thread::scope(|scope| {
+        let calls = doors.iter().cycle().take(6).map(|door| scope.spawn(move || keyed(door, "k", path, None)));
+        calls.collect::<Vec<_>>().into_iter().map(|call| call.join().unwrap()).collect()
+    });
+    let first = expect(202, &replies[0]);
+    assert!(replies.iter().all(|reply| expect(202, reply) == first));
+    assert_eq!(replies.iter().filter(|reply| reply.header("idempotent-replayed").is_none()).count(), 1);
+    let runs: Vec<_> = first["requests"].as_array().unwrap().iter().map(|it| final_run(&doors[0], it)).collect();
+    assert_eq!(runs.iter().map(|run| &run["host"]).collect::<Vec<_>>(), ["a", "b"]);
+
+    let rerun = run_path(&runs[0], "/rerun");
+    let repeated = expect(202, &keyed(&doors[0], "r", &rerun, None));
+    expect(200, &post(&doors[0], "jobs/everywhere/pause", json!({})));
+    assert_eq!(expect(202, &keyed(&doors[1], "r", &rerun, None)), repeated);
+    assert_eq!(expect(202, &keyed(&doors[1], "\"k\"", path, Some(json!({"host": null})))), first);
+    keyed(&doors[1], "k", path, Some(json!({"reason": "other"}))).problem(422);
+    keyed(&doors[1], "k", "jobs/long/trigger", None).problem(422);
+    assert_eq!(database.rows("requests").len(), 3);
+}
+
+/// Returns a time of day on a fixed date as an SQL literal.
+fn at(minute: u32) -> String {
+    format!("'2100-01-01T00:{minute:02}:00.000Z'")
+}
+
+fn insert_run(stage: &Fixture, number: u32, job: &str, minute: u32, state: &str, host: &str) {
+    let at = at(minute);
+    stage.database.execute(&format!(
+        "INSERT INTO runs (id, job, scheduled_at, origin, trigger, state, host, created_at, finished_at, resource, \
+         start_deadline_ms, start_by) VALUES ('ffff0000-0000-7000-8000-{number:012}', '{job}', {at}, '{number}', \
+         'schedule', '{state}', '{host}', {at}, {at}, 'lock', 0, {at})"
+    ));
+}
+
+fn read_pages(stage: &Fixture, query: &str, mut between_pages: impl FnMut()) -> Vec<Value> {
+    let (mut lines, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page = get(&stage.door, &format!("runs?{query}{cursor}"));
+        lines.extend(page["runs"].as_array().unwrap().iter().cloned());
+        let Some(next) = page["next_cursor"].as_str() else { return lines };
+        cursor = format!("&cursor={next}");
+        between_pages();
+    }
+}
+
+fn pages_neither_skip_nor_repeat_lines(stage: &Fixture) {
+    // Each failure of `idle` blocks both downstream jobs. Runs, ranges and blocked lines share scheduled times.
+    let (start, middle) = (at(0), at(2));
+    let mut script = String::new();
+    for job in ["load", "mail"] {
+        script += &format!(
+            "INSERT INTO jobs (name, digest) VALUES ('{job}', 'd'); \
+             INSERT INTO job_progress (job, digest, caught_up_through, seen_at) VALUES ('{job}', 'd', {start}, {start}); \
+             INSERT INTO job_upstreams VALUES ('{job}', 'idle', {start}); \
+             INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
+             VALUES ('old', 'paused', '{job}', {start}, {middle}, 3, {middle});"
+        );
+    }
+    stage.database.execute(&script);
+    for minute in 1..=3 {
+        insert_run(stage, minute, "idle", minute, "failed", "a");
+        insert_run(stage, 10 - minute, "other", 2, "succeeded", if minute == 1 { "a" } else { "b" });
+    }
+    for (query, count) in [
+        ("", 14),
+        ("&state=skipped", 6),
+        ("&state=paused,failed,failed", 5),
+        ("&job=load", 3),
+        ("&host=a", 4),
+        ("&host=b&job=other", 2),
+        ("&host=b&job=idle", 0),
+        ("&host=c", 0),
+        ("&until=2100-01-01T00:01:00Z", 5),
+        ("&since=2100-01-01T00:03:00Z", 3),
+    ] {
+        let all = read_pages(stage, &format!("limit=100{query}"), || panic!("{query} fits on one page"));
+        assert_eq!(all.len(), count, "{query}: {all:#?}");
+        assert_eq!(read_pages(stage, &format!("limit=1{query}"), || ()), all, "{query}");
+    }
+    let (all, mut added) = (read_pages(stage, "limit=100", || ()), 100);
+    let add_run = || {
+        added += 1;
+        insert_run(stage, added, "new", 3, "succeeded", "c");
+    };
+    assert_eq!(read_pages(stage, "limit=4", add_run), all);
+
+    let arguments = ["runs", "--host", "a", "--until", "2100-01-01T00:02:00Z", "--json"];
+    let listed = run_cli(&stage.fleet.config_path("web-1"), &arguments).objects();
+    assert_eq!((listed.len(), &listed), (3, &read_pages(stage, "host=a&until=2100-01-01T00:02:00Z", || ())));
+    let older = [&arguments[..], &["--before", listed[0]["id"].as_str().unwrap()]].concat();
+    assert_eq!(run_cli(&stage.fleet.config_path("web-1"), &older).objects(), listed[1..]);
+}

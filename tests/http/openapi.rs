@@ -33,7 +33,7 @@ fn the_openapi_document_matches_the_routes() {
     assert!(routed.len() > 4, "{routed:?}");
     assert_eq!(routed, described.keys().cloned().collect(), "src/http/api/openapi.rs has a missing or stale path");
     for (path, item) in described {
-        let answer = stage.door.ask("OPTIONS", &path.replace("{resource}", "report"), None);
+        let answer = stage.door.ask("OPTIONS", &path.replace(['{', '}'], ""), None);
         assert_eq!((answer.status, answer.body.len()), (204, 0), "{path}");
         let allowed: BTreeSet<_> = answer.header("allow").unwrap().split(',').map(str::to_lowercase).collect();
         let mut methods: BTreeSet<_> = item.as_object().unwrap().keys().cloned().collect();

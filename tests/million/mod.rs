@@ -127,13 +127,26 @@ fn listings(figures: &mut Figures, database: &Database, ask: impl Fn(&[&str]) ->
         &["contention", "--since", "1h"],
         &["logs", &newest],
     ];
-    for arguments in commands {
+    // The short form covers these queries through the API, which costs no process.
+    let long_only: [&[&str]; 10] = [
+        &["runs", "--state", "succeeded"],
+        &["runs", "--host", "web-1"],
+        &["runs", "--host", "retired"],
+        &["runs", "--host", "web-1", "--state", "cancelled"],
+        &["runs", "--host", "web-1", "--before", &middle],
+        &["runs", "often-0", "--host", "retired"],
+        &["runs", "daily-0", "--host", "web-1"],
+        &["runs", "--until", "80d"],
+        &["runs", "--since", "80d", "--until", "40d", "--state", "failed,lost"],
+        &["jobs"],
+    ];
+    for arguments in commands.into_iter().chain(long_only.into_iter().filter(|_| is_long())) {
         figures.usually(&format!("`{}`", arguments.join(" ")), bound(50), || ask(arguments));
     }
     (newest, middle)
 }
 
-/// Measures the web pages of a daemon with many more jobs. The first request for each page waits for a fresh database
+/// Measures the web pages and the API of a daemon with many more jobs. The first request for each page waits for a fresh database
 /// query.
 fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, run_pages: &[&str]) {
     for job in 0..(runs() / 100).min(10_000) {
@@ -165,5 +178,12 @@ fn pages(figures: &mut Figures, fleet: &mut Fleet, mut schedule: Schedule, run_p
     ];
     for path in general_pages.iter().chain(run_pages) {
         figures.always(&format!("page `{path}`"), bound(100), || read(path).0);
+    }
+    let old: serde_json::Value = serde_json::from_str(&read("/api/v1/runs?until=80d&limit=1").1).unwrap();
+    let deep = format!("cursor={}", old["next_cursor"].as_str().unwrap());
+    let filters = ["", "job=often-0", "host=web-1", "host=retired", "job=often-0&host=retired", "state=cancelled"];
+    for query in filters.into_iter().flat_map(|filter| [filter.to_owned(), format!("{filter}&{deep}")]) {
+        let path = format!("/api/v1/runs?{query}");
+        figures.usually(&format!("`GET {path}`"), bound(50), || read(&path).0);
     }
 }

@@ -11,6 +11,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
+use crate::job::{Job, JobName};
 use crate::metrics::{ClusterState, HealthState, JobState};
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Kind, LocalFiles, Problem, Severity};
@@ -63,6 +64,19 @@ impl Cached {
 impl MetricsCache {
     pub(crate) fn new(daemon: &Daemon) -> Self {
         Self { local: Some((daemon.schedule(), daemon.config_validity())), ..Self::default() }
+    }
+
+    /// Returns the jobs that this host has loaded.
+    pub(in crate::http) fn local_jobs(&self) -> Vec<Arc<Job>> {
+        self.local.as_ref().map_or_else(Vec::new, |(jobs, _)| jobs.borrow().jobs().cloned().collect())
+    }
+
+    pub(in crate::http) fn local_job(&self, name: &JobName) -> Option<Arc<Job>> {
+        self.local.as_ref()?.0.borrow().find(name).cloned()
+    }
+
+    pub(in crate::http) fn local_files(&self) -> LocalFiles {
+        LocalFiles::Loaded { is_valid: self.local.as_ref().is_none_or(|(_, validity)| validity.get()) }
     }
 
     /// Returns the cached values and refreshes them if they are stale. Waits briefly for the refresh unless the last one

@@ -1,4 +1,4 @@
-//! The endpoints for programs: locks, metrics, health checks and their OpenAPI description.
+//! The endpoints for programs: jobs and runs, locks, metrics, health checks and their OpenAPI description.
 //!
 //! utoipa publishes the doc comments of handlers and the names and doc comments of schema types, so changing them
 //! changes `/openapi.json`.
@@ -10,3 +10,4 @@ mod openapi;
 pub mod routes;
 mod schema;
 pub mod state;
+pub mod v1;

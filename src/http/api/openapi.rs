@@ -17,8 +17,23 @@ use crate::http::problem::ProblemBody;
 /// `tests/http/openapi.rs` checks that this list matches the routes.
 #[derive(OpenApi)]
 #[openapi(
-    info(title = "cronlatch", description = "Distributed locks, Prometheus metrics and health checks."),
+    info(title = "cronlatch", description = "Jobs and their runs, distributed locks, Prometheus metrics and health checks."),
     paths(
+        super::v1::jobs::list_jobs,
+        super::v1::jobs::show_job,
+        super::v1::jobs::pause_job,
+        super::v1::jobs::resume_job,
+        super::v1::triggers::trigger_job,
+        super::v1::triggers::rerun_run,
+        super::v1::triggers::show_request,
+        super::v1::runs::list_runs,
+        super::v1::runs::show_run,
+        super::v1::runs::show_output,
+        super::v1::runs::cancel_run,
+        super::v1::cluster::list_hosts,
+        super::v1::cluster::list_locks,
+        super::v1::cluster::show_status,
+        super::v1::cluster::show_contention,
         super::locks::acquire,
         super::locks::get,
         super::locks::release,
@@ -54,11 +69,19 @@ const BODY_RESPONSES: [(&str, &str); 6] = [
     ("422", "A value in the body or the path is invalid."),
 ];
 
+/// Responses of every operation under `/api/`.
+const JOB_API_RESPONSES: [(&str, &str); 2] = [
+    ("403", "The caller may not do this."),
+    ("422", "A query parameter, header or body field is unknown or has an invalid value."),
+];
+
 impl Modify for CommonResponses {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build();
         document.components.get_or_insert_default().add_security_scheme("token", SecurityScheme::Http(bearer));
-        document.paths.paths.values_mut().flat_map(operations).for_each(add_common_responses);
+        for (path, item) in &mut document.paths.paths {
+            operations(item).for_each(|operation| add_common_responses(operation, path.starts_with("/api/")));
+        }
     }
 }
 
@@ -67,11 +90,12 @@ fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
     [get, put, post, delete, patch].into_iter().flatten()
 }
 
-fn add_common_responses(operation: &mut Operation) {
+fn add_common_responses(operation: &mut Operation, is_job_api: bool) {
     let responses = &mut operation.responses.responses;
     let authenticated = AUTHENTICATED_RESPONSES.iter().filter(|_| operation.security.is_none());
     let with_body = BODY_RESPONSES.iter().filter(|_| operation.request_body.is_some());
-    for (status, description) in authenticated.chain(with_body) {
+    let of_job_api = JOB_API_RESPONSES.iter().filter(|_| is_job_api);
+    for (status, description) in of_job_api.chain(authenticated).chain(with_body) {
         responses.entry((*status).to_owned()).or_insert_with(|| RefOr::T(Described::new(*description)));
     }
     for (status, response) in responses {

@@ -7,7 +7,7 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 
 use super::state::ApiState;
-use super::{locks, monitoring, openapi};
+use super::{locks, monitoring, openapi, v1};
 use crate::http::auth::require_access;
 
 /// Routes that are subject to the request timeout and the concurrency limit.
@@ -15,6 +15,7 @@ pub fn limited_routes(api: &Arc<ApiState>) -> Router {
     Router::new()
         .route("/locks/{resource}", post(locks::acquire).get(locks::get).delete(locks::release))
         .route("/locks/{resource}/renew", post(locks::renew))
+        .merge(v1::routes(api))
         .route("/openapi.json", get(openapi::document(api.access.needs_token())))
         .route_layer(from_fn_with_state(api.access.clone(), require_access))
         .route("/readyz", get(monitoring::readyz))

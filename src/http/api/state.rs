@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use chrono_tz::Tz;
 use tokio::sync::Mutex;
 
 use super::metrics_cache::MetricsCache;
+use super::v1::Workers;
 use crate::clock::DatabaseClock;
 use crate::daemon::Vitals;
 use crate::fleet::HostName;
@@ -17,12 +19,14 @@ use crate::store::SharedStore;
 pub struct ApiState {
     pub access: Arc<Access>,
     pub host: HostName,
+    pub timezone: Tz,
     pub store: SharedStore,
     pub clock: Arc<DatabaseClock>,
     pub vitals: Vitals,
     pub call_timeout: Duration,
     pub readiness: Readiness,
     pub metrics: Arc<MetricsCache>,
+    pub workers: Workers,
 }
 
 /// Caching keeps unauthenticated clients from putting load on the database.

@@ -1,0 +1,79 @@
+//! Decides what an API client may see, and under which name its actions are recorded.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::HeaderMap;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, ORIGIN};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+
+use crate::fleet::HostName;
+use crate::http::auth::{Access, HTTP_USER, Peer, bearer_token, is_loopback_host, request_peer};
+use crate::http::problem::Problem;
+use crate::operator::redaction::redact_json;
+
+/// Handlers receive this as an `Extension`.
+#[derive(Clone, Copy, Debug)]
+pub struct Caller {
+    /// Whether the client may see job output, commands and parameters.
+    pub sees_output: bool,
+    peer: Peer,
+}
+
+/// Middleware that identifies a client that `require_access` has admitted, and restricts it further.
+///
+/// A browser can reach a Unix socket through a tunnel and then has the credentials of the tunnel's user. It sends a POST
+/// without a body to any site without asking, so those credentials count only if no web page can have caused the
+/// request. A page cannot make a browser send a bearer token, and session cookies are ignored.
+pub(super) async fn identify(
+    State(access): State<Arc<Access>>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    let (peer, headers) = (request_peer(&request)?, request.headers());
+    let has_token = bearer_token(headers).and_then(|token| access.token_scope(token)).is_some();
+    let is_trusted = has_token || access.peer_scope(peer).is_some() && !may_come_from_a_page(headers);
+    if !is_trusted && (access.has_token_file() || !request.method().is_safe()) {
+        return Err(Problem::forbidden(
+            "Without a token, a request on the Unix socket must have `Host: localhost` and must not come from a web \
+             page. Use the URL http://localhost/, or send a token from `[http] token_file`.",
+        ));
+    }
+    request.extensions_mut().insert(Caller { sees_output: is_trusted, peer });
+    Ok(next.run(request).await)
+}
+
+/// Browsers send `Origin` with every POST. A host name other than a loopback one may come from DNS rebinding.
+fn may_come_from_a_page(headers: &HeaderMap) -> bool {
+    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let is_other_site = headers.get("sec-fetch-site").is_some_and(|site| site != "none" && site != "same-origin");
+    headers.contains_key(ORIGIN) || is_other_site || !is_loopback_host(host)
+}
+
+impl Caller {
+    /// Builds a 200 response without the fields that the client may not see.
+    pub fn json(self, body: &impl Serialize) -> Result<Response, Problem> {
+        let redacted = |mut value| {
+            redact_json(&mut value);
+            serde_json::to_vec(&value)
+        };
+        let bytes =
+            if self.sees_output { serde_json::to_vec(body) } else { serde_json::to_value(body).and_then(redacted) };
+        let bytes = bytes.map_err(|_| Problem::internal())?;
+        Ok(([(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")], bytes).into_response())
+    }
+
+    /// Returns the name for the history: `anna@web-1` for a local user, or `http@10.0.0.7` for a client on TCP.
+    pub async fn name(self, host: &HostName) -> String {
+        let uid = match self.peer {
+            Peer::Tcp(address) => return format!("{HTTP_USER}@{}", address.ip()),
+            Peer::Unix(uid) => uid.as_raw(),
+        };
+        // The name service can be slow.
+        let user = tokio::task::spawn_blocking(move || nix::unistd::User::from_uid(uid.into())).await;
+        let user = user.ok().and_then(|found| found.ok().flatten());
+        format!("{}@{host}", user.map_or_else(|| uid.to_string(), |user| user.name))
+    }
+}

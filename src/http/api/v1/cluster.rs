@@ -1,0 +1,113 @@
+//! Handlers that show the hosts, locks, status and lock contention.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::http::Uri;
+use axum::response::Response;
+use chrono::TimeDelta;
+
+use super::caller::Caller;
+use super::input::Input;
+use super::lookup;
+use crate::http::api::state::ApiState;
+use crate::http::problem::Problem;
+use crate::job::instant::TimeDirection;
+use crate::lock::Resource;
+use crate::operator::host_listing::{HostJson, read_hosts};
+use crate::operator::lock_listing::{LockJson, LockListing};
+use crate::operator::status::json;
+use crate::operator::status::report::{Report, Viewpoint};
+use crate::operator::{ClusterStatus, contention};
+
+/// List the hosts.
+#[utoipa::path(get, path = "/api/v1/hosts", tag = "cluster", responses(
+    (status = 200, description = "The hosts, as in `cronlatch hosts --json`.", body = Vec<HostJson>),
+))]
+pub async fn list_hosts(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Caller>,
+    uri: Uri,
+) -> Result<Response, Problem> {
+    Input::query(&uri, &[])?;
+    let hosts = read_hosts(&api.store).await?;
+    caller.json(&hosts.iter().map(HostJson::from).collect::<Vec<_>>())
+}
+
+/// List the locks that are held.
+#[utoipa::path(get, path = "/api/v1/locks", tag = "cluster",
+    params(("lock" = Option<String>, Query, description = "Only this lock, even if it has expired.")),
+    responses(
+    (status = 200, description = "The locks, as in `cronlatch locks --json`.", body = Vec<LockJson<'_>>),
+    (status = 404, description = "The lock has never been held, and no job uses it."),
+))]
+pub async fn list_locks(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Caller>,
+    uri: Uri,
+) -> Result<Response, Problem> {
+    let lock = Input::query(&uri, &["lock"])?.text("lock", |name| Resource::new(name))?;
+    let listing = LockListing::read(&api.store, lock.as_ref()).await?;
+    let is_empty = listing.to_json().is_empty();
+    if let (Some(lock), true) = (&lock, is_empty) {
+        lookup::require_lock(&api, lock).await?;
+    }
+    caller.json(&listing.to_json())
+}
+
+/// Show the state of the cluster.
+#[utoipa::path(get, path = "/api/v1/status", tag = "cluster",
+    params(("check" = Option<bool>, Query, description = "List only the problems. A healthy cluster has none.")),
+    responses(
+    (status = 200, description = "Objects with a `kind`, as in `cronlatch status --json`.", body = Vec<Object>),
+))]
+pub async fn show_status(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Caller>,
+    uri: Uri,
+) -> Result<Response, Problem> {
+    let parse = |text: &str| text.parse::<bool>().map_err(|_| "expected true or false");
+    let is_check = Input::query(&uri, &["check"])?.text("check", parse)?.unwrap_or_default();
+    let (store, local_jobs, files) = (api.store.clone(), api.metrics.local_jobs(), api.metrics.local_files());
+    let work = async move {
+        let viewpoint =
+            Viewpoint { local_jobs: &local_jobs, files, selected_jobs: &[], sees_commands: caller.sees_output };
+        let status = ClusterStatus::read(&store).await?;
+        let report = Report::read(&store, status, viewpoint).await?;
+        caller.json(&if is_check { json::problems(&report.problems) } else { json::render(&report) })
+    };
+    api.workers.listings.run(work).await
+}
+
+/// Report lock holders, blocked runs, wait times and expired locks.
+///
+/// A daemon computes one report at a time. For a long period, the request may time out.
+#[utoipa::path(get, path = "/api/v1/contention", tag = "cluster",
+    params(
+        ("lock" = Option<String>, Query, description = "Only this lock."),
+        ("since" = Option<String>, Query, description = "A time or a duration ago. The default is `24h`."),
+    ),
+    responses(
+    (status = 200, description = "One object for each lock, as in `cronlatch contention --json`.", body = Vec<Object>),
+    (status = 404, description = "The lock has never been held, and no job uses it."),
+))]
+pub async fn show_contention(
+    State(api): State<Arc<ApiState>>,
+    Extension(caller): Extension<Caller>,
+    uri: Uri,
+) -> Result<Response, Problem> {
+    let input = Input::query(&uri, &["lock", "since"])?;
+    let lock = input.text("lock", |name| Resource::new(name))?;
+    let since = input.time("since", &api, TimeDirection::Past)?.unwrap_or_else(|| api.clock.now() - TimeDelta::days(1));
+    let state = api.clone();
+    let work = async move {
+        let (tally, window) = contention::read(&state.store, since, lock.as_ref()).await?;
+        let reports = contention::reports(&tally, window, lock.as_ref());
+        if let (Some(lock), true) = (&lock, reports.is_empty()) {
+            lookup::require_lock(&state, lock).await?;
+        }
+        caller.json(&contention::to_json(&reports, window))
+    };
+    api.workers.reports.run(work).await
+}

@@ -1,0 +1,44 @@
+//! The JSON API for jobs and runs, under `/api/v1`.
+//!
+//! The objects are those of the CLI's `--json`, and come from the operator layer. Every JSON response is built by
+//! [`Caller::json`](caller::Caller::json), which removes what the client may not see. No response has an absolute URL,
+//! because a proxy may serve the API at a sub-path.
+
+mod caller;
+pub(super) mod cluster;
+mod input;
+pub(super) mod jobs;
+mod lookup;
+pub(super) mod runs;
+pub(super) mod triggers;
+mod workers;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::middleware::from_fn_with_state;
+use axum::routing::{get, post};
+
+pub use self::workers::Workers;
+use super::state::ApiState;
+
+/// The caller must wrap these routes in [`require_access`](crate::http::auth::require_access).
+pub(super) fn routes(api: &Arc<ApiState>) -> Router<Arc<ApiState>> {
+    Router::new()
+        .route("/api/v1/jobs", get(jobs::list_jobs))
+        .route("/api/v1/jobs/{name}", get(jobs::show_job))
+        .route("/api/v1/jobs/{name}/trigger", post(triggers::trigger_job))
+        .route("/api/v1/jobs/{name}/pause", post(jobs::pause_job))
+        .route("/api/v1/jobs/{name}/resume", post(jobs::resume_job))
+        .route("/api/v1/requests/{id}", get(triggers::show_request))
+        .route("/api/v1/runs", get(runs::list_runs))
+        .route("/api/v1/runs/{id}", get(runs::show_run))
+        .route("/api/v1/runs/{id}/output", get(runs::show_output))
+        .route("/api/v1/runs/{id}/cancel", post(runs::cancel_run))
+        .route("/api/v1/runs/{id}/rerun", post(triggers::rerun_run))
+        .route("/api/v1/hosts", get(cluster::list_hosts))
+        .route("/api/v1/locks", get(cluster::list_locks))
+        .route("/api/v1/status", get(cluster::show_status))
+        .route("/api/v1/contention", get(cluster::show_contention))
+        .route_layer(from_fn_with_state(api.access.clone(), caller::identify))
+}
