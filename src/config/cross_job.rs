@@ -1,5 +1,6 @@
 //! Checks that involve several jobs: duplicate names, `after` dependencies and shared locks.
 
+mod collisions;
 mod joins;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -15,7 +16,9 @@ use crate::lock::Resource;
 
 /// Limits how many unknown names get a suggestion, because each is compared with every job.
 const MAX_SUGGESTIONS: usize = 20;
-/// Limits how many jobs of a cycle are listed.
+/// Limits how many unused `[locks.NAME]` tables are compared with every lock.
+const MAX_UNUSED_LOCKS: usize = 100;
+/// Limits how many jobs a message lists.
 const MAX_LISTED: usize = 8;
 
 /// All jobs read so far. Jobs in rejected files are included, so that one mistake does not also cause "unknown job"
@@ -34,7 +37,7 @@ struct Entry {
     /// `None` if the value is invalid.
     run_on: Option<RunOn>,
     upstream: Vec<Located<JobName>>,
-    /// Set only if the job names a lock and runs on every host.
+    /// Set only if the job names a lock.
     lock: Option<Located<Resource>>,
     runs_offline: bool,
 }
@@ -54,7 +57,7 @@ impl JobIndex {
             enabled: keys.enabled.value_or(true),
             run_on: (!run_on.is_invalid()).then(|| run_on.value_or(RunOn::One)),
             upstream: keys.schedule.upstream().to_vec(),
-            lock: keys.lock.located().filter(|_| run_on.value() == Some(RunOn::Every)).cloned(),
+            lock: keys.lock.located().cloned(),
             runs_offline: keys.placement.runs_offline(),
         };
         self.jobs.insert(job.name.clone(), entry);
@@ -93,7 +96,8 @@ impl JobIndex {
 
     /// Rejects a job that relies on the database lock but shares it with a job that runs without the database.
     fn lock_conflicts(&self) -> Vec<Problem> {
-        let locks = || self.jobs.iter().filter_map(|(job, entry)| Some((job, entry, entry.lock.as_ref()?)));
+        let per_host = || self.jobs.iter().filter(|(_, entry)| entry.run_on == Some(RunOn::Every));
+        let locks = || per_host().filter_map(|(job, entry)| Some((job, entry, entry.lock.as_ref()?)));
         let offline: BTreeMap<_, _> = locks()
             .filter(|(_, entry, _)| entry.runs_offline)
             .map(|(job, _, lock)| (&lock.value, (job, &lock.location)))
@@ -120,6 +124,22 @@ impl JobIndex {
                 format!("Job {} ({defined_at}) is disabled, so job {job} never runs automatically.", upstream.value);
             Some(upstream.location.problem(message, "Enable the upstream job, or disable this job too."))
         })
+    }
+
+    /// Warns about each `[locks.NAME]` table that no job uses and whose name resembles a lock that has no table. Other
+    /// unused tables may be meant for commands.
+    pub fn unused_lock_warnings(&self, tables: &BTreeMap<String, Location>) -> Vec<Problem> {
+        let used: BTreeSet<&str> =
+            self.jobs.values().filter_map(|job| Some(job.lock.as_ref()?.value.as_str())).collect();
+        let candidates = || used.iter().copied().filter(|lock| !tables.contains_key(*lock));
+        let unused = tables.iter().filter(|(name, _)| !used.contains(name.as_str())).take(MAX_UNUSED_LOCKS);
+        let warnings = unused.filter_map(|(name, location)| {
+            let same_letters = candidates().find(|lock| lock.eq_ignore_ascii_case(name));
+            let near = same_letters.or_else(|| closest_match(name, candidates()))?;
+            let message = format!("No job uses this lock, so its slots do not apply to the jobs with lock {near:?}.");
+            Some(location.problem(message, format!("Did you mean {near:?}?")))
+        });
+        warnings.collect()
     }
 
     /// Yields each job once for every entry in its `after`.

@@ -1,6 +1,6 @@
 //! Reads the main file and the job files, and runs both stages on each job.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use super::digest::Digest;
 use super::document::{Budget, JOB, JOB_FILE, Keys, MAIN_FILE, Section, Source, SyntaxErrors, TableEntry, parse};
 use super::loaded::{Loaded, ReloadableSettings};
 use super::locate::{JOBS_DIR, list_job_files};
+use super::lock_slots;
 use super::main_file::MainFile;
 use super::overrides::main_file_is_optional;
 use super::problem::{Problem, Problems, Scope};
@@ -106,10 +107,12 @@ impl Loader {
     }
 
     fn load(mut self, path: &Path) -> Loaded {
+        let mut lock_tables = BTreeMap::new();
         let main = self.read(path, Scope::Settings, &MAIN_FILE, |loader, top, jobs| {
             let main = MainFile::read(top);
             if loader.purpose == Purpose::Check {
                 loader.warnings.extend(check_main_values(top));
+                lock_tables = lock_slots::locations(top);
             }
             loader.add_jobs(top, jobs, &main.inherited);
             main
@@ -137,6 +140,10 @@ impl Loader {
         if self.purpose == Purpose::Check {
             self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
             self.warnings.extend(self.index.join_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
+            self.warnings.extend(self.index.collision_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
+            if all_files_parsed {
+                self.warnings.extend(self.index.unused_lock_warnings(&lock_tables));
+            }
             self.check_webhooks(&main.inherited, all_files_parsed);
         }
         if self.purpose != Purpose::Read || !main_file_is_optional(path) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::document::{InvalidValue, LOCK, LOCKS, Section, Value, all};
+use super::document::{InvalidValue, LOCK, LOCKS, Location, Section, Value, all};
 use crate::lock::{MAX_SLOT_SUFFIX, MAX_SLOTS, Resource, split_slot};
 
 const TABLE_REMEDY: &str = "Use a header such as [locks.db], with `slots = 3` below it.";
@@ -13,6 +13,15 @@ const MAX_NAME_CHARS: usize = Resource::MAX_CHARS_OF_EVERY_HOST - MAX_SLOT_SUFFI
 /// Returns the number of slots of each lock that has a table.
 pub fn read(top: &mut Section<'_>) -> BTreeMap<Resource, u32> {
     top.field("locks", read_all).value().into_iter().flatten().flatten().collect()
+}
+
+/// Returns the location of each table, by lock name. [`read`] reports the problems.
+pub fn locations(top: &mut Section<'_>) -> BTreeMap<String, Location> {
+    let tables = top.field("locks", |value| {
+        let tables = value.table().unwrap_or_default().into_iter().filter(|(_, table)| table.is_table());
+        Ok(tables.map(|(name, table)| (name, table.location.without_value())).collect::<BTreeMap<_, _>>())
+    });
+    tables.value().unwrap_or_default()
 }
 
 fn read_all(value: &Value<'_>) -> Result<Vec<Option<(Resource, u32)>>, InvalidValue> {

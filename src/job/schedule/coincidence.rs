@@ -58,7 +58,7 @@ fn have_disjoint_intervals(schedules: &[&Schedule]) -> bool {
     intervals().any(|one| intervals().any(|other| (one.offset - other.offset) % gcd(one.period, other.period) != 0))
 }
 
-fn gcd(a: i64, b: i64) -> i64 {
+pub(super) fn gcd(a: i64, b: i64) -> i64 {
     if b == 0 { a } else { gcd(b, a % b) }
 }
 

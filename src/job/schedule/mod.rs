@@ -33,6 +33,7 @@
 mod advice;
 mod blackout;
 pub(crate) mod coincidence;
+pub(crate) mod collisions;
 mod count;
 mod describe;
 mod dst;
@@ -70,7 +71,7 @@ pub use TriggerSpan as Span;
 pub(crate) use advice::{Usage, interval_setting, quartz_weekday_warning, quartz_weekdays};
 pub use blackout::{Blackout, InvalidBlackout};
 pub use count::{TriggerCounts, TriggerSpan};
-pub(super) use describe::join_list;
+pub(crate) use describe::join_list;
 pub use error::{FieldProblem, InvalidSchedule};
 pub use expression::{Field, MAX_BYTES};
 pub(crate) use local_times::{LocalBounds, LocalTimes};

@@ -103,7 +103,7 @@ fn format_duration(seconds: i64) -> String {
 }
 
 /// Joins items as `a`, `a and b` or `a, b and c`.
-pub(in crate::job) fn join_list(items: &[impl ToString]) -> String {
+pub(crate) fn join_list(items: &[impl ToString]) -> String {
     let mut items: Vec<_> = items.iter().map(ToString::to_string).collect();
     let last = items.pop().unwrap_or_default();
     if items.is_empty() { last } else { format!("{} and {last}", items.join(", ")) }
