@@ -1,20 +1,22 @@
 //! Checks cronlatch's guarantees by comparing the ledger that the jobs wrote with the rows that the daemons wrote.
 
+mod slots;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
 use super::ledger::{Entries, Mark};
-use super::workload::{AT_LEAST_ONCE, FAULT_RECOVERY_TIME, lease_timing, takeover_bounds};
-use crate::lock::FencingToken;
+use super::workload::{AT_LEAST_ONCE, FAULT_RECOVERY_TIME, lease_timing, slots_of, takeover_bounds};
+use crate::lock::{FencingToken, split_slot};
 use crate::store::{LockUse, MissedRow, RunRow};
 use crate::trigger::RunState;
 
 /// A guarantee that the self-test checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
-    /// Runs that share a lock never overlap.
+    /// Runs that share a lock or a slot never overlap, and a counted lock never has more holders than slots.
     NoOverlap,
     /// Fencing tokens increase in start order.
     TokensRise,
@@ -142,7 +144,8 @@ impl Evidence {
     }
 
     fn check_locks(&self, verdict: &mut Verdict) {
-        for overlap in self.entries.overlaps_per_lock().into_values().flatten() {
+        for overlap in self.entries.overlaps_per_lock().into_values().flatten().chain(slots::violations(&self.entries))
+        {
             verdict.add_violation(Rule::NoOverlap, overlap);
         }
         for problem in self.entries.tokens_out_of_order() {
@@ -228,6 +231,7 @@ impl Evidence {
             uses.sort_by_key(|row| row.token);
             let period = uses.iter().filter_map(|row| self.due.get(row.job.as_str())).map(|(period, _)| *period).min();
             let bounds = takeover_bounds(period.unwrap_or(1));
+            let is_counted = slots_of(split_slot(lock).0) > 1;
             for (row, next) in uses.iter().zip(uses.iter().skip(1)) {
                 let (Some(death), Some(taken_at)) = (self.death_of(row), next.claimed_at) else { continue };
                 let took = taken_at - death.from;
@@ -250,6 +254,8 @@ impl Evidence {
                 );
                 match took {
                     took if took < earliest => verdict.add_violation(Rule::NotTooEarly, what),
+                    // While another slot is free, no job needs this one.
+                    _ if is_counted => continue,
                     took if took > bounds.end => verdict.add_violation(Rule::NotTooLate, what),
                     _ => {}
                 }

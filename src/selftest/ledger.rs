@@ -22,9 +22,9 @@ use std::time::Duration;
 const SCRIPT: &str = r#"
 mark() {
     read -r up idle </proc/uptime
-    printf '\n%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t' "$1" "$CRONLATCH_LOCK" "$CRONLATCH_FENCING_TOKEN" \
+    printf '\n%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t' "$1" "$CRONLATCH_LOCK" "$CRONLATCH_FENCING_TOKEN" \
         "$CRONLATCH_JOB" "$CRONLATCH_SCHEDULED_AT" "$CRONLATCH_ATTEMPT" "$CRONLATCH_RUN_ID" "$CRONLATCH_HOST" \
-        "$up" "$$" >>'@LEDGER@'
+        "$up" "$$" "${CRONLATCH_LOCK_SLOT-}" >>'@LEDGER@'
 }
 beats() { n=0; while [ $n -lt "$1" ]; do sleep 0.02; mark beat; n=$((n + 1)); done; }
 endure() { trap 'mark term' TERM; trap '' HUP INT; while :; do mark beat; sleep 0.02; done; }
@@ -81,7 +81,11 @@ pub struct Entry {
 
 /// The entries of a ledger, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Entries(Vec<Entry>);
+pub struct Entries {
+    entries: Vec<Entry>,
+    /// The `CRONLATCH_LOCK_SLOT` of each run that had one. [`Entry`] is a released type and cannot hold it.
+    slots: HashMap<String, u32>,
+}
 
 impl Ledger {
     /// Creates an empty ledger in `folder` that every user can append to.
@@ -138,7 +142,12 @@ impl Ledger {
 impl Entries {
     /// Returns all entries, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Entry> {
-        self.0.iter()
+        self.entries.iter()
+    }
+
+    /// Returns the slot number that a run was given, if any.
+    pub(super) fn slot_of(&self, run: &str) -> Option<u32> {
+        self.slots.get(run).copied()
     }
 
     /// Returns the entries with this mark, in order.
@@ -220,7 +229,7 @@ impl Entry {
         (&self.job, &self.scheduled_at)
     }
 
-    fn describe(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         format!("{} ({} at {}, token {}, host {})", self.run, self.job, self.scheduled_at, self.token, self.host)
     }
 }
@@ -229,18 +238,22 @@ impl FromStr for Entries {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut entries = Vec::new();
+        let mut all = Self::default();
         let mut end = 0;
         for line in text.split_inclusive('\n') {
             end += line.len();
             let (line, end) = line.strip_suffix('\n').map_or((line, end), |line| (line, end - 1));
-            match line.parse() {
+            match parse_line(line) {
                 _ if line.is_empty() => {}
                 Err(_) if end.is_multiple_of(PAGE_SIZE) => {}
-                entry => entries.push(entry?),
+                parsed => {
+                    let (entry, slot) = parsed?;
+                    all.slots.extend(slot.map(|slot| (entry.run.clone(), slot)));
+                    all.entries.push(entry);
+                }
             }
         }
-        Ok(Self(entries))
+        Ok(all)
     }
 }
 
@@ -248,25 +261,36 @@ impl FromStr for Entry {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let error = |problem: &str| format!("cannot parse ledger line {line:?}: {problem}");
-        let fields: Vec<&str> = line.split('\t').collect();
-        let [mark, lock, token, job, scheduled_at, attempt, run, host, up, pid, ""] = fields[..] else {
-            return Err(error("expected ten tab-terminated fields"));
-        };
-        let up: f64 = up.parse().map_err(|_| error("invalid uptime"))?;
-        Ok(Self {
-            mark: mark.parse().map_err(|()| error("unknown mark"))?,
-            lock: lock.to_owned(),
-            token: token.parse().map_err(|_| error("invalid fencing token"))?,
-            job: job.to_owned(),
-            scheduled_at: scheduled_at.to_owned(),
-            attempt: attempt.to_owned(),
-            run: run.to_owned(),
-            host: host.to_owned(),
-            at: Duration::try_from_secs_f64(up).map_err(|_| error("invalid uptime"))?,
-            pid: pid.parse().map_err(|_| error("invalid process ID"))?,
-        })
+        parse_line(line).map(|(entry, _)| entry)
     }
+}
+
+/// Returns an entry and its slot number. That is the last field, and may be empty or missing.
+fn parse_line(line: &str) -> Result<(Entry, Option<u32>), String> {
+    let error = |problem: &str| format!("cannot parse ledger line {line:?}: {problem}");
+    let fields: Vec<&str> = line.split('\t').collect();
+    let [mark, lock, token, job, scheduled_at, attempt, run, host, up, pid, ref rest @ ..] = fields[..] else {
+        return Err(error("expected at least ten fields"));
+    };
+    let slot = match rest {
+        [""] | ["", ""] => None,
+        [slot, ""] => Some(slot.parse().map_err(|_| error("invalid slot"))?),
+        _ => return Err(error("expected ten or eleven tab-terminated fields")),
+    };
+    let up: f64 = up.parse().map_err(|_| error("invalid uptime"))?;
+    let entry = Entry {
+        mark: mark.parse().map_err(|()| error("unknown mark"))?,
+        lock: lock.to_owned(),
+        token: token.parse().map_err(|_| error("invalid fencing token"))?,
+        job: job.to_owned(),
+        scheduled_at: scheduled_at.to_owned(),
+        attempt: attempt.to_owned(),
+        run: run.to_owned(),
+        host: host.to_owned(),
+        at: Duration::try_from_secs_f64(up).map_err(|_| error("invalid uptime"))?,
+        pid: pid.parse().map_err(|_| error("invalid process ID"))?,
+    };
+    Ok((entry, slot))
 }
 
 impl FromStr for Mark {

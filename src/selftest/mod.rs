@@ -39,7 +39,7 @@ use injector::FaultInjector;
 use ledger::Ledger;
 use monitor::Monitor;
 use proxy::Proxy;
-use workload::{TestJob, test_jobs};
+use workload::{COUNTED_LOCK, TestJob, slots_of, test_jobs};
 
 /// How long the hosts may take to start, and the last host to recover unfinished runs.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -256,10 +256,12 @@ fn host_config(plan: &Plan, jobs: &[TestJob], host: &str, url: &str) -> String {
     let [ttl, heartbeat, kill_grace] =
         [timing.ttl().get(), timing.heartbeat(), timing.kill_grace()].map(|time| format!("{}ms", time.as_millis()));
     let password = plan.password_file.as_ref().map(|file| format!("password_file = {file:?}\n")).unwrap_or_default();
+    let slots = slots_of(COUNTED_LOCK);
     let job_tables: String = jobs.iter().map(TestJob::to_toml).collect();
     format!(
         "[database]\nurl = {url:?}\n{password}\n[daemon]\nhost = {host:?}\ndrain = \"1s\"\n\n\
          [lock]\nttl = {ttl:?}\nheartbeat = {heartbeat:?}\nkill_grace = {kill_grace:?}\n\n\
+         [locks.{COUNTED_LOCK}]\nslots = {slots}\n\n\
          [history]\nkeep_runs = {KEEP_RUNS}\n\n[defaults]\nuser = \"@daemon\"\ndirectory = {:?}\n{job_tables}",
         plan.folder
     )

@@ -12,6 +12,14 @@ use crate::lock::LeaseTiming;
 /// The job with `on_crash = "rerun"`.
 pub(super) const AT_LEAST_ONCE: &str = "runs-again";
 
+/// The lock that has several slots. Three jobs that are due together share it.
+pub(super) const COUNTED_LOCK: &str = "counted";
+
+/// Returns how many holders a lock of the workload allows.
+pub(super) fn slots_of(lock: &str) -> u32 {
+    if lock == COUNTED_LOCK { 2 } else { 1 }
+}
+
 /// A job that is scheduled every `period` seconds.
 #[derive(Clone, Debug)]
 pub(super) struct TestJob {
@@ -19,12 +27,14 @@ pub(super) struct TestJob {
     pub(super) period: u32,
     shell: String,
     /// Additional lines for the job's TOML table.
-    extra_keys: &'static str,
+    extra_keys: String,
 }
 
 pub(super) fn test_jobs(ledger: &Ledger) -> Vec<TestJob> {
     let work = |milliseconds| ledger.job(Duration::from_millis(milliseconds));
-    let job = |name, period, shell, extra_keys| TestJob { name, period, shell, extra_keys };
+    let job = |name, period, shell, keys: &str| TestJob { name, period, shell, extra_keys: keys.to_owned() };
+    let counted = format!("lock = {COUNTED_LOCK:?}");
+    let counted_waiter = format!("{counted}\noverlap = \"wait\"\nwait_for = \"3s\"");
     let fails_once = format!("{}; mark start; test $CRONLATCH_ATTEMPT != 1 || exit 1; mark end", ledger.prelude());
     vec![
         job("short", 1, work(40), ""),
@@ -38,6 +48,9 @@ pub(super) fn test_jobs(ledger: &Ledger) -> Vec<TestJob> {
         job("leaves-children", 3, ledger.job_that_leaves_a_child(), ""),
         job("never-ends", 7, ledger.stubborn_job(), "timeout = \"3s\""),
         job("is-replaced", 3, work(4_000), "overlap = \"replace\"\nwait_for = \"10s\""),
+        job("takes-a-slot", 2, work(400), &counted),
+        job("waits-for-a-slot", 2, work(300), &counted_waiter),
+        job("waits-for-a-slot-too", 2, work(200), &counted_waiter),
     ]
 }
 

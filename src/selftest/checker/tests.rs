@@ -219,3 +219,52 @@ fn the_ttl_counts_from_the_last_renewal_before_a_death() {
         assert_eq!(case.violated_rules(), expected, "renewed at {renewed} s, taken {after} ms after the death");
     }
 }
+
+/// Checks a ledger of the counted lock. Each line is `MARK JOB SLOT TOKEN`, and optionally what the job was told.
+fn slot_violations(lines: &[&str]) -> Vec<(Rule, String)> {
+    let line = |line: &&str| {
+        let words: Vec<_> = line.split(' ').collect();
+        let [mark, job, slot, token, ref told @ ..] = words[..] else { panic!("{line}") };
+        let lock = if slot == "1" { "counted".to_owned() } else { format!("counted#slot{slot}") };
+        let told = told.first().unwrap_or(&slot);
+        format!("{mark}\t{lock}\t{token}\t{job}\tat-{token}\t1\t{job}{token}\ta\t1.00\t7\t{told}\t\n")
+    };
+    let entries = lines.iter().map(line).collect::<String>().parse().expect("a ledger");
+    let mut verdict = Verdict::default();
+    Evidence { entries, ..Evidence::default() }.check_locks(&mut verdict);
+    verdict.violations.into_iter().map(|violation| (violation.rule, violation.what)).collect()
+}
+
+#[test]
+fn runs_in_different_slots_may_overlap_and_start_in_any_token_order() {
+    let lines = ["start b 2 2", "start a 1 1", "end b 2 2", "start c 2 3", "end a 1 1", "end c 2 3"];
+    assert_eq!(slot_violations(&lines), []);
+    assert_eq!(slot_violations(&["start a 1 1 ", "end a 1 1 ", "start b 1 2 "]), [], "without a slot number");
+}
+
+#[test]
+fn detects_each_violation_of_a_counted_lock() {
+    let cases: [(&[&str], _, _); 7] = [
+        (&["start a 1 1", "start b 2 2", "start c 2 3", "end a 1 1", "end b 2 2"], Rule::NoOverlap, "all 2 slots"),
+        (&["start a 2 1", "start b 2 2", "beat a 2 1"], Rule::NoOverlap, "was still alive"),
+        (&["start a 1 1", "start a 2 2", "beat a 1 1"], Rule::NoOverlap, "of the same job"),
+        (&["start a 3 1"], Rule::NoOverlap, "allows only 2"),
+        (&["start a 2 1 1"], Rule::NoOverlap, "told that it had slot 1"),
+        (&["start a 1 1 2"], Rule::NoOverlap, "told that it had slot 2"),
+        (&["start a 2 5", "end a 2 5", "start b 2 4"], Rule::TokensRise, "higher fencing token"),
+    ];
+    for (lines, rule, text) in cases {
+        let found = slot_violations(lines);
+        assert!(found.iter().any(|(broken, what)| *broken == rule && what.contains(text)), "{lines:?}: {found:?}");
+    }
+}
+
+#[test]
+fn a_slot_may_be_taken_over_late_but_not_early() {
+    for (after, expected) in [(2_000, vec![Rule::NotTooEarly]), (7_000, vec![])] {
+        let mut case = Case::new();
+        case.takeover(after);
+        case.evidence.uses.iter_mut().for_each(|row| row.resource = "counted#slot2".to_owned());
+        assert_eq!(case.violated_rules(), expected);
+    }
+}
