@@ -3,7 +3,7 @@
 //! Database rows and log lines ([`parse_log_line`]) are converted to [`Fact`]s. A [`Tally`] merges them and produces a
 //! [`LockReport`] (statistics) or a [`Lane`] (timeline) for each lock. Facts may arrive in any order, more than once
 //! and from several hosts. `wrappers` finds the events in container and syslog files, and `budget` limits how many
-//! facts are kept.
+//! facts are kept. A `LockSummary` combines the slots of a counted lock, and adds the suggestions of `advice`.
 //!
 //! # Terms
 //! - A *hold* lasts from the grant of a lock to its end. Lock name and fencing token identify it, since tokens are
@@ -16,6 +16,7 @@
 //! Losing the race to claim a trigger is not contention, since all hosts but one normally lose it. If the logs begin
 //! during a hold, only the logged part of it is counted.
 
+mod advice;
 mod budget;
 mod compat;
 mod fact;
@@ -25,6 +26,7 @@ mod report;
 mod tally;
 mod wrappers;
 
+pub(crate) use advice::{Change, Suggestion};
 pub(crate) use budget::Budget;
 #[doc(hidden)]
 pub use compat::*;
@@ -34,5 +36,6 @@ pub(crate) use log_line::{Event, Skipped};
 pub use log_line::{LogLine, parse_log_line};
 pub use report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
 pub use tally::lanes::{HoldOutcome, Lane, LaneHold, PreviousHolder};
+pub(crate) use tally::slots::LockSummary;
 pub use tally::{Tally, Window};
 pub(crate) use wrappers::{LogParser, MAX_LINE_BYTES, Parsed};

@@ -1,6 +1,6 @@
 //! Merges facts into holds and computes the statistics of each lock.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -8,9 +8,11 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::fact::{Command, Fact, Hold, HoldEnd, LockConflict, Loss};
 use super::report::{BlockedTrigger, DurationStats, Holder, HostShare, LockReport, WaitOutcome};
+use crate::lock::split_slot;
 use crate::trigger::RunState;
 
 pub(super) mod lanes;
+pub(super) mod slots;
 
 /// The time range of a report.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +69,7 @@ struct HoldAttempt {
 /// A hold whose start is known.
 #[derive(Clone, Copy, Debug)]
 struct HoldInterval<'a> {
+    lock: &'a str,
     token: i64,
     record: &'a HoldRecord,
     from: DateTime<Utc>,
@@ -147,18 +150,22 @@ impl Tally {
     /// Returns a report for each lock with activity in the window, those with the most blocked triggers first.
     pub fn reports(&self, window: Window) -> Vec<LockReport> {
         let mut blocked = self.blocked_triggers(window.to, |at| at >= window.from && at <= window.to);
-        let reports = self.locks().map(|lock| self.report(lock, blocked.remove(lock).unwrap_or_default(), window));
+        let reports =
+            self.locks().map(|lock| self.report(lock, &[lock], blocked.remove(lock).unwrap_or_default(), window));
         let mut reports: Vec<_> = reports.filter(has_activity).collect();
-        reports.sort_by(|a, b| (b.held_off.len(), b.grants, &a.lock).cmp(&(a.held_off.len(), a.grants, &b.lock)));
+        reports.sort_by(by_activity);
         reports
     }
 
-    fn report(&self, lock: &str, blocked: Vec<BlockedTrigger>, window: Window) -> LockReport {
-        let holds = self.intervals(lock);
+    /// Reports on the holds of `slots` together, under the name `lock`.
+    fn report(&self, lock: &str, slots: &[&str], blocked: Vec<BlockedTrigger>, window: Window) -> LockReport {
+        let holds: Vec<_> = slots.iter().flat_map(|slot| self.intervals(slot)).collect();
         let granted = || holds.iter().filter(|hold| hold.from >= window.from && hold.from <= window.to);
-        let mut lost: Vec<Loss> = self.losses(lock).filter(|loss| loss.at >= window.from).cloned().collect();
+        let losses = slots.iter().flat_map(|slot| self.losses(slot));
+        let mut lost: Vec<Loss> = losses.filter(|loss| loss.at >= window.from).cloned().collect();
         lost.sort_by(|a, b| (a.at, &a.run).cmp(&(b.at, &b.run)));
-        let previous_token = |hold: &HoldInterval<'_>| self.taken_over.get(&(lock.to_owned(), hold.token)).copied();
+        let previous_token =
+            |hold: &HoldInterval<'_>| self.taken_over.get(&(hold.lock.to_owned(), hold.token)).copied();
         let taken: Vec<i64> = granted().filter_map(previous_token).collect();
         let mut expired: BTreeSet<i64> = taken.iter().copied().collect();
         expired.extend(lost.iter().filter(|loss| loss.is_by_expiry()).map(|loss| loss.token));
@@ -166,6 +173,7 @@ impl Tally {
         expired.extend(ended_in_window.filter(|hold| hold.record.has_expired).map(|hold| hold.token));
         let waits = blocked.iter().filter(|trigger| has_waited(&trigger.became)).map(|trigger| trigger.waited);
         let parts = utilization(&holds, window);
+        let oldest_open = holds.iter().filter(|hold| hold.to.is_none()).min_by_key(|hold| hold.from);
         LockReport {
             lock: lock.to_owned(),
             grants: granted().count(),
@@ -173,7 +181,7 @@ impl Tally {
             held: DurationStats::of(granted().filter_map(|hold| Some(elapsed(hold.from, hold.to?))).collect()),
             share: parts.iter().sum::<f64>() / f64::from(window.parts.max(1)),
             parts,
-            holder: holds.last().filter(|hold| hold.to.is_none()).map(|hold| hold.record.holder(hold.from)),
+            holder: oldest_open.map(|hold| hold.record.holder(hold.from)),
             waits: DurationStats::of(waits.collect()),
             held_off: blocked,
             expired: expired.len(),
@@ -189,8 +197,8 @@ impl Tally {
 
     /// Returns the holds of a lock in token order. Each is cut off where the next begins, even if it ended later.
     fn intervals(&self, lock: &str) -> Vec<HoldInterval<'_>> {
-        let records = self.holds.get(lock).into_iter().flatten();
-        let mut holds: Vec<_> = records.filter_map(|(token, record)| record.interval(*token)).collect();
+        let Some((lock, records)) = self.holds.get_key_value(lock) else { return Vec::new() };
+        let mut holds: Vec<_> = records.iter().filter_map(|(token, record)| record.interval(lock, *token)).collect();
         for index in 1..holds.len() {
             let next = holds[index].from;
             let to = &mut holds[index - 1].to;
@@ -210,7 +218,7 @@ impl Tally {
         for conflict in self.blocked.values().filter(|conflict| include(conflict.at)) {
             let mut trigger = self.trigger(conflict, grants.get(conflict.run.as_str()), now);
             if let (None, Some(run)) = (&conflict.by.job, conflict.by.run.as_deref()) {
-                trigger.by.job = jobs.get(&(conflict.lock.as_str(), run)).copied().flatten().map(str::to_owned);
+                trigger.by.job = jobs.get(&(split_slot(&conflict.lock).0, run)).copied().flatten().map(str::to_owned);
             }
             by_lock.entry(&conflict.lock).or_default().push(trigger);
         }
@@ -247,14 +255,16 @@ impl Tally {
         }
     }
 
-    /// Maps the lock and run ID of each blocking run to the job of its latest hold.
+    /// Maps the lock and run ID of each blocking run to the job of its latest hold, in any slot of that lock.
     fn blocking_jobs(&self) -> BlockingJobs<'_> {
-        let blockers =
-            self.blocked.values().filter_map(|conflict| Some((&*conflict.lock, conflict.by.run.as_deref()?)));
+        let blockers = self
+            .blocked
+            .values()
+            .filter_map(|conflict| Some((split_slot(&conflict.lock).0, conflict.by.run.as_deref()?)));
         let mut jobs: BlockingJobs<'_> = blockers.map(|blocker| (blocker, None)).collect();
         for (lock, record) in self.holds.iter().flat_map(|(lock, holds)| holds.values().map(move |hold| (lock, hold))) {
             for run in record.attempts.iter().filter_map(|attempt| attempt.run.as_deref()) {
-                jobs.entry((lock.as_str(), run)).and_modify(|job| *job = record.job.as_deref().or(*job));
+                jobs.entry((split_slot(lock).0, run)).and_modify(|job| *job = record.job.as_deref().or(*job));
             }
         }
         jobs
@@ -269,7 +279,7 @@ impl HoldRecord {
         self.attempts.iter().filter(|attempt| !self.requeued.contains(&attempt.run))
     }
 
-    fn interval(&self, token: i64) -> Option<HoldInterval<'_>> {
+    fn interval<'a>(&'a self, lock: &'a str, token: i64) -> Option<HoldInterval<'a>> {
         let start = |attempt: &HoldAttempt| {
             let held = |end: &HoldEnd| end.held.and_then(|held| TimeDelta::from_std(held).ok()).unwrap_or_default();
             attempt.from.or_else(|| attempt.end.map(|end| end.at - held(&end)))
@@ -278,13 +288,18 @@ impl HoldRecord {
         let newest = self.started().max_by_key(|attempt| start(attempt))?;
         let to = self.started().filter_map(|attempt| Some(attempt.end?.at)).max();
         // The hold continues while its newest attempt is running, even if earlier attempts have ended.
-        Some(HoldInterval { token, record: self, from, to: newest.end.and(to) })
+        Some(HoldInterval { lock, token, record: self, from, to: newest.end.and(to) })
     }
 
     fn holder(&self, since: DateTime<Utc>) -> Holder {
         let run = self.started().max_by_key(|attempt| attempt.from).and_then(|attempt| attempt.run.clone());
         Holder { host: self.host.clone(), job: self.job.clone(), command: self.command.clone(), run, since }
     }
+}
+
+/// Orders reports by their blocked triggers and then by their grants, most first.
+fn by_activity(a: &LockReport, b: &LockReport) -> Ordering {
+    (b.held_off.len(), b.grants, &a.lock).cmp(&(a.held_off.len(), a.grants, &b.lock))
 }
 
 fn has_activity(report: &LockReport) -> bool {
@@ -295,7 +310,7 @@ fn has_waited(outcome: &WaitOutcome) -> bool {
     !matches!(outcome, WaitOutcome::Over { reason, .. } if SKIPPED_IMMEDIATELY.contains(&reason.as_str()))
 }
 
-fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
+pub(super) fn elapsed(from: DateTime<Utc>, to: DateTime<Utc>) -> Duration {
     (to - from).to_std().unwrap_or_default()
 }
 
@@ -313,7 +328,7 @@ fn host_shares<'a>(holds: impl Iterator<Item = &'a HoldInterval<'a>>, now: DateT
     shares
 }
 
-/// Returns the fraction of each part of the window in which the lock was held.
+/// Returns the fraction of each part of the window in which the lock had any holder.
 fn utilization(holds: &[HoldInterval<'_>], window: Window) -> Vec<f64> {
     let count = window.parts.max(1);
     let window_seconds = elapsed(window.from, window.to).as_secs_f64();
@@ -322,15 +337,19 @@ fn utilization(holds: &[HoldInterval<'_>], window: Window) -> Vec<f64> {
     if window_seconds <= 0.0 {
         return held;
     }
-    for hold in holds {
-        let from = elapsed(window.from, hold.from).as_secs_f64();
-        let to = elapsed(window.from, hold.to.unwrap_or(window.to)).as_secs_f64();
+    let mut spans: Vec<_> = holds.iter().map(|hold| (hold.from, hold.to.unwrap_or(window.to))).collect();
+    spans.sort_unstable();
+    let mut counted_until = window.from;
+    for (from, to) in spans {
+        let from = elapsed(window.from, from.max(counted_until)).as_secs_f64();
+        counted_until = counted_until.max(to);
+        let to = elapsed(window.from, to).as_secs_f64();
         for (part, held) in (0_u32..).zip(&mut held) {
             let begin = f64::from(part) * part_seconds;
             *held += (to.min(begin + part_seconds) - from.max(begin)).max(0.0) / part_seconds;
         }
     }
-    // Holds can appear to overlap slightly, because of clock skew between hosts and rounding to milliseconds.
+    // Rounding errors can add up to slightly more than a whole part.
     held.iter_mut().for_each(|share| *share = share.min(1.0));
     held
 }

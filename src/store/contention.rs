@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::{CommandHolder, HeldBy, HoldRow, LockUse};
 use crate::contention::{Blocker, Command, Fact, Hold, HoldEnd, LockConflict, Loss, Tally};
-use crate::lock::FencingToken;
+use crate::lock::{FencingToken, split_slot};
 use crate::trigger::{RunState, SkipReason};
 
 /// The prefix of the stored reason of a run whose lock was force-released.
@@ -108,10 +108,15 @@ fn command(holding: CommandHolder) -> Command {
     Command { user: holding.user, program: holding.command, pid: holding.pid }
 }
 
-/// Indexes the commands that held locks by lock name and acquisition time.
+/// Indexes the commands that held locks by lock name and acquisition time. A blocked run may record the lock's own
+/// name for a holder in any slot.
 fn index_commands(holds: &[HoldRow]) -> Commands {
-    let key = |hold: &HoldRow| (hold.resource.clone(), hold.acquired_at);
-    holds.iter().filter_map(|hold| Some((key(hold), hold.holding.clone()?))).collect()
+    let mut commands = Commands::new();
+    for (hold, command) in holds.iter().filter_map(|hold| Some((hold, hold.holding.as_ref()?))) {
+        commands.insert((hold.resource.clone(), hold.acquired_at), command.clone());
+        commands.entry((split_slot(&hold.resource).0.to_owned(), hold.acquired_at)).or_insert_with(|| command.clone());
+    }
+    commands
 }
 
 /// Fills in the command that blocked the run, if the blocker was not another run.

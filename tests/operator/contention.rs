@@ -154,3 +154,62 @@ fn a_force_released_lock_shows_who_released_it_and_no_owner_or_host() {
     assert!(refused.stderr.lines().all(|line| line.chars().count() <= 80), "{refused:?}");
     fleet["a"].signal(Signal::CONT);
 }
+
+/// Checks the report on lock `db`, whose two slots were held together.
+fn assert_two_slots(report: &[Value]) {
+    let [report] = report else { panic!("{report:#?}") };
+    assert_eq!((&report["lock"], &report["grants"], &report["peak_holders"]), (&"db".into(), &2.into(), &2.into()));
+    let slots: Vec<_> = report["slots"].as_array().unwrap().iter().map(|slot| &slot["lock"]).collect();
+    assert_eq!(slots, ["db", "db#slot2"]);
+}
+
+fn check_a_lock_is_selected_with_its_slots(database: &Database, fleet: &Fleet) {
+    fleet.configure("web-1", &Schedule::new(fleet, database).on("web-1"));
+    let config = fleet.config_path("web-1");
+    assert_eq!(run_cli(&config, &["migrate"]).code, 0);
+    // A slot is an ordinary lock, so a command can hold it by name.
+    let inner = [BINARY, "lock", "--config", config.to_str().unwrap(), "db#slot2", "--", "true"];
+    assert_eq!(run_cli(&config, &[&["lock", "db", "--"], inner.as_slice()].concat()).code, 0);
+    assert_eq!(run_cli(&config, &["lock", "db2", "--", "true"]).code, 0);
+    for name in ["db", "db#slot2"] {
+        assert_two_slots(&run_cli(&config, &["contention", name, "--json"]).objects());
+    }
+}
+
+#[test]
+fn a_lock_is_selected_with_its_slots_on_postgres() {
+    check_a_lock_is_selected_with_its_slots(&Database::postgres(), &Fleet::new());
+}
+
+#[test]
+fn a_lock_is_selected_with_its_slots_on_sqlite() {
+    let fleet = Fleet::new();
+    check_a_lock_is_selected_with_its_slots(&Database::sqlite_in(fleet.folder()), &fleet);
+}
+
+#[test]
+fn a_report_from_logs_combines_slots_and_ends_with_suggestions() {
+    let events = [
+        (20, r#""daemon.started""#),
+        (25, r#""lock.contended","job":"c.d","run":"r3","lock":"db","holder_run":"r2","held_ms":5000"#),
+        (25, r#""run.skipped","job":"c.d","run":"r3","lock":"db","reason":"lock_held""#),
+        (32, r#""run.succeeded","job":"b","run":"r2","lock":"db#slot2","token":2,"duration_ms":12000"#),
+        (59, r#""run.succeeded","job":"a","run":"r1","lock":"db","token":1,"duration_ms":39000"#),
+    ];
+    let line = |(second, rest)| format!("{{\"timestamp\":\"2027-01-01T03:00:{second}Z\",\"event\":{rest}}}\n");
+    let folder = tempfile::tempdir().unwrap();
+    let (config, log) = (folder.path().join("none.toml"), folder.path().join("a.log"));
+    fs::write(&log, events.map(line).concat()).unwrap();
+    let arguments = ["contention", "db", "--from-log", log.to_str().unwrap(), "--json"];
+    let reports = run_cli(&config, &arguments).objects();
+    assert_two_slots(&reports);
+    assert_eq!(
+        (&reports[0]["held_share"], &reports[0]["held_off_triggers"][0]["holder_job"]),
+        (&1.0.into(), &"b".into())
+    );
+    let suggestion = &reports[0]["suggestions"][0];
+    assert_eq!((&suggestion["kind"], &suggestion["wait_for_ms"]), (&"wait".into(), &10_000.into()), "{suggestion}");
+    let text = run_cli(&config, &arguments[..4]).stdout;
+    assert!(text.contains("At most 2 holders at once.") && text.contains("slot 2: once, held 31%"), "{text}");
+    assert!(text.ends_with("    [jobs.\"c.d\"]\n    overlap = \"wait\"\n    wait_for = \"10s\"\n"), "{text}");
+}

@@ -5,11 +5,13 @@ use std::time::Duration;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Value, json};
 
-use crate::contention::{BlockedTrigger, HostShare, LockReport, Loss, WaitOutcome, Window};
+use crate::contention::{
+    BlockedTrigger, Change, Holder, HostShare, LockReport, LockSummary, Loss, Suggestion, WaitOutcome, Window,
+};
 use crate::operator::timestamp;
 
 /// Returns an array that is converted as it is written, because the JSON needs several times the memory of the reports.
-pub(crate) fn to_json(reports: &[LockReport], window: Window) -> impl Serialize {
+pub(crate) fn to_json(reports: &[LockSummary], window: Window) -> impl Serialize {
     reports.iter().map(|report| Report(report, window)).collect::<Vec<_>>()
 }
 
@@ -17,7 +19,7 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-struct Report<'a>(&'a LockReport, Window);
+struct Report<'a>(&'a LockSummary, Window);
 
 impl Serialize for Report<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -28,6 +30,8 @@ impl Serialize for Report<'_> {
                 "hosts" => map.serialize_entry(name, &Array(&report.hosts, host_json))?,
                 "held_off_triggers" => map.serialize_entry(name, &Array(&report.held_off, trigger_json))?,
                 "lost_runs" => map.serialize_entry(name, &Array(&report.lost, lost_run_json))?,
+                "slots" => map.serialize_entry(name, &Array(&report.slots, slot_json))?,
+                "suggestions" => map.serialize_entry(name, &Array(&report.suggestions, suggestion_json))?,
                 _ => map.serialize_entry(name, value)?,
             }
         }
@@ -49,7 +53,7 @@ fn round_share(fraction: f64) -> f64 {
 }
 
 /// The empty arrays are filled in by [`Report`].
-fn report_json(report: &LockReport, window: Window) -> Value {
+fn report_json(report: &LockSummary, window: Window) -> Value {
     json!({
         "lock": report.lock,
         "since": timestamp::json(window.from),
@@ -63,12 +67,7 @@ fn report_json(report: &LockReport, window: Window) -> Value {
         "held_total_ms": millis(report.held.total),
         "held_share": round_share(report.share),
         "held_share_parts": report.parts.iter().map(|part| round_share(*part)).collect::<Vec<_>>(),
-        "holder": report.holder.as_ref().map(|holder| json!({
-            "host": holder.host, "job": holder.job, "run": holder.run, "since": timestamp::json(holder.since),
-            "user": holder.command.as_ref().map(|command| &command.user),
-            "command": holder.command.as_ref().map(|command| &command.program),
-            "pid": holder.command.as_ref().and_then(|command| command.pid),
-        })),
+        "holder": report.holder.as_ref().map(holder_json),
         "held_off": report.held_off.len(),
         "held_off_triggers": [],
         "waited": report.waits.count,
@@ -79,6 +78,52 @@ fn report_json(report: &LockReport, window: Window) -> Value {
         "taken_over": report.taken_over,
         "lost": report.lost.len(),
         "lost_runs": [],
+        "peak_holders": report.peak_holders,
+        "slots": [],
+        "suggestions": [],
+    })
+}
+
+fn holder_json(holder: &Holder) -> Value {
+    let command = holder.command.as_ref();
+    json!({
+        "host": holder.host,
+        "job": holder.job,
+        "run": holder.run,
+        "since": timestamp::json(holder.since),
+        "user": command.map(|command| &command.user),
+        "command": command.map(|command| &command.program),
+        "pid": command.and_then(|command| command.pid),
+    })
+}
+
+fn slot_json((number, slot): &(u32, LockReport)) -> Value {
+    json!({
+        "slot": number,
+        "lock": slot.lock,
+        "grants": slot.grants,
+        "held_total_ms": millis(slot.held.total),
+        "held_share": round_share(slot.share),
+        "held_share_parts": slot.parts.iter().map(|part| round_share(*part)).collect::<Vec<_>>(),
+        "holder": slot.holder.as_ref().map(holder_json),
+    })
+}
+
+fn suggestion_json(suggestion: &Suggestion) -> Value {
+    let (kind, job, wait_for, every, slots) = match &suggestion.change {
+        Change::Wait { job, wait_for } => ("wait", Some(job), Some(millis(*wait_for)), None, None),
+        Change::Interval { job, every } => ("interval", Some(job), None, Some(millis(*every)), None),
+        Change::Slots { slots, .. } => ("slots", None, None, None, Some(slots)),
+    };
+    json!({
+        "kind": kind,
+        "job": job,
+        "wait_for_ms": wait_for,
+        "every_ms": every,
+        "slots": slots,
+        "lower_bound": suggestion.is_lower_bound,
+        "message": suggestion.message,
+        "toml": suggestion.change.to_toml(),
     })
 }
 

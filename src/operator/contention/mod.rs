@@ -4,26 +4,46 @@ mod json;
 
 use chrono::{DateTime, Utc};
 
-use crate::contention::{LockReport, Tally, Window};
-use crate::lock::Resource;
+use crate::contention::{LockSummary, Tally, Window};
+use crate::lock::{Resource, split_slot};
 use crate::store::{self, SharedStore, StoreError};
 pub(crate) use json::to_json;
 
 /// The number of bars in a sparkline.
 pub(crate) const SPARKLINE_BARS: u32 = 24;
 
-/// Reads the activity of one lock, or of all, from `from` until now. Cancel safe.
+/// Reads the activity of one lock with all its slots, or of all locks, from `from` until now. Cancel safe.
 pub(crate) async fn read(
     store: &SharedStore,
     from: DateTime<Utc>,
     lock: Option<&Resource>,
 ) -> Result<(Tally, Window), StoreError> {
-    let tally = store::tally(store.lock_uses(from, lock).await?, store.lock_holds(from, lock).await?);
-    Ok((tally, Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
+    // The queries filter by one exact name. Each reads the whole period, so one for each slot would be slower.
+    let exact = match lock {
+        Some(lock) if !has_slots(store, lock).await? => Some(lock),
+        _ => None,
+    };
+    let (mut uses, mut holds) = (store.lock_uses(from, exact).await?, store.lock_holds(from, exact).await?);
+    if let (Some(lock), None) = (lock, exact) {
+        let is_selected = |name: &String| split_slot(name).0 == split_slot(lock.as_str()).0;
+        uses.retain(|row| {
+            is_selected(&row.resource) || row.held.iter().flat_map(|held| &held.resource).any(is_selected)
+        });
+        holds.retain(|row| is_selected(&row.resource));
+    }
+    Ok((store::tally(uses, holds), Window { from, to: Utc::now().max(from), parts: SPARKLINE_BARS }))
 }
 
-/// Returns the report of one lock, or of all. This can take seconds for a long period.
-pub(crate) fn reports(tally: &Tally, window: Window, lock: Option<&Resource>) -> Vec<LockReport> {
-    let is_selected = |report: &LockReport| lock.is_none_or(|lock| lock.as_str() == report.lock);
-    tally.reports(window).into_iter().filter(is_selected).collect()
+/// Returns whether a slot above the first has been held. The row of a lock is kept as long as the history.
+async fn has_slots(store: &SharedStore, lock: &Resource) -> Result<bool, StoreError> {
+    let (name, number) = split_slot(lock.as_str());
+    let Some(second) = lock.slot(2).filter(|_| number == 1) else { return Ok(number > 1) };
+    let names = store.lock_names(&second).await?;
+    Ok(names.iter().map(|other| split_slot(other)).any(|(other, number)| other == name && number > 1))
+}
+
+/// Returns the report of one lock, or of all. The name of a slot selects its lock. This can take seconds for a long
+/// period.
+pub(crate) fn reports(tally: &Tally, window: Window, lock: Option<&Resource>) -> Vec<LockSummary> {
+    tally.summaries(window, lock.map(|lock| split_slot(lock.as_str()).0))
 }

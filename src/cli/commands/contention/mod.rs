@@ -19,16 +19,17 @@ use crate::cli::lookup::require_lock;
 use crate::cli::table::width;
 use crate::cli::{Database, Failure, print, print_notice, timestamp};
 use crate::config;
-use crate::contention::{LockReport, Tally, Window};
+use crate::contention::{LockSummary, Tally, Window};
 use crate::job::instant::{TimeDirection, TimeInput, parse};
-use crate::lock::Resource;
+use crate::lock::{Resource, split_slot};
 use crate::operator::contention::{self, SPARKLINE_BARS};
 use crate::operator::did_you_mean;
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Use this command to find which job blocked another. Locks that blocked the most
-triggers are listed first. A job's default lock is named job:NAME.
+triggers are listed first. A job's default lock is named job:NAME. If triggers
+were skipped, the report ends with settings that would have avoided it.
 
 Examples:
   cronlatch contention
@@ -36,7 +37,7 @@ Examples:
   cronlatch contention --from-log web-1.log web-2.log
   cronlatch contention --from-journal --since 2h --json")]
 pub(super) struct Contention {
-    /// Show only this lock [default: all locks]
+    /// Show only this lock, with all its slots [default: all locks]
     #[arg(conflicts_with = "lock")]
     resource: Option<String>,
     /// Show only this lock (same as the RESOURCE argument)
@@ -88,7 +89,7 @@ impl Activity {
             return require_lock(db, lock, path);
         }
         let known: Vec<_> = self.tally.locks().chain(self.other_locks.iter().map(String::as_str)).collect();
-        if known.contains(&lock.as_str()) {
+        if known.iter().any(|name| split_slot(name).0 == split_slot(lock.as_str()).0) {
             return Ok(());
         }
         let (source, suggestion) = (self.source, did_you_mean(lock.as_str(), known));
@@ -100,7 +101,7 @@ impl Contention {
     pub(super) fn run(&self, path: &Path) -> Result<(), Failure> {
         let lock = self.resource.as_deref().or(self.lock.as_deref()).map(Resource::new).transpose();
         let lock = lock.map_err(|error| Failure::usage(error.to_string()))?;
-        let selected = lock.as_ref().map(Resource::as_str);
+        let selected = lock.as_ref().map(|lock| split_slot(lock.as_str()).0);
         let activity = if self.from_journal {
             let since = self.since(configured_zone(path))?;
             let events = logs::read_journal(since.unwrap_or_else(a_day_ago), selected)?;
@@ -135,7 +136,7 @@ impl Contention {
     }
 }
 
-fn print_json(reports: &[LockReport], window: Window) -> Result<(), Failure> {
+fn print_json(reports: &[LockSummary], window: Window) -> Result<(), Failure> {
     let mut out = BufWriter::new(io::stdout().lock());
     let written =
         serde_json::to_writer_pretty(&mut out, &contention::to_json(reports, window)).map_err(io::Error::from);

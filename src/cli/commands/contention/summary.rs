@@ -7,6 +7,7 @@ use chrono::{DateTime, Utc};
 
 use crate::cli::timestamp;
 use crate::contention::{Event, Fact, MAX_LINE_BYTES, Parsed, Skipped, Tally};
+use crate::lock::split_slot;
 use crate::text::describe_size;
 
 /// The likely causes of a file without events, most telling first.
@@ -47,7 +48,7 @@ pub(super) struct Selection {
 
 impl Selection {
     pub(super) fn includes_lock_of(&self, event: &Event) -> bool {
-        self.lock.is_none() || event.lock.is_none() || event.lock == self.lock
+        self.lock.as_ref().zip(event.lock.as_ref()).is_none_or(|(selected, lock)| selected == split_slot(lock).0)
     }
 }
 

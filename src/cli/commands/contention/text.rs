@@ -1,6 +1,6 @@
 //! The text output of `contention`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use chrono::{DateTime, Utc};
 
@@ -9,8 +9,8 @@ use crate::cli::table::{Column, Overflow, table};
 use crate::cli::wrap::{LabeledLine, wrap_line};
 use crate::clock::{counted, human};
 use crate::contention::{
-    BlockedTrigger, Blocker, DurationStats, LockReport, Window, bar, format_holder, spark_line, summarize_outcomes,
-    times,
+    BlockedTrigger, Blocker, DurationStats, LockReport, LockSummary, Window, bar, format_holder, spark_line,
+    summarize_outcomes, times,
 };
 
 /// The table of locks without contention.
@@ -26,29 +26,55 @@ const UNCONTENDED: [Column<'static>; 6] = [
 /// The most trigger groups, lost runs and hosts listed per lock. `--json` lists all.
 const MAX_LISTED: usize = 5;
 
+/// The most suggestions listed per lock.
+const MAX_SUGGESTIONS: usize = 20;
+
 const BAR_WIDTH: usize = 20;
 
-pub(super) fn render(reports: &[LockReport], window: Window, heading: &str, width: Option<usize>) -> String {
+pub(super) fn render(reports: &[LockSummary], window: Window, heading: &str, width: Option<usize>) -> String {
     let mut text = heading.to_owned();
     if reports.is_empty() {
         return text + "\nNo lock was held and no trigger was blocked.\n";
     }
-    let (contended, uncontended): (Vec<_>, Vec<_>) = reports.iter().partition(|report| is_contended(report));
-    for report in contended {
+    let (detailed, uncontended): (Vec<_>, Vec<_>) = reports.iter().partition(|report| needs_section(report));
+    for report in detailed {
         text.push('\n');
         text.push_str(&lock_section(report, window, width));
     }
     if !uncontended.is_empty() {
-        let rows: Vec<_> = uncontended.into_iter().map(cells).collect();
+        let rows: Vec<_> = uncontended.into_iter().map(|report| cells(report)).collect();
         text.push_str("\nLocks that blocked no triggers (MEDIAN, P99 and MAX are hold times):\n");
         text.push_str(&table(&UNCONTENDED, &rows, width));
+    }
+    text + &suggestions(reports, width)
+}
+
+/// Lists each suggested setting once. The TOML is never wrapped, so that it can be pasted.
+fn suggestions(reports: &[LockSummary], width: Option<usize>) -> String {
+    let (mut text, mut shown) = (String::new(), HashSet::new());
+    let paragraph = |text: String| format!("\n{}", wrap_line(&(None, text), width));
+    for report in reports {
+        let new: Vec<_> = report.suggestions.iter().filter(|it| shown.insert(it.change.to_toml())).collect();
+        if !new.is_empty() {
+            text += &paragraph(format!("Suggestions for lock {}:", report.lock));
+        }
+        for suggestion in new.iter().take(MAX_SUGGESTIONS) {
+            text += &paragraph(suggestion.message.clone());
+            text.extend(suggestion.change.to_toml().lines().map(|line| format!("    {line}\n")));
+        }
+        if new.len() > MAX_SUGGESTIONS {
+            text += &paragraph(format!("... and {} more. Use `--json` to see all.", new.len() - MAX_SUGGESTIONS));
+        }
     }
     text
 }
 
 /// Returns whether the lock gets its own section instead of a table row.
-fn is_contended(report: &LockReport) -> bool {
-    !report.held_off.is_empty() || !report.lost.is_empty() || report.taken_over + report.expired > 0
+fn needs_section(report: &LockSummary) -> bool {
+    !report.slots.is_empty()
+        || !report.held_off.is_empty()
+        || !report.lost.is_empty()
+        || report.taken_over + report.expired > 0
 }
 
 fn cells(report: &LockReport) -> Vec<String> {
@@ -64,7 +90,7 @@ fn cells(report: &LockReport) -> Vec<String> {
 }
 
 /// The report on one lock. Blocked jobs come first because they are what most readers are looking for.
-fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> String {
+fn lock_section(report: &LockSummary, window: Window, width: Option<usize>) -> String {
     let now = window.to;
     let blocked = counted(report.held_off.len(), "trigger");
     let head = format!("Lock {}: acquired {}, {blocked} blocked", report.lock, times(report.grants));
@@ -72,17 +98,20 @@ fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> St
     lines.extend(blocked_lines(&report.held_off, now));
     let waited = format!(" ({} waited)", counted(report.waits.count, "trigger"));
     lines.extend(distribution_line("  wait time", report.waits, &waited));
-    if let Some(holder) = &report.holder {
+    let in_slots = report.slots.iter().map(|(number, slot)| (format!(" in slot {number}"), slot));
+    let holders = in_slots.chain(report.slots.is_empty().then(|| (String::new(), &**report)));
+    for (place, holder) in holders.filter_map(|(place, slot)| Some((place, slot.holder.as_ref()?))) {
         let pid = holder.command.as_ref().and_then(|command| command.pid);
         let pid = pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
         let who = format_holder(holder.purpose().as_deref(), holder.host.as_deref());
-        lines.push((Some("  held by"), format!("{who}{pid} since {}", time_with_age(holder.since, now))));
+        lines.push((Some("  held by"), format!("{who}{pid}{place} since {}", time_with_age(holder.since, now))));
     }
     lines.extend(distribution_line("  hold time", report.held, ""));
     let percent = (report.share * 100.0).round();
     let interval = human((window.to - window.from).to_std().unwrap_or_default() / window.parts.max(1));
     lines.push((Some("  usage"), spark_line(&report.parts)));
     lines.push((Some(""), format!("Held {percent}% of the time. Each bar covers {interval}.")));
+    lines.extend(slot_lines(report));
     let max_grants = report.hosts.first().map_or(1, |host| host.grants);
     let hosts = report.hosts.iter().take(MAX_LISTED).enumerate().map(|(index, host)| {
         let bar = bar(host.grants, max_grants, BAR_WIDTH);
@@ -104,6 +133,15 @@ fn lock_section(report: &LockReport, window: Window, width: Option<usize>) -> St
     }));
     lines.extend(omitted_line(report.lost.len(), "lost run"));
     lines.iter().map(|line| wrap_line(line, width)).collect()
+}
+
+fn slot_lines(report: &LockSummary) -> impl Iterator<Item = LabeledLine> {
+    let peak = format!("At most {} at once.", counted(report.peak_holders, "holder"));
+    let slots = report.slots.iter().map(|(number, slot)| {
+        let (usage, percent) = (spark_line(&slot.parts), (slot.share * 100.0).round());
+        (Some(""), format!("{usage}  slot {number}: {}, held {percent}%", times(slot.grants)))
+    });
+    (!report.slots.is_empty()).then_some((Some("  slots"), peak)).into_iter().chain(slots)
 }
 
 fn distribution_line(name: &'static str, spread: DurationStats, suffix: &str) -> Option<LabeledLine> {
