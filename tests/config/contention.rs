@@ -70,7 +70,7 @@ fn jobs_that_are_never_due_together_get_no_warning() {
 #[test]
 fn time_zones_and_blackouts_move_the_collision() {
     assert_warns("", &[DAILY, "schedule = \"0 12 * * *\"\ntimezone = \"Asia/Tokyo\""], "at 2090-01-01 03:00:00Z");
-    let blackout = daily("blackouts = [{ from = \"2090-01-01\", until = \"2090-02-01\" }]");
+    let blackout = daily("blackouts = [{ from = \"2090-01-01\", until = \"2090-01-31\" }]");
     assert_warns("", &[DAILY, &blackout], "at 2090-02-01 03:00:00Z");
 }
 

@@ -444,7 +444,7 @@ fn check_warns_about_missing_host_resources_and_mismatched_lock_ttls() {
     let main = format!(
         "{HEAD}[defaults]\ndirectory = \"/no/such/folder\"\n\
          [jobs.a]\nschedule = \"@daily\"\ncommand = [\"/no/such/program\"]\nlock = \"x\"\n\
-         [jobs.b]\nschedule = \"@daily\"\ncommand = [\"/etc/passwd\"]\nlock = \"x\"\nttl = \"5m\"\ndirectory = \"/\"\n\
+         [jobs.b]\nschedule = \"0 3 * * *\"\ncommand = [\"/etc/passwd\"]\nlock = \"x\"\nttl = \"5m\"\ndirectory = \"/\"\n\
          [jobs.c]\nschedule = \"@daily\"\ncommand = [\"true\"]\nuser = \"no-such-user\"\ngroup = \"no-such-group\"\n\
          env_file = \"/no/such/file\"\nstdin = {{ file = \"/etc\" }}\non_failure = [\"/no/such/program\"]\n\
          on_recovery = \"no-such-program\"\n"

@@ -168,9 +168,11 @@ fn check_a_lock_is_selected_with_its_slots(database: &Database, fleet: &Fleet) {
     let config = fleet.config_path("web-1");
     assert_eq!(run_cli(&config, &["migrate"]).code, 0);
     // A slot is an ordinary lock, so a command can hold it by name.
-    let inner = [BINARY, "lock", "--config", config.to_str().unwrap(), "db#slot2", "--", "true"];
-    assert_eq!(run_cli(&config, &[&["lock", "db", "--"], inner.as_slice()].concat()).code, 0);
-    assert_eq!(run_cli(&config, &["lock", "db2", "--", "true"]).code, 0);
+    for arguments in
+        [["lock", "db", "--", BINARY, "lock", "db#slot2", "--", "true"].as_slice(), &["lock", "db2", "--", "true"]]
+    {
+        assert!(Command::new(BINARY).env("CRONLATCH_CONFIG", &config).args(arguments).status().unwrap().success());
+    }
     for name in ["db", "db#slot2"] {
         assert_two_slots(&run_cli(&config, &["contention", name, "--json"]).objects());
     }
