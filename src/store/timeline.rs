@@ -15,9 +15,9 @@ use crate::lock::Resource;
 pub struct TimelineQuery {
     /// The period to show.
     pub within: Range<DateTime<Utc>>,
-    /// Only this lock.
+    /// Only this lock, with all its slots.
     pub lock: Option<Resource>,
-    /// The maximum number of locks. Those that blocked the most runs are preferred.
+    /// The maximum number of locks, not counting further slots. Those that blocked the most runs are preferred.
     pub most: u32,
     /// Uneventful holds shorter than this are aggregated into [`BriefHolds`].
     pub brief: Duration,
@@ -28,7 +28,8 @@ pub struct TimelineQuery {
 /// The use of locks during a period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timeline {
-    /// The selected locks, ordered by the number of runs blocked and then by the number of holds, descending.
+    /// The selected locks, ordered by the number of runs blocked and then by the number of holds, descending. The
+    /// slots of a lock are ranked together, and each has its own entry.
     pub locks: Vec<LockCount>,
     /// The total number of locks that were held or blocked a run.
     pub known: usize,

@@ -1,6 +1,9 @@
 //! The timeline page shows lock holders, blocked triggers and takeovers.
 
-use crate::http::fixtures::Fixture;
+use chrono::{SecondsFormat, TimeDelta, Utc};
+use uuid::Uuid;
+
+use crate::http::fixtures::{Fixture, on_both};
 use crate::support::client::{Endpoint, Reply};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
@@ -114,6 +117,57 @@ fn contention_and_takeover_are_shown_on_sqlite() {
     let fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     check_contention_and_takeover(fleet, &database);
+}
+
+on_both!(slots_share_a_lane_and_failures_are_marked);
+
+fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
+    let now = Utc::now();
+    let ago = |seconds| (now - TimeDelta::seconds(seconds)).to_rfc3339_opts(SecondsFormat::Millis, true);
+    let id = Uuid::from_u128;
+    let runs = [
+        ("db", "succeeded", "NULL", 3_000, 2_000),
+        ("db#slot10", "failed", "'timeout'", 3_000, 2_000),
+        ("db#slot2", "lost", "'lease_expired'", 2_900, 2_400),
+        ("db#slot2", "succeeded", "NULL", 1_002, 1_001),
+        ("db#slot2", "failed", "NULL", 1_000, 999),
+        ("db#slot1", "succeeded", "NULL", 500, 100),
+    ];
+    let mut script = String::new();
+    for (number, (lock, state, reason, from, to)) in (1..).zip(runs) {
+        let (run, from, to) = (id(number), ago(from), ago(to));
+        script += &format!(
+            "INSERT INTO runs (id, job, scheduled_at, trigger, state, reason, created_at, host, instance, owner, resource, \
+             token, claimed_at, finished_at, start_deadline_ms) \
+             VALUES ('{run}', 'job{number}', '{from}', 'schedule', '{state}', {reason}, \
+             '{from}', 'web-1', '{run}', 'o', '{lock}', {number}, '{from}', '{to}', 0);"
+        );
+    }
+    let (run, blocker, at, since) = (id(9), id(2), ago(2_500), ago(3_000));
+    script += &format!(
+        "INSERT INTO runs (id, job, scheduled_at, trigger, state, reason, created_at, resource, finished_at, blocked_by, \
+         held_lock, held_since, start_deadline_ms) \
+         VALUES ('{run}', 'report', '{at}', 'schedule', 'skipped', 'lock_held', '{at}', 'db', \
+         '{at}', '{blocker}', 'db', '{since}', 0);"
+    );
+    stage.database.execute(&script);
+
+    let names = |html: &str| lanes(html).into_iter().map(|lane| lane.name).collect::<Vec<_>>();
+    assert_eq!(names(&page(&stage.door, "/timeline?since=1h")), ["db", "db#slot1"]);
+    let first = page(&stage.door, "/timeline?since=1h&locks=1");
+    assert!(first.contains("slot 10 of db") && first.contains("1 more lock "), "{first}");
+    let html = page(&stage.door, "/timeline?since=1h&lock=db");
+    assert_eq!(names(&html), ["db"]);
+    assert_eq!(between(&html, "<span>slot ", "<"), ["1 of db", "2 of db", "10 of db"]);
+    assert!(html.find("<form id=\"timeline-filter\"").unwrap() < html.find("<figure").unwrap());
+    let lane = lanes(&html).remove(0);
+    assert_eq!(lane.class_of(&["job2 on web-1\n", "timed out", "blocked report once"]), Some("host-0"), "{lane:#?}");
+    assert_eq!(lane.class_of(&["2 short holds", "1 failed"]), Some("host-0"), "{lane:#?}");
+    assert_eq!(lane.titles.iter().filter(|(class, _)| class == "mark").count(), 3, "{lane:#?}");
+    let legend = between(&html, "<ul class=\"legend\">", "</ul>")[0];
+    assert!(["run failed", "run timed out", "run lost"].iter().all(|name| legend.contains(name)), "{legend}");
+    let in_table = between(&html, "<strong class=\"failures\">", "<");
+    assert_eq!(in_table, ["1 failed, 1 timed out, 1 lost", "lost", "1 failed", "failed", "timed out"]);
 }
 
 #[test]

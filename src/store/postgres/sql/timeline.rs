@@ -43,11 +43,12 @@ WHERE h.ended_at IS NULL AND h.acquired_at < $3 AND (e.ended_at IS NULL OR e.end
 }
 
 /// Counts grants and blocked triggers per lock. A trigger counts toward the lock that blocked it, which is not always
-/// its job's lock.
+/// its job's lock. The slots of a lock are selected, ranked and counted together; `family` must match `split_slot`.
 pub const TIMELINE_LOCKS: &str = concat!(
-    "SELECT lock, count(*) FILTER (WHERE was_held_off) AS held_off, count(*) FILTER (WHERE had_it) AS held,
-       count(*) OVER () AS known
-FROM (",
+    "WITH counted AS (
+    SELECT lock, count(*) FILTER (WHERE was_held_off) AS held_off, count(*) FILTER (WHERE had_it) AS held,
+           regexp_replace(lock, '([^ ] *)#slot([2-9]|[1-9][0-9]|100)$', E'\\\\1') AS family
+    FROM (",
     runs_in_window!(
         "SELECT coalesce(r.held_lock, r.resource) AS lock, r.token IS NOT NULL AND r.trigger <> 'retry' AS had_it,
        r.held_since IS NOT NULL AND coalesce(r.claimed_at, r.finished_at, $3::timestamptz) >= $2 AS was_held_off
@@ -57,8 +58,15 @@ FROM runs r",
     " UNION ALL SELECT resource, true, false FROM (",
     holds_in_window!(),
     ") h) seen
-WHERE (had_it OR was_held_off) AND ($4::text IS NULL OR lock = $4)
-GROUP BY lock ORDER BY held_off DESC, held DESC, lock LIMIT $5"
+    WHERE (had_it OR was_held_off) AND ($4::text IS NULL OR substr(lock, 1, length($4)) = $4)
+    GROUP BY lock
+), totals AS (
+    SELECT *, sum(held_off) OVER slots AS all_held_off, sum(held) OVER slots AS all_held
+    FROM counted WHERE $4 IS NULL OR $4 IN (lock, family) WINDOW slots AS (PARTITION BY family)
+), ranked AS (
+    SELECT *, dense_rank() OVER (ORDER BY all_held_off DESC, all_held DESC, family) AS place FROM totals
+)
+SELECT lock, held_off, held, (SELECT max(place) FROM ranked) AS known FROM ranked WHERE place <= $5 ORDER BY place, lock"
 );
 
 /// Whether a run was short and uneventful, so that it appears only in an aggregate.

@@ -9,6 +9,7 @@ use chrono::{DateTime, Utc};
 
 use super::palette::host_of;
 use super::span::{CHART_WIDTH, Span};
+use super::tracks::{FailureKind, Track};
 use crate::contention::{HoldOutcome, Lane, LaneHold};
 use crate::store::BriefHolds;
 
@@ -23,6 +24,9 @@ const NEAR: u32 = 80;
 const TRIGGER_GAP: u32 = 40;
 
 const MARK_WIDTH: u32 = 100;
+
+/// Failures often come in long series, so their marks leave space for a count.
+const FAILURE_MARK_WIDTH: u32 = 600;
 
 const MAX_ELEMENTS: usize = 1_200;
 
@@ -74,6 +78,8 @@ pub struct HoldGroup {
     pub held: Duration,
     /// Indexes of the holds that blocked a trigger, ended abnormally or began with a takeover.
     pub notable: Vec<usize>,
+    /// Indexes of the holds that have failures.
+    pub failed: Vec<usize>,
 }
 
 /// An icon for one event, or for several nearby events of the same kind.
@@ -86,10 +92,10 @@ pub struct Mark {
     pub count: usize,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MarkKind {
+    Failure(FailureKind),
     Expired,
-    Lost,
     ForceReleased,
     TookOver,
 }
@@ -119,12 +125,12 @@ impl Extent {
     }
 }
 
-/// Lays out the lanes and their aggregated short holds. The distances below which elements merge are multiplied by a
+/// Lays out the tracks of one chart. The distances below which elements merge are multiplied by a
 /// `scale`, which doubles until the chart has at most [`MAX_ELEMENTS`] or cannot get coarser.
-pub fn lay_out(lanes: &[(Lane, Vec<BriefHolds>)], span: Span) -> Vec<LaneLayout> {
+pub fn lay_out(tracks: &[&Track], span: Span) -> Vec<LaneLayout> {
     let mut scale = 1;
     loop {
-        let rows: Vec<_> = lanes.iter().map(|(lane, brief)| LaneLayout::new(lane, brief, span, scale)).collect();
+        let rows: Vec<_> = tracks.iter().map(|track| LaneLayout::new(track, span, scale)).collect();
         if TRIGGER_GAP * scale >= CHART_WIDTH
             || rows.iter().map(LaneLayout::element_count).sum::<usize>() <= MAX_ELEMENTS
         {
@@ -135,11 +141,11 @@ pub fn lay_out(lanes: &[(Lane, Vec<BriefHolds>)], span: Span) -> Vec<LaneLayout>
 }
 
 impl LaneLayout {
-    fn new(lane: &Lane, brief: &[BriefHolds], span: Span, scale: u32) -> Self {
+    fn new(track: &Track, span: Span, scale: u32) -> Self {
         Self {
-            bars: bars(lane, brief, span, scale),
-            marks: marks(lane, span, scale),
-            blocked: blocked_rows(lane, span, scale),
+            bars: bars(track, span, scale),
+            marks: marks(track, span, scale),
+            blocked: blocked_rows(&track.lane, span, scale),
         }
     }
 
@@ -173,27 +179,38 @@ impl BarSource<'_> {
         matches!(self, Self::Hold(_, hold) if hold.is_notable())
     }
 
-    fn to_group(self, span: Span) -> HoldGroup {
+    fn to_group(self, track: &Track, span: Span) -> HoldGroup {
         match self {
             Self::Hold(index, hold) => HoldGroup {
                 notable: Vec::from_iter(hold.is_notable().then_some(index)),
+                failed: Vec::from_iter(track.failures.contains_key(&index).then_some(index)),
                 ..HoldGroup::single(hold, span)
             },
             Self::Group(BriefHolds { count, host, what, run, from, to, held, .. }) => {
                 let (host, what, run) = (host.clone(), what.clone(), run.clone());
-                HoldGroup { count: *count, host, what, run, from: *from, to: *to, held: *held, notable: Vec::new() }
+                HoldGroup {
+                    count: *count,
+                    host,
+                    what,
+                    run,
+                    from: *from,
+                    to: *to,
+                    held: *held,
+                    notable: Vec::new(),
+                    failed: Vec::new(),
+                }
             }
         }
     }
 }
 
 impl HoldGroup {
-    /// A group of one hold, with `notable` left empty. An open hold ends with the span.
+    /// A group of one hold, with `notable` and `failed` left empty. An open hold ends with the span.
     pub fn single(hold: &LaneHold, span: Span) -> Self {
         let (from, to) = (hold.holder.since, hold.to.unwrap_or(span.to));
         let (host, held) = (host_of(&hold.holder).map(str::to_owned), (to - from).to_std().unwrap_or_default());
         let (what, run) = (hold.holder.purpose(), hold.holder.run.clone());
-        Self { count: 1, host, what, run, from, to, held, notable: Vec::new() }
+        Self { count: 1, host, what, run, from, to, held, notable: Vec::new(), failed: Vec::new() }
     }
 
     /// Returns the fraction of the group's time range during which the lock was held.
@@ -208,14 +225,15 @@ impl HoldGroup {
         self.to = self.to.max(other.to);
         self.run = None;
         self.notable.extend(other.notable);
+        self.failed.extend(other.failed);
         self.host = self.host.take().filter(|host| Some(host) == other.host.as_ref());
         self.what = self.what.take().filter(|what| Some(what) == other.what.as_ref());
     }
 }
 
-fn bars(lane: &Lane, brief: &[BriefHolds], span: Span, scale: u32) -> Vec<Bar> {
-    let holds = lane.holds.iter().enumerate().map(|(index, hold)| BarSource::Hold(index, hold));
-    let mut sources: Vec<_> = holds.chain(brief.iter().map(BarSource::Group)).collect();
+fn bars(track: &Track, span: Span, scale: u32) -> Vec<Bar> {
+    let holds = track.lane.holds.iter().enumerate().map(|(index, hold)| BarSource::Hold(index, hold));
+    let mut sources: Vec<_> = holds.chain(track.brief.iter().map(BarSource::Group)).collect();
     sources.sort_by_key(BarSource::from);
     let mut bars: Vec<Bar> = Vec::new();
     // If the last bar is thin: its first source, and the position of its most recent one.
@@ -232,10 +250,10 @@ fn bars(lane: &Lane, brief: &[BriefHolds], span: Span, scale: u32) -> Vec<Bar> {
             let end = to.max(from + MIN_BAR_WIDTH).min(CHART_WIDTH);
             last.extent.width = last.extent.width.max(end.saturating_sub(last.extent.x));
             match &mut last.content {
-                BarContent::Group(group) => group.join(source.to_group(span)),
+                BarContent::Group(group) => group.join(source.to_group(track, span)),
                 BarContent::Hold(_) => {
-                    let mut both = first.to_group(span);
-                    both.join(source.to_group(span));
+                    let mut both = first.to_group(track, span);
+                    both.join(source.to_group(track, span));
                     last.content = BarContent::Group(both);
                 }
             }
@@ -244,7 +262,7 @@ fn bars(lane: &Lane, brief: &[BriefHolds], span: Span, scale: u32) -> Vec<Bar> {
         let extent = place_after(bars.last_mut().map(|bar| &mut bar.extent), from, to);
         let content = match source {
             BarSource::Hold(index, _) => BarContent::Hold(index),
-            BarSource::Group(_) => BarContent::Group(source.to_group(span)),
+            BarSource::Group(_) => BarContent::Group(source.to_group(track, span)),
         };
         bars.push(Bar { extent, content });
         thin = is_thin.then_some((source, from));
@@ -268,26 +286,33 @@ fn place_after(last: Option<&mut Extent>, from: u32, to: u32) -> Extent {
     Extent { x: from, width: to.saturating_sub(from).max(MIN_BAR_WIDTH) }
 }
 
-fn marks(lane: &Lane, span: Span, scale: u32) -> Vec<Mark> {
+fn marks(track: &Track, span: Span, scale: u32) -> Vec<Mark> {
     let mut marks: Vec<Mark> = Vec::new();
     let mut add = |at: DateTime<Utc>, kind, hold| {
         if at < span.from || at > span.to {
             return;
         }
         let x = span.position(at);
-        match marks.iter_mut().rev().find(|mark| mark.kind == kind).filter(|mark| x < mark.x + MARK_WIDTH * scale) {
+        let width = if matches!(kind, MarkKind::Failure(_)) { FAILURE_MARK_WIDTH } else { MARK_WIDTH };
+        match marks.iter_mut().rev().find(|mark| mark.kind == kind).filter(|mark| x < mark.x + width * scale) {
             Some(mark) => (mark.count, mark.hold) = (mark.count + 1, hold),
             None => marks.push(Mark { x, kind, hold, count: 1 }),
         }
     };
-    for (index, hold) in lane.holds.iter().enumerate() {
+    for (index, hold) in track.lane.holds.iter().enumerate() {
         if hold.taken_from.is_some() {
             add(hold.holder.since, MarkKind::TookOver, index);
         }
+        let failures = track.failures_of(index);
+        for failure in failures {
+            // The loss of a run can be recorded long after its hold has ended.
+            add(hold.to.map_or(failure.at, |to| to.min(failure.at)), MarkKind::Failure(failure.kind), index);
+        }
         let ended = match hold.ended {
             HoldOutcome::Well => None,
+            _ if failures.iter().any(|failure| failure.kind == FailureKind::Lost) => None,
             HoldOutcome::Expired => Some(MarkKind::Expired),
-            HoldOutcome::Lost { .. } => Some(MarkKind::Lost),
+            HoldOutcome::Lost { .. } => Some(MarkKind::Failure(FailureKind::Lost)),
             HoldOutcome::TakenAway { .. } => Some(MarkKind::ForceReleased),
         };
         if let Some((at, kind)) = hold.to.zip(ended) {

@@ -7,7 +7,7 @@ use super::span::Span;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::paths::with_query;
 use crate::job::instant::{TimeDirection, parse};
-use crate::lock::Resource;
+use crate::lock::{Resource, split_slot};
 use crate::operator::timestamp;
 
 const DEFAULT_SINCE: &str = "24h";
@@ -56,7 +56,7 @@ impl TimelineParams {
             .ok_or("The From time must be in the past and before the To time. The range cannot exceed one year.")?;
         // A start that is given as a duration advances with time. An absolute start stays fixed.
         let length = humantime::parse_duration(since).is_ok().then(|| since.to_owned()).filter(|_| until.is_none());
-        let lock = Some(self.lock.as_str()).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
+        let lock = Some(split_slot(&self.lock).0).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
         let lock = lock.map_err(|error| format!("Invalid lock name. {error}"))?;
         let locks = self.locks.parse().unwrap_or(DEFAULT_LOCKS).clamp(1, MAX_LOCKS);
         Ok(TimelineRequest { span, is_live: until.is_none(), length, lock, locks })

@@ -8,19 +8,24 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use super::summary::{HoldSummary, describe_blocked, format_range, hold_events, percentage};
+use super::summary::{HoldSummary, describe_blocked, format_range, percentage};
 use crate::clock::counted;
 use crate::contention::times;
 use crate::http::ui::data::timeline::layout::{Bar, BarContent, BlockedRow, BlockedSegment, Extent, Mark, MarkKind};
-use crate::http::ui::data::timeline::model::{LockModel, TimelineModel};
+use crate::http::ui::data::timeline::model::{LockModel, SlotModel, TimelineModel};
 use crate::http::ui::data::timeline::palette::{COLORS, HostStyle};
 use crate::http::ui::data::timeline::span::CHART_WIDTH;
+use crate::http::ui::data::timeline::tracks::FailureKind;
+use crate::http::ui::paths::link;
 
 /// The number of characters that fit in a full-width bar, on a wide and on a narrow screen.
 const WIDE_CHARS: u32 = 120;
 const NARROW_CHARS: u32 = 45;
 
 const BAR_HEIGHT: u32 = 20;
+
+/// Text that starts beyond this position would leave the chart, so it ends there instead.
+const RIGHT_MARGIN: u32 = 9_400;
 
 pub fn timeline_chart(model: &TimelineModel) -> Markup {
     let (from, to) = (model.request.span.from.timestamp_millis(), model.request.span.to.timestamp_millis());
@@ -47,7 +52,7 @@ fn axis(model: &TimelineModel) -> Markup {
     html! {
         svg.axis aria-hidden="true" width="100%" height="20" {
             @for tick in &ticks {
-                text.day[tick.is_day] x=(percent(tick.x)) y="14" text-anchor=[(tick.x > 9_400).then_some("end")] { (tick.label) }
+                text.day[tick.is_day] x=(percent(tick.x)) y="14" text-anchor=[(tick.x > RIGHT_MARGIN).then_some("end")] { (tick.label) }
             }
         }
         svg.grid aria-hidden="true" width="100%" height="100%" {
@@ -63,17 +68,21 @@ fn axis(model: &TimelineModel) -> Markup {
 
 fn lane(model: &TimelineModel, lock: &LockModel) -> Markup {
     let name = &lock.count.lock;
+    let held = |slot: &SlotModel| html! { span.soft { "held " (percentage(slot.held, model.request.span.length())) } };
     html! {
         div.lane {
-            p.lock {
+            p.lock.counted[lock.has_slots()] {
                 a href=(model.request.lock_url(Some(name), model.now)) title=(name) { (name) }
-                span.soft { "held " (percentage(lock.held, model.request.span.length())) }
+                @if !lock.has_slots() { @for slot in &lock.slots { (held(slot)) } }
             }
-            svg.bars aria-hidden="true" width="100%" height=(BAR_HEIGHT + 4) {
-                @for shape in &lock.layout.bars { (bar(model, lock, shape)) }
-                @for shape in &lock.layout.marks { (mark(model, lock, shape)) }
+            @for slot in &lock.slots {
+                @if lock.has_slots() { p.slot { span { "slot " (slot.number) " of " (name) } (held(slot)) } }
+                svg.bars aria-hidden="true" width="100%" height=(BAR_HEIGHT + 4) {
+                    @for shape in &slot.layout.bars { (bar(model, lock, slot, shape)) }
+                    @for shape in &slot.layout.marks { (mark(model, lock, slot, shape)) }
+                }
             }
-            @for job in &lock.layout.blocked { (blocked_row(lock, job)) }
+            @for job in &lock.blocked_rows { (blocked_row(lock, job)) }
         }
     }
 }
@@ -87,24 +96,32 @@ fn paint(style: HostStyle) -> (String, String) {
     }
 }
 
-/// A single hold has the full height. The height of a group shows how much of its time the lock was held.
-fn bar(model: &TimelineModel, lock: &LockModel, bar: &Bar) -> Markup {
-    let summary = HoldSummary::for_bar(bar, lock, model.request.span);
+/// A single hold has the full height. The height of a group shows how much of its time the lock was held. A bar
+/// whose holds have all failed is hatched, and keeps its host's color only as a strip.
+fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> Markup {
+    let summary = HoldSummary::for_bar(bar, lock, slot, model.request.span);
     let (class, fill) = paint(model.palette.style(summary.holds.host.as_deref()));
     let (x, width) = (percent(bar.extent.x), percent(bar.extent.width));
     // Indent the label to leave space for the takeover icon.
     let (indent, fraction) = match &bar.content {
-        BarContent::Hold(index) if lock.lane.holds[*index].taken_from.is_some() => (22, 1.0),
+        BarContent::Hold(index) if slot.track.lane.holds[*index].taken_from.is_some() => (22, 1.0),
         BarContent::Group(group) if group.count > 1 => (7, group.utilization()),
         _ => (7, 1.0),
     };
     let bar_height = f64::from(BAR_HEIGHT) * (0.2 + 0.8 * fraction);
+    let top = 2.0 + (f64::from(BAR_HEIGHT) - bar_height) / 2.0;
+    let (y, height) = (format!("{top:.1}"), format!("{bar_height:.1}"));
     linked(
         summary.holds.run.as_deref(),
         &class,
         &summary.tooltip_lines(),
         html! {
-            rect fill=(fill) x=(x) width=(width) y=(format!("{:.1}", 2.0 + (f64::from(BAR_HEIGHT) - bar_height) / 2.0)) height=(format!("{bar_height:.1}")) rx="2" {}
+            @if summary.has_failed {
+                rect.failed fill="url(#failed)" x=(x) width=(width) y=(y) height=(height) rx="2" {}
+                rect.strip fill=(fill) x=(x) width=(width) y=(format!("{:.1}", top + bar_height)) height="2" {}
+            } @else {
+                rect fill=(fill) x=(x) width=(width) y=(y) height=(height) rx="2" {}
+            }
             @if fraction >= 1.0 { (bar_label(&summary, bar.extent, indent)) }
         },
     )
@@ -136,29 +153,42 @@ fn linked(run: Option<&str>, class: &str, title: &[String], shape: Markup) -> Ma
     let title = html! { title { (title.join("\n")) } };
     html! {
         @match run {
-            Some(run) => a class=(class) href={ "/runs/" (run) } tabindex="-1" { (title) (shape) },
+            Some(run) => a class=(class) href=(link(&format!("/runs/{run}"))) tabindex="-1" { (title) (shape) },
             None => g class=(class) { (title) (shape) },
         }
     }
 }
 
-fn mark(model: &TimelineModel, lock: &LockModel, mark: &Mark) -> Markup {
-    let hold = &lock.lane.holds[mark.hold];
-    let lines = if mark.count == 1 {
-        HoldSummary::for_hold(hold, &lock.lane, model.request.span).tooltip_lines()
-    } else {
-        vec![format!("{}, most recently:", times(mark.count)), hold_events(hold).join("; ")]
-    };
+fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) -> Markup {
+    let summary = HoldSummary::for_hold(mark.hold, lock, slot, model.request.span);
+    let mut lines = summary.tooltip_lines();
+    if mark.count > 1 {
+        lines.insert(0, format!("{} {}, most recently:", mark_name(mark.kind), times(mark.count)));
+    }
+    let failures = slot.track.failures_of(mark.hold);
+    let run = failures.iter().rfind(|failure| mark.kind == MarkKind::Failure(failure.kind)).map(|failure| &failure.run);
     // Draw a takeover to the right of its position and an end to the left, because they often coincide.
     let shift = if mark.kind == MarkKind::TookOver { 10 } else { -8 };
+    let (count_x, anchor) = if mark.x > RIGHT_MARGIN { (-9, Some("end")) } else { (9, None) };
+    let shape = html! {
+        (icon(mark.kind))
+        @if mark.count > 1 { text.count x=(count_x) y="4" text-anchor=[anchor] { "×" (mark.count) } }
+    };
     html! {
         svg x=(percent(mark.x)) overflow="visible" {
-            g transform=(format!("translate({shift} 12)")) {
-                title { (lines.join("\n")) }
-                (icon(mark.kind))
-                @if mark.count > 1 { text.count x="9" y="4" { "×" (mark.count) } }
-            }
+            g transform=(format!("translate({shift} 12)")) { (linked(run.map(String::as_str), "mark", &lines, shape)) }
         }
+    }
+}
+
+fn mark_name(kind: MarkKind) -> &'static str {
+    match kind {
+        MarkKind::Failure(FailureKind::Failed) => "run failed",
+        MarkKind::Failure(FailureKind::TimedOut) => "run timed out",
+        MarkKind::Failure(FailureKind::Lost) => "run lost",
+        MarkKind::Expired => "expired",
+        MarkKind::TookOver => "taken over",
+        MarkKind::ForceReleased => "force-released",
     }
 }
 
@@ -167,7 +197,9 @@ fn icon(kind: MarkKind) -> Markup {
     html! {
         @match kind {
             MarkKind::Expired => g.sign.bad { circle r="7" {} path d="M0 -4V0.5L3 2.5" {} },
-            MarkKind::Lost => g.sign.bad { circle r="7" {} path d="M-2.7 -2.7L2.7 2.7M-2.7 2.7L2.7 -2.7" {} },
+            MarkKind::Failure(FailureKind::Failed) => g.sign.bad { path d="M-7 -7H7V7H-7Z" {} path d="M-2.7 -2.7L2.7 2.7M-2.7 2.7L2.7 -2.7" {} },
+            MarkKind::Failure(FailureKind::TimedOut) => g.sign.bad { path d="M-7 -7H7V7H-7Z" {} path d="M-2.7 -3.6H2.7L-2.7 3.6H2.7Z" {} },
+            MarkKind::Failure(FailureKind::Lost) => g.sign.bad { circle r="7" {} path d="M-2 -1.8A2 2 0 1 1 0 0.2V1M0 3.4V3.8" {} },
             MarkKind::ForceReleased => g.sign.odd { path.shape d="M0 -8L8 0L0 8L-8 0Z" {} path d="M0 -4V1M0 3.4V3.8" {} },
             MarkKind::TookOver => g.sign { circle r="7" {} path d="M-3.6 0H3.4M0.6 -3L3.6 0L0.6 3" {} },
         }
@@ -191,7 +223,7 @@ fn blocked_row(lock: &LockModel, job: &BlockedRow) -> Markup {
 }
 
 fn segment(lock: &LockModel, segment: &BlockedSegment) -> Markup {
-    let triggers = || segment.triggers.iter().map(|index| &lock.lane.held_off[*index]);
+    let triggers = || segment.triggers.iter().map(|index| &lock.blocked[*index]);
     let (Some(first), Some(last)) = (triggers().next(), triggers().next_back()) else { return html! {} };
     let mut lines = describe_blocked(triggers());
     lines.push(format_range(first.at, last.at));
@@ -211,7 +243,7 @@ fn segment(lock: &LockModel, segment: &BlockedSegment) -> Markup {
     )
 }
 
-/// Defines the striped fills.
+/// Defines the striped and hatched fills.
 fn patterns() -> Markup {
     html! {
         svg.patterns aria-hidden="true" width="0" height="0" {
@@ -221,6 +253,10 @@ fn patterns() -> Markup {
                         rect class=(format!("host-{color}")) fill="currentColor" width="8" height="8" {}
                         rect.stripe width="3" height="8" {}
                     }
+                }
+                pattern #failed patternUnits="userSpaceOnUse" width="5" height="5" patternTransform="rotate(-45)" {
+                    rect width="5" height="5" {}
+                    rect width="1.5" height="5" {}
                 }
                 pattern #left-out patternUnits="userSpaceOnUse" width="6" height="6" patternTransform="rotate(45)" {
                     rect.stripe width="2" height="6" {}
@@ -232,23 +268,22 @@ fn patterns() -> Markup {
 
 /// Lists only the hosts and icons that appear in the chart.
 fn legend(model: &TimelineModel) -> Markup {
-    let hosts: BTreeSet<_> = model.locks.iter().flat_map(LockModel::hosts).collect();
-    let any = |kind| model.locks.iter().any(|lock| lock.layout.marks.iter().any(|mark| mark.kind == kind));
-    let icons = [
-        (MarkKind::Expired, "expired"),
-        (MarkKind::Lost, "run lost"),
-        (MarkKind::TookOver, "taken over"),
-        (MarkKind::ForceReleased, "force-released"),
-    ];
-    let any_blocked = model.locks.iter().any(|lock| !lock.layout.blocked.is_empty());
+    let slots = || model.locks.iter().flat_map(|lock| &lock.slots);
+    let hosts: BTreeSet<_> = slots().flat_map(SlotModel::hosts).collect();
+    let icons: BTreeSet<_> = slots().flat_map(|slot| &slot.layout.marks).map(|mark| mark.kind).collect();
+    let any_failed = model.locks.iter().any(|lock| lock.failures().next().is_some());
+    let any_blocked = model.locks.iter().any(|lock| !lock.blocked.is_empty());
     html! {
         ul.legend {
             @for host in &hosts {
                 @let (class, fill) = paint(model.palette.style(Some(host)));
                 li { svg class=(class) width="18" height="12" aria-hidden="true" { rect fill=(fill) x="1" y="1" width="16" height="10" rx="2" {} } (host) }
             }
-            @for (kind, name) in icons {
-                @if any(kind) { li { svg width="16" height="16" viewBox="-8 -8 16 16" aria-hidden="true" { (icon(kind)) } (name) } }
+            @if any_failed {
+                li { svg width="18" height="12" aria-hidden="true" { rect.failed fill="url(#failed)" x="1" y="1" width="16" height="10" rx="2" {} } "did not succeed" }
+            }
+            @for kind in icons {
+                li { svg width="16" height="16" viewBox="-8 -8 16 16" aria-hidden="true" { (icon(kind)) } (mark_name(kind)) }
             }
             @if any_blocked {
                 li {

@@ -21,8 +21,10 @@ use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::outage_banner;
 use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::live::Topic;
+use crate::http::ui::paths::link;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
+use crate::job::JobName;
 use crate::lock::Resource;
 use crate::operator::timestamp::utc;
 
@@ -35,10 +37,11 @@ const PRESETS: [&str; 5] = ["15m", "1h", "6h", "24h", "7d"];
 pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let (params, now) = (TimelineParams::from_fields(&Fields::from_query(&uri)), ui.clock.now());
     let page = Page::new(&ui, &viewer, NavSection::Timeline, TITLE);
+    let plan = ui.data.plan();
     let request = match params.parse(ui.timezone, now) {
         Ok(request) => request,
         Err(message) => {
-            let content = html! { p.note.refused role="alert" { (message) } section.part { (range_form(&params)) } };
+            let content = html! { p.note.refused role="alert" { (message) } (filter_form(&params, &plan)) };
             return (StatusCode::UNPROCESSABLE_ENTITY, page.render(content)).into_response();
         }
     };
@@ -52,13 +55,13 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .await;
     page.render(html! {
         (outage_banner(&latest, now))
+        (filter_form(&params, &plan))
         @match model.as_deref() {
-            Some(model) => (content(model, &ui.data.plan())),
+            Some(model) => (content(model, &plan)),
             None => section.part {
                 p { "The lock history query failed or timed out. Try a shorter time range or a single lock." }
             },
         }
-        section.part aria-label="Custom time range" { (range_form(&params)) }
     })
 }
 
@@ -137,18 +140,25 @@ fn truncation_notes(model: &TimelineModel) -> Markup {
     }
 }
 
-fn range_form(params: &TimelineParams) -> Markup {
+fn filter_form(params: &TimelineParams, plan: &JobSet) -> Markup {
+    const MAX_SUGGESTIONS: usize = 200;
     let fields = [
-        ("since", "From", &params.since, "24h, yesterday 08:00"),
-        ("until", "To", &params.until, "now"),
-        ("lock", "Lock", &params.lock, "all"),
+        ("since", "From", &params.since, "24h, yesterday 08:00", "periods"),
+        ("until", "To", &params.until, "now", "periods"),
+        ("lock", "Lock", &params.lock, "all", "lock-names"),
     ];
+    let mut locks: Vec<_> = plan.jobs().map(|job| job.resource.as_str()).collect();
+    locks.sort_unstable_by_key(|lock| (lock.starts_with(JobName::LOCK_PREFIX), *lock));
+    locks.dedup();
     html! {
-        form.filter method="get" action=(TIMELINE_PATH) {
-            @for (name, label, value, example) in fields {
-                label { (label) input type="text" name=(name) value=(value) placeholder=(example); }
+        form #timeline-filter .filter method="get" action=(link(TIMELINE_PATH)) role="search" {
+            @for (name, label, value, example, list) in fields {
+                label { (label) input type="text" name=(name) value=(value) placeholder=(example) list=(list); }
             }
+            @if !params.locks.is_empty() { input type="hidden" name="locks" value=(params.locks); }
             button { "Show" }
+            datalist #periods { @for length in PRESETS { option value=(length) {} } }
+            datalist #lock-names { @for lock in locks.iter().take(MAX_SUGGESTIONS) { option value=(lock) {} } }
         }
     }
 }

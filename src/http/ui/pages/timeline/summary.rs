@@ -6,10 +6,11 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 
 use crate::clock::{counted, human};
-use crate::contention::{BlockedTrigger, HoldOutcome, Lane, LaneHold, format_holder, summarize_outcomes, times};
+use crate::contention::{BlockedTrigger, HoldOutcome, LaneHold, format_holder, summarize_outcomes, times};
 use crate::http::ui::data::timeline::layout::{Bar, BarContent, HoldGroup};
-use crate::http::ui::data::timeline::model::LockModel;
+use crate::http::ui::data::timeline::model::{LockModel, SlotModel};
 use crate::http::ui::data::timeline::span::Span;
+use crate::http::ui::data::timeline::tracks::{Failure, FailureKind};
 use crate::operator::timestamp::utc;
 use crate::operator::why::describe_reason;
 
@@ -19,31 +20,48 @@ pub struct HoldSummary {
     pub holds: HoldGroup,
     /// Whether the lock is still held.
     pub is_open: bool,
+    /// How many runs failed, timed out or were lost, if any did.
+    pub failures: Option<String>,
+    /// Whether every hold ended with a failure.
+    pub has_failed: bool,
     /// One phrase for each takeover, abnormal end or blocked job.
     pub events: Vec<String>,
 }
 
 impl HoldSummary {
-    pub fn for_bar(bar: &Bar, lock: &LockModel, span: Span) -> Self {
+    pub fn for_bar(bar: &Bar, lock: &LockModel, slot: &SlotModel, span: Span) -> Self {
         match &bar.content {
-            BarContent::Hold(index) => Self::for_hold(&lock.lane.holds[*index], &lock.lane, span),
-            BarContent::Group(group) => Self::for_group(group, &lock.lane),
+            BarContent::Hold(index) => Self::for_hold(*index, lock, slot, span),
+            BarContent::Group(group) => Self::for_group(group, lock, slot),
         }
     }
 
-    pub fn for_hold(hold: &LaneHold, lane: &Lane, span: Span) -> Self {
-        let mut events = hold_events(hold);
-        events.extend(describe_blocked(hold.held_off.iter().map(|index| &lane.held_off[*index])));
-        Self { holds: HoldGroup::single(hold, span), is_open: hold.to.is_none(), events }
+    pub fn for_hold(index: usize, lock: &LockModel, SlotModel { track, .. }: &SlotModel, span: Span) -> Self {
+        let (hold, failures) = (&track.lane.holds[index], track.failures_of(index));
+        let (mut events, has_failed) = (hold_events(hold), track.has_failed(index));
+        let reasons = failures.iter().filter(|failure| failure.kind == FailureKind::Failed);
+        events.extend(reasons.filter_map(|failure| failure.reason.as_deref()).next_back().map(describe_reason));
+        events.extend(describe_blocked(hold.held_off.iter().map(|index| &lock.blocked[*index])));
+        let failures = match failures {
+            [only] if has_failed => Some(only.kind.as_str().to_owned()),
+            _ => count_failures(failures.iter()).map(|counts| format!("{counts}, with retries")),
+        };
+        Self { holds: HoldGroup::single(hold, span), is_open: hold.to.is_none(), failures, has_failed, events }
     }
 
-    fn for_group(group: &HoldGroup, lane: &Lane) -> Self {
+    fn for_group(group: &HoldGroup, lock: &LockModel, SlotModel { track, .. }: &SlotModel) -> Self {
         let many = (group.count > 1)
             .then(|| format!("{}, {} in total", counted(group.count, "short hold"), human(group.held)));
-        let notable = || group.notable.iter().map(|index| &lane.holds[*index]);
+        let notable = || group.notable.iter().map(|index| &track.lane.holds[*index]);
         let events = notable().flat_map(hold_events).collect::<BTreeSet<_>>();
-        let blocked = describe_blocked(notable().flat_map(|hold| &hold.held_off).map(|index| &lane.held_off[*index]));
-        Self { holds: group.clone(), is_open: false, events: many.into_iter().chain(events).chain(blocked).collect() }
+        let blocked = describe_blocked(notable().flat_map(|hold| &hold.held_off).map(|index| &lock.blocked[*index]));
+        Self {
+            holds: group.clone(),
+            is_open: false,
+            failures: count_failures(group.failed.iter().flat_map(|index| track.failures_of(*index))),
+            has_failed: group.failed.iter().filter(|index| track.has_failed(**index)).count() == group.count,
+            events: many.into_iter().chain(events).chain(blocked).collect(),
+        }
     }
 
     pub fn tooltip_lines(&self) -> Vec<String> {
@@ -57,7 +75,7 @@ impl HoldSummary {
         } else {
             format!("{}, {}", format_range(*from, *to), human((*to - *from).to_std().unwrap_or_default()))
         };
-        [who, when].into_iter().chain(self.events.iter().cloned()).collect()
+        [who, when].into_iter().chain(self.failures.clone()).chain(self.events.iter().cloned()).collect()
     }
 }
 
@@ -75,6 +93,14 @@ pub fn percentage(part: Duration, total: Duration) -> String {
         ..1.0 => "under 1%".to_owned(),
         _ => format!("{percent:.0}%"),
     }
+}
+
+/// Returns a text such as `3 failed, 1 lost`, or `None` if there are no failures.
+pub fn count_failures<'a>(failures: impl Iterator<Item = &'a Failure>) -> Option<String> {
+    let mut counts: BTreeMap<FailureKind, usize> = BTreeMap::new();
+    failures.for_each(|failure| *counts.entry(failure.kind).or_default() += 1);
+    let counts: Vec<_> = counts.into_iter().map(|(kind, count)| format!("{count} {}", kind.as_str())).collect();
+    (!counts.is_empty()).then(|| counts.join(", "))
 }
 
 /// Describes a takeover at the start of a hold and an abnormal end.
@@ -105,11 +131,12 @@ pub fn describe_blocked<'a>(triggers: impl Iterator<Item = &'a BlockedTrigger>) 
     jobs.into_iter().map(line).collect()
 }
 
-/// Describes the triggers whose blocker is not among the lane's holds because it was short or ended earlier.
-pub fn describe_blocked_by_others(lane: &Lane) -> Vec<String> {
-    let covered: BTreeSet<usize> = lane.holds.iter().flat_map(|hold| hold.held_off.iter().copied()).collect();
+/// Describes the triggers whose blocker is not among the lock's holds because it was short or ended earlier.
+pub fn describe_blocked_by_others(lock: &LockModel) -> Vec<String> {
+    let holds = lock.slots.iter().flat_map(|slot| &slot.track.lane.holds);
+    let covered: BTreeSet<usize> = holds.flat_map(|hold| hold.held_off.iter().copied()).collect();
     let others =
-        || lane.held_off.iter().enumerate().filter(|(index, _)| !covered.contains(index)).map(|(_, trigger)| trigger);
+        || lock.blocked.iter().enumerate().filter(|(index, _)| !covered.contains(index)).map(|(_, trigger)| trigger);
     let holders: BTreeSet<String> = others().map(|trigger| trigger.by.describe()).collect();
     let by = |holder: String| {
         let lines = describe_blocked(others().filter(|trigger| trigger.by.describe() == holder));

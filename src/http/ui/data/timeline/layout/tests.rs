@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::contention::{BlockedTrigger, Blocker, Holder, PreviousHolder, WaitOutcome};
+use crate::http::ui::data::timeline::tracks::Failure;
 use crate::trigger::RunState;
 
 const HOUR: i64 = 3_600;
@@ -41,7 +42,7 @@ fn blocked_trigger(job: &str, from: i64, waited: u64) -> BlockedTrigger {
 }
 
 fn row(holds: Vec<LaneHold>, held_off: Vec<BlockedTrigger>, brief: Vec<BriefHolds>) -> LaneLayout {
-    lay_out(&[(Lane { holds, held_off }, brief)], span()).remove(0)
+    lay_out(&[&Track { lane: Lane { holds, held_off }, brief, ..Track::default() }], span()).remove(0)
 }
 
 fn extents(row: &LaneLayout) -> Vec<(u32, u32)> {
@@ -102,6 +103,17 @@ fn expiries_and_takeovers_are_marked_and_nearby_marks_are_merged() {
 }
 
 #[test]
+fn a_failure_inside_a_group_is_marked_at_its_own_position() {
+    let holds = (0..100).map(|index| hold(1_000 + 20 * index, Some(1_005 + 20 * index), "a")).collect();
+    let failure = Failure { kind: FailureKind::TimedOut, run: "r2000".to_owned(), at: at(2_005), reason: None };
+    let lane = Lane { holds, held_off: Vec::new() };
+    let row = lay_out(&[&Track { lane, brief: Vec::new(), failures: [(50, vec![failure])].into() }], span()).remove(0);
+    let [Bar { content: BarContent::Group(group), .. }] = &row.bars[..] else { panic!("{row:?}") };
+    assert_eq!(group.failed, [50]);
+    assert_eq!(row.marks, [Mark { x: 2_005, kind: MarkKind::Failure(FailureKind::TimedOut), hold: 50, count: 1 }]);
+}
+
+#[test]
 fn blocked_triggers_have_one_row_per_job_and_span_their_wait() {
     let held_off = vec![
         blocked_trigger("a", 100, 0),
@@ -119,7 +131,7 @@ fn blocked_triggers_have_one_row_per_job_and_span_their_wait() {
 }
 
 /// Generates lanes of consecutive holds, some of them short, with blocked triggers.
-fn any_lanes() -> impl Strategy<Value = Vec<(Lane, Vec<BriefHolds>)>> {
+fn any_lanes() -> impl Strategy<Value = Vec<Track>> {
     let steps = prop::collection::vec((0..400_i64, 0..3_i64, any::<bool>()), 0..300);
     let lane = (steps, -HOUR..HOUR).prop_map(|(steps, begin)| {
         let mut now = begin;
@@ -147,7 +159,7 @@ fn any_lanes() -> impl Strategy<Value = Vec<(Lane, Vec<BriefHolds>)>> {
         }
         holds.retain(|hold| hold.to >= Some(at(0)) && hold.holder.since < at(10_000));
         brief.retain(|brief| brief.to >= at(0) && brief.from < at(10_000));
-        (Lane { holds, held_off }, brief)
+        Track { lane: Lane { holds, held_off }, brief, ..Track::default() }
     });
     prop::collection::vec(lane, 1..12)
 }
@@ -155,9 +167,9 @@ fn any_lanes() -> impl Strategy<Value = Vec<(Lane, Vec<BriefHolds>)>> {
 proptest! {
     #[test]
     fn the_layout_is_complete_bounded_and_free_of_overlaps(lanes in any_lanes()) {
-        let rows = lay_out(&lanes, span());
+        let rows = lay_out(&lanes.iter().collect::<Vec<_>>(), span());
         prop_assert!(rows.iter().map(LaneLayout::element_count).sum::<usize>() <= MAX_ELEMENTS);
-        for ((lane, brief), row) in lanes.iter().zip(rows) {
+        for (Track { lane, brief, .. }, row) in lanes.iter().zip(rows) {
             let counted = |bar: &Bar| match &bar.content { BarContent::Hold(_) => 1, BarContent::Group(brief) => brief.count };
             let all = lane.holds.len() + brief.iter().map(|brief| brief.count).sum::<usize>();
             prop_assert_eq!(row.bars.iter().map(counted).sum::<usize>(), all);
