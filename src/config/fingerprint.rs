@@ -37,6 +37,7 @@ impl Fingerprint {
         });
         fingerprint.add("descriptions", descriptions.map(|text| text.as_deref().unwrap_or_default()));
         fingerprint.add("daemon.watch", [loaded.reloadable.watch]);
+        fingerprint.add("http.public_url", &loaded.reloadable.public_url);
         fingerprint.add("output", [loaded.reloadable.output.canonical_text()]);
         fingerprint.add("notify", loaded.reloadable.webhooks.values().map(|webhook| webhook.canonical_text()));
         fingerprint
@@ -136,7 +137,7 @@ mod tests {
         let mut missing: Vec<_> = settings.map(|(table, key)| format!("{table}.{key}")).collect();
         missing.retain(|key| !fingerprint.0.contains_key(key) && OVERRIDES.iter().all(|(other, _)| other != key));
         missing.sort();
-        assert_eq!(missing, ["daemon.timezone", "daemon.watch"], "a reload applies these");
+        assert_eq!(missing, ["daemon.timezone", "daemon.watch", "http.public_url"], "a reload applies these");
     }
 
     #[test]

@@ -1,19 +1,34 @@
 //! Parses the `[http]` table and the token file that it names.
 
+mod public_url;
+
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use super::document::{Field, InvalidValue, Section, Value};
 use super::password_file::{InvalidPasswordFile, read_secret};
+use super::problem::Problem;
 use super::settings::{HttpSettings, Listen};
+pub(crate) use public_url::PublicUrl;
 
 /// One for requests and one for heartbeats.
 const MIN_CONNECTIONS: u32 = 2;
 const MAX_CONNECTIONS: u32 = 100;
 
-/// Returns the settings (`None` without `listen`) and the `token_file` field, which `check` inspects.
-pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, Field<PathBuf>) {
+/// The parts of `[http]` that are not in [`HttpSettings`].
+#[derive(Debug, Default)]
+pub struct HttpKeys {
+    /// `check` inspects the file.
+    pub token_file: Field<PathBuf>,
+    pub public_url: Option<PublicUrl>,
+    /// What `check` reports about access through the proxy.
+    pub warning: Option<Problem>,
+}
+
+/// The settings are `None` without `listen`.
+pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, HttpKeys) {
+    let public_url = section.field("public_url", PublicUrl::read);
     let listen = section.field("listen", read_listen);
     let token_file = section.field("token_file", Value::absolute_path);
     let writers = section.field("writers", |value| value.list_of(Value::string));
@@ -39,7 +54,18 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, Field<PathBuf>)
         writers: writers.value_or(Vec::new()).into_iter().collect(),
         max_connections: max_connections.value_or(MIN_CONNECTIONS),
     });
-    (settings, token_file)
+    let warning = public_url.located().zip(settings.as_ref().filter(|_| token_file.is_absent()));
+    let warning = warning.map(|(located, settings)| {
+        let message = match settings.listen {
+            Listen::Tcp(_) => "Without `token_file`, anyone who can open this URL can see the jobs and their history.",
+            Listen::Unix(_) => {
+                "Without `token_file`, anyone who can open this URL has the access of the proxy's user. That is write \
+                 access if it is root, the daemon's user or in `writers`."
+            }
+        };
+        located.location.problem(message, "Set `token_file` in [http], unless the proxy authenticates its clients.")
+    });
+    (settings, HttpKeys { token_file, public_url: public_url.value(), warning })
 }
 
 fn read_listen(value: &Value<'_>) -> Result<Listen, InvalidValue> {

@@ -126,6 +126,7 @@ impl Loader {
             let (errors, warnings) = main.database.check();
             self.problems.extend(errors);
             self.warnings.extend(warnings);
+            self.warnings.extend(main.http_warning.clone());
         }
         self.reloadable = main.reloadable.clone();
         let dir = path.with_file_name(JOBS_DIR);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::digest::{Digest, DigestBuilder};
+use super::http::PublicUrl;
 use super::problem::{Problem, Scope};
 use super::schedule_keys::ScheduleSummary;
 use super::settings::Settings;
@@ -39,6 +40,8 @@ pub(crate) struct ReloadableSettings {
     pub watch: bool,
     pub output: OutputStorage,
     pub webhooks: Webhooks,
+    /// `[http] public_url`, which alerts also use on a host without a listener.
+    pub public_url: Option<PublicUrl>,
     /// `slots` of each `[locks.NAME]` table.
     pub lock_slots: BTreeMap<Resource, u32>,
 }

@@ -12,6 +12,7 @@ use super::duration::{DAY, MINUTE};
 use super::job_keys::notifications::read_ping_url;
 use super::job_keys::timing::RawTiming;
 use super::overrides::{self, HOST_VARIABLE};
+use super::problem::Problem;
 use super::raw_job::RawJob;
 use super::schedule_keys::{ScheduleCache, read_zone};
 use super::settings::{DaemonSettings, Drain, HistorySettings, LogFormat, LogLevel, LogSettings, Settings};
@@ -36,6 +37,7 @@ pub struct MainFile {
     /// This field and `token_file` keep their locations so that `check` can report problems with them.
     pub database: DatabaseKeys,
     pub token_file: Field<PathBuf>,
+    pub http_warning: Option<Problem>,
     pub reloadable: ReloadableSettings,
 }
 
@@ -50,7 +52,7 @@ impl MainFile {
         let history = top.section("history", &HISTORY, read_history);
         let output = top.section("output", &OUTPUT, output_storage::read).unwrap_or_default();
         let log = top.section("log", &LOG, read_log);
-        let (http, token_file) = top.section("http", &HTTP, http::read).unzip();
+        let (http, http_keys) = top.section("http", &HTTP, http::read).unzip();
         let settings = top.is_valid().then(|| {
             let (database, daemon, lock) = (database.flatten()?, daemon.flatten()?, lock.flatten()?);
             Some(Settings { database, daemon, lock, history: history?, log: log?, http: http? })
@@ -62,12 +64,18 @@ impl MainFile {
         webhooks.unknown_names(&defaults.notices.notify).into_iter().for_each(|problem| top.push(problem));
         let timing = defaults.timing.with_defaults(&lock_keys);
         let database = database_keys.unwrap_or_default();
-        let (token_file, watch) = (token_file.unwrap_or_default(), watch.is_some_and(|watch| watch.value_or(false)));
-        let reloadable =
-            ReloadableSettings { watch, output, webhooks: webhooks.valid.clone(), lock_slots: lock_slots.clone() };
+        let http::HttpKeys { token_file, public_url, warning: http_warning } = http_keys.unwrap_or_default();
+        let watch = watch.is_some_and(|watch| watch.value_or(false));
+        let reloadable = ReloadableSettings {
+            watch,
+            output,
+            webhooks: webhooks.valid.clone(),
+            lock_slots: lock_slots.clone(),
+            public_url,
+        };
         let (zone, cache) = (zone.unwrap_or_default(), ScheduleCache::default());
         let inherited = Inherited { timing, defaults, zone, cache, webhooks, lock_slots };
-        Self { settings: settings.flatten(), inherited, database, token_file, reloadable }
+        Self { settings: settings.flatten(), inherited, database, token_file, http_warning, reloadable }
     }
 }
 

@@ -61,6 +61,7 @@ pub use database_url::{DatabaseUrl, InvalidDatabaseUrl, PostgresUrl};
 pub use digest::Digest;
 pub(crate) use exposure::{exposed_directories, is_on_read_only_mount};
 pub(crate) use fingerprint::Fingerprint;
+pub(crate) use http::PublicUrl;
 pub use http::{HttpScope, HttpToken, HttpTokens, InvalidTokenFile};
 pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;

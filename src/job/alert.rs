@@ -69,7 +69,7 @@ impl Job {
 /// Every field that a notification can have. Those that do not apply to an event are absent or null.
 #[rustfmt::skip]
 pub(crate) const ALERT_FIELDS: &[&str] = &[
-    "notification_id", "event", "text", "job", "target", "state", "reason", "told_by",
+    "notification_id", "event", "text", "job", "target", "state", "reason", "told_by", "url",
     "id", "scheduled_at", "attempt", "trigger", "host", "lock", "token", "started_at", "finished_at", "duration_ms",
     "exit_code", "signal", "output_tail", "failures_in_a_row",
     "scheduled_until", "count",

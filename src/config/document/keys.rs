@@ -44,7 +44,8 @@ pub static OUTPUT: Keys = Keys { context: "in [output]", known: &["store", "max_
 
 pub static LOG: Keys = Keys { context: "in [log]", known: &["format", "level"] };
 
-pub static HTTP: Keys = Keys { context: "in [http]", known: &["listen", "token_file", "writers", "max_connections"] };
+pub static HTTP: Keys =
+    Keys { context: "in [http]", known: &["listen", "public_url", "token_file", "writers", "max_connections"] };
 
 pub static NOTIFY: Keys = Keys {
     context: "in a [notify.NAME] table",

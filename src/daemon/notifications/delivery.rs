@@ -194,7 +194,7 @@ impl Deliveries {
         action: &Action,
         stored: &str,
     ) -> Result<Tried, StoreError> {
-        let payload = || payload_to_send(stored, &self.ctx.host.name);
+        let payload = || payload_to_send(stored, &self.ctx.host.name, self.jobs.current().settings.public_url.as_ref());
         let failed = |job: &JobName, error: DeliveryError| {
             events::notice_failed(job, &error.message);
             Tried::Failed(error)

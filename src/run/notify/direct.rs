@@ -82,7 +82,7 @@ impl AlertSink for CommandSink<'_> {
     async fn accept(&self, alert: &Alert) -> Result<bool, StoreError> {
         let Self { worker, job } = *self;
         let Some((key, command)) = job.command_for(alert.event) else { return Ok(true) };
-        let payload = payload_to_send(&alert.payload.to_string(), &worker.host);
+        let payload = payload_to_send(&alert.payload.to_string(), &worker.host, None);
         let result = run_command(&worker.spawner, job, command, &payload).await;
         match &result {
             Ok(()) => events::notice_sent(&job.name, key),

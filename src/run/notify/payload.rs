@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::NotificationEvent;
 use crate::clock::human;
+use crate::config::PublicUrl;
 use crate::fleet::HostName;
 use crate::job::{ALERT_FIELDS, AlertEvent, ExpectedDuration, JobName};
 use crate::operator::why::{describe_missed_reason, describe_reason};
@@ -139,10 +140,15 @@ impl Alert {
 }
 
 /// Returns what `host` sends for a stored payload. Unknown fields are dropped, because each field becomes an environment
-/// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`.
-pub(crate) fn payload_to_send(stored: &str, host: &HostName) -> Value {
+/// variable of the command, and the database must not be able to set others, such as `CRONLATCH_CONFIG`. For the same
+/// reason, the link comes from the sender's own configuration.
+pub(crate) fn payload_to_send(stored: &str, host: &HostName, public_url: Option<&PublicUrl>) -> Value {
     let mut fields: Map<String, Value> = serde_json::from_str(stored).unwrap_or_default();
-    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()));
+    fields.retain(|name, _| ALERT_FIELDS.contains(&name.as_str()) && name != "url");
+    let text = |name: &str| fields.get(name).and_then(Value::as_str);
+    if let Some(url) = public_url.zip(text("job")).map(|(url, job)| url.page_of(job, text("id"))) {
+        fields.insert("url".to_owned(), json!(url));
+    }
     fields.insert("told_by".to_owned(), json!(host.as_str()));
     Value::Object(fields)
 }
@@ -201,8 +207,16 @@ mod tests {
 
     #[test]
     fn the_database_cannot_add_fields() {
-        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x"}"#;
-        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap());
+        let stored = r#"{"job": "a", "exit_code": null, "config": "/other.toml", "told_by": "x", "url": "http://x/"}"#;
+        let sent = payload_to_send(stored, &HostName::new("web-1").unwrap(), None);
         assert_eq!(sent, json!({"job": "a", "exit_code": null, "told_by": "web-1"}));
+    }
+
+    #[test]
+    fn an_alert_links_to_its_run_or_else_to_its_job() {
+        let (host, url) = (HostName::new("web-1").unwrap(), PublicUrl::parse("https://a.example/cron/").unwrap());
+        let link = |stored| payload_to_send(stored, &host, Some(&url))["url"].clone();
+        assert_eq!(link(r#"{"job": "a", "id": "01-ab"}"#), "https://a.example/cron/runs/01-ab");
+        assert_eq!(link(r#"{"job": "a/b <@c>"}"#), "https://a.example/cron/jobs/a%2Fb%20%3C%40c%3E");
     }
 }

@@ -12,6 +12,9 @@ use crate::job::webhook::{BodyTemplate, CHAT_TEXT};
 const MAX_SUMMARY: usize = 600;
 const MAX_OUTPUT: usize = 1_200;
 
+/// A longer link is left out. The link counts toward [`MAX_OUTPUT`].
+const MAX_LINK: usize = 800;
+
 const MAX_OUTPUT_LINES: usize = 15;
 
 /// `payload` is a JSON object.
@@ -21,19 +24,22 @@ pub(super) fn build(template: Option<&BodyTemplate>, payload: &Value) -> Value {
     template.map(|template| template.render(&fields)).unwrap_or(fields)
 }
 
-/// Returns the summary and, for a problem, the end of the output as a code block.
+/// Returns the summary, the link and, for a problem, the end of the output as a code block.
 fn chat_text(payload: &Value) -> String {
     let field = |name: &str| payload[name].as_str().unwrap_or_default();
     let summary = escape(&field("text").replace('\n', " "));
     let (kept, mark) = fitting(summary.iter(), MAX_SUMMARY);
-    let summary = summary[..kept].concat() + mark;
+    // The link is not escaped: it consists of `public_url` and a percent-encoded name.
+    let link = Some(field("url")).filter(|url| (1..=MAX_LINK).contains(&url.len()));
+    let link = link.map(|url| format!("\n{url}")).unwrap_or_default();
+    let summary = summary[..kept].concat() + mark + &link;
     let output = field("output_tail").trim_end();
     if output.is_empty() || AlertEvent::parse(field("event")).is_some_and(|event| !event.is_problem()) {
         return summary;
     }
     let start = output.rmatch_indices('\n').nth(MAX_OUTPUT_LINES - 1).map_or(0, |(at, _)| at + 1);
     let output = escape(&output[start..]);
-    let (kept, mark) = fitting(output.iter().rev(), MAX_OUTPUT);
+    let (kept, mark) = fitting(output.iter().rev(), MAX_OUTPUT - link.len());
     let mark = if mark.is_empty() && start > 0 { "…\n" } else { mark };
     format!("{summary}\n```\n{mark}{}\n```", output[output.len() - kept..].concat())
 }
@@ -108,6 +114,14 @@ mod tests {
             let text = text("failure", &long, &format!("{long}FATAL"));
             assert!(text.len() < 2_000 && text.ends_with("FATAL\n```") && text.contains("…\n```\n…"), "{text}");
         }
+    }
+
+    #[test]
+    fn the_link_follows_the_summary_and_counts_toward_the_limit() {
+        let (url, long) = (format!("https://a.example/jobs/{}", "a".repeat(700)), "x".repeat(8_000));
+        let body = build(None, &json!({"event": "failure", "text": long, "output_tail": long, "url": url}));
+        let text = body["text"].as_str().unwrap();
+        assert!(text.len() < 2_000 && text.lines().nth(1) == Some(&url), "{text}");
     }
 
     #[test]
