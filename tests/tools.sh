@@ -51,3 +51,22 @@ node_tools() {
 }
 
 install_node_packages() { npm install --prefix "$tool_dir" --no-save --no-audit --no-fund --ignore-scripts --loglevel=error "$@"; }
+
+# debian_tool PACKAGE: puts a package's programs on PATH without installing it. Its libraries must be present.
+debian_tool() {
+    local digest
+    digest=$(sha256sum </etc/os-release)
+    cached "$1-${digest:0:12}" unpack_package "$1"
+    PATH=$PATH:$tool_dir/usr/bin:$tool_dir/usr/sbin
+}
+
+# The package lists are private, so this needs no root and does not depend on the age of the system's lists.
+unpack_package() (
+    cd "$tool_dir" || exit
+    mkdir -p apt/lists/partial
+    local apt=(apt-get -qq -o "Dir::State::Lists=$tool_dir/apt/lists" -o "Dir::Cache=$tool_dir/apt" -o "APT::Sandbox::User=$(id -un)")
+    "${apt[@]}" update
+    "${apt[@]}" download "$1"
+    dpkg-deb --extract "$1"_*.deb .
+    rm -r apt "$1"_*.deb
+)

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::panic::RefUnwindSafe;
+use std::panic::{AssertUnwindSafe, RefUnwindSafe};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
 use axum::extract::{Request, State};
@@ -15,12 +15,17 @@ use axum::response::Response;
 use parking_lot::Mutex;
 use rustix::process::{Uid, geteuid};
 use subtle::ConstantTimeEq;
+use tokio::sync::watch;
 
 use super::problem::Problem;
-use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen};
+use crate::config::{HttpScope, HttpSettings, HttpTokens, InvalidTokenFile, Listen, PublicUrl};
+use crate::daemon::JobSet;
 use crate::events;
 
 const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Proxies add these to the requests that they forward.
+const FORWARDING_HEADERS: [&str; 4] = ["forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
 
 /// The user name that the history records for clients that have no other name.
 pub const HTTP_USER: &str = "http";
@@ -40,6 +45,8 @@ pub struct Access {
     /// Users who can write over the Unix socket.
     writers: BTreeSet<u32>,
     tokens: Option<TokenFile>,
+    /// The source of `public_url`, which a reload can change. It is only read here.
+    job_sets: AssertUnwindSafe<OnceLock<watch::Receiver<Arc<JobSet>>>>,
 }
 
 /// The token file, reloaded when its modification time changes.
@@ -73,7 +80,20 @@ impl Access {
         let mut writers = settings.writers.iter().map(uid).collect::<Result<BTreeSet<_>, _>>()?;
         writers.extend([0, geteuid().as_raw()]);
         let tokens = settings.token_file.clone().map(TokenFile::open).transpose()?;
-        Ok(Self { listen: settings.listen.clone(), writers, tokens })
+        Ok(Self { listen: settings.listen.clone(), writers, tokens, job_sets: AssertUnwindSafe(OnceLock::new()) })
+    }
+
+    pub(super) fn follow_reloads(&self, job_sets: watch::Receiver<Arc<JobSet>>) {
+        self.job_sets.get_or_init(|| job_sets);
+    }
+
+    pub(super) fn public_url(&self) -> Option<PublicUrl> {
+        self.job_sets.get()?.borrow().settings.public_url.clone()
+    }
+
+    /// Returns the current contents of the token file.
+    pub(super) fn tokens(&self) -> Option<Arc<HttpTokens>> {
+        self.tokens.as_ref().map(TokenFile::tokens)
     }
 
     /// Returns whether every client needs a token, which is the case on TCP with a token file.
@@ -83,7 +103,7 @@ impl Access {
 
     fn scope(&self, headers: &HeaderMap, peer: Peer) -> Result<HttpScope, Problem> {
         self.check_host(headers)?;
-        let peer_scope = self.peer_scope(peer);
+        let peer_scope = self.request_peer_scope(headers, peer);
         match (&self.tokens, bearer_token(headers)) {
             (Some(file), Some(token)) => file.scope_of(token).or(peer_scope).ok_or_else(unknown_token),
             (Some(_), None) => peer_scope.ok_or_else(missing_token),
@@ -109,20 +129,54 @@ impl Access {
         }
     }
 
-    /// Rejects a non-loopback `Host` header if the server listens on a loopback address. This prevents DNS rebinding,
-    /// where another site resolves its own name to this address.
+    /// Like [`Self::peer_scope`]. But if there is a token file, the clients of a proxy do not inherit the access of the
+    /// proxy's user.
+    pub(super) fn request_peer_scope(&self, headers: &HeaderMap, peer: Peer) -> Option<HttpScope> {
+        let host = host_header(headers);
+        let is_forwarded = || {
+            (self.is_proxy_host(host) && !host.eq_ignore_ascii_case("localhost"))
+                || (self.public_url().is_some() && FORWARDING_HEADERS.iter().any(|name| headers.contains_key(*name)))
+        };
+        self.peer_scope(peer).filter(|_| !(self.has_token_file() && is_forwarded()))
+    }
+
+    /// Returns whether `host` is what the proxy for `public_url` sends: the public name or, by default in nginx, the name
+    /// of its `upstream` block. A browser that connects directly sends a port unless that is 80, so a name without a
+    /// port or a domain cannot come from DNS rebinding.
+    pub(super) fn is_proxy_host(&self, host: &str) -> bool {
+        let is_port_80 = matches!(self.listen, Listen::Tcp(address) if address.port() == 80);
+        let is_upstream = !is_port_80 && !host.is_empty() && !host.contains(['.', ':']);
+        self.public_url().is_some_and(|url| is_upstream || is_public_host(host, &url))
+    }
+
+    /// If the server listens on a loopback address, rejects a `Host` header that names neither such an address nor the
+    /// proxy for `public_url`. This prevents DNS rebinding, where another site resolves its own name to this address.
     pub fn check_host(&self, headers: &HeaderMap) -> Result<(), Problem> {
         let Listen::Tcp(address) = &self.listen else { return Ok(()) };
         if !address.ip().is_loopback() {
             return Ok(());
         }
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        if is_loopback_host(host) {
+        let host = host_header(headers);
+        if is_loopback_host(host) || self.is_proxy_host(host) {
             return Ok(());
         }
-        let detail = format!("This Host header is not allowed. Configure your proxy to send `Host: {address}`.");
+        let detail = format!(
+            "This Host header is not allowed. Behind a proxy, set `[http] public_url` to the address that browsers use, \
+             and have the proxy send that host name or `Host: {address}`."
+        );
         Err(Problem::new(StatusCode::MISDIRECTED_REQUEST, detail))
     }
+}
+
+pub fn host_header(headers: &HeaderMap) -> &str {
+    headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
+}
+
+/// Ignores the port, which nginx's `$host` omits.
+pub fn is_public_host(host: &str, url: &PublicUrl) -> bool {
+    let is_port = |port: &str| port.parse::<u16>().is_ok();
+    let name = host.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(host, |(name, _)| name);
+    name.eq_ignore_ascii_case(&url.host)
 }
 
 pub fn is_loopback_host(host: &str) -> bool {

@@ -11,6 +11,7 @@ use tokio_util::task::TaskTracker;
 use tower_http::request_id::{MakeRequestId, RequestId};
 use uuid::Uuid;
 
+use super::prefix;
 use super::problem::Problem;
 use crate::events;
 
@@ -20,7 +21,7 @@ pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// Runs the request in its own task, so that it completes even if the client disconnects. A release must take effect
 /// without the client waiting for it, and cancelling a database call closes its connection.
 pub async fn run_to_completion(State(tasks): State<TaskTracker>, request: Request, next: Next) -> Response {
-    match tasks.spawn(next.run(request)).await {
+    match tasks.spawn(prefix::scope(prefix::current(), next.run(request))).await {
         Ok(response) => response,
         Err(error) => match error.try_into_panic() {
             // `CatchPanicLayer` turns this into a response.

@@ -15,6 +15,7 @@ mod auth;
 mod body;
 mod compat;
 mod middleware;
+mod prefix;
 mod problem;
 mod router;
 mod server;

@@ -1,5 +1,7 @@
 //! Binds the listening socket, serves connections and shuts down gracefully.
 
+mod mount;
+
 use std::convert::Infallible;
 use std::io;
 use std::net::TcpListener as StdTcpListener;
@@ -10,7 +12,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::{Extension, Router};
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::GracefulShutdown;
@@ -22,6 +27,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::TaskTracker;
 use tower::ServiceBuilder;
 
+use self::mount::Mount;
 use super::app::App;
 use super::auth::{Access, Peer};
 use super::middleware::allow_options;
@@ -158,13 +164,15 @@ impl Server {
     /// If the future is dropped, no more connections are accepted. Open ones continue until the runtime shuts down.
     pub async fn serve(self, app: App, stop: impl Future<Output = ServerStopReason>) -> Option<HandoverSocket> {
         events::http_listening(&self.address);
+        self.access.follow_reloads(app.pages.job_sets());
         let (api, ui) = app.into_states(self.access.clone());
         let tasks = TaskTracker::new();
-        let router = build_router(&api, &ui, tasks.clone());
+        let mount = Mount { router: build_router(&api, &ui, tasks.clone()), access: self.access.clone() };
         let graceful = GracefulShutdown::new();
         let reason = tokio::select! {
-            never = self.accept(&router, &graceful, &tasks) => match never {},
+            never = self.accept(&mount, &graceful, &tasks) => match never {},
             never = ui.data.poller.run(&ui.store, &ui.clock) => match never {},
+            never = ui.auth.sign_outs.run(&ui.store) => match never {},
             reason = stop => reason,
         };
         // Event streams never end by themselves and would use up the grace period.
@@ -202,18 +210,18 @@ impl Server {
         Some(HandoverSocket { listen: self.listen, socket })
     }
 
-    async fn accept(&self, router: &Router, graceful: &GracefulShutdown, tasks: &TaskTracker) -> Infallible {
+    async fn accept(&self, mount: &Mount, graceful: &GracefulShutdown, tasks: &TaskTracker) -> Infallible {
         let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
             let permit = permits.clone().acquire_owned().await.expect("the semaphore is never closed");
             let accepted = match &self.listener {
                 Listener::Tcp(listener) => listener.accept().await.map(|(stream, address)| {
                     stream.set_nodelay(true).ok();
-                    tasks.spawn(connection_task(router, graceful, stream, Peer::Tcp(address), permit));
+                    tasks.spawn(connection_task(mount, graceful, stream, Peer::Tcp(address), permit));
                 }),
                 Listener::Unix(listener) => listener.accept().await.and_then(|(stream, _)| {
                     let peer = Peer::Unix(Uid::from_raw(stream.peer_cred()?.uid()));
-                    tasks.spawn(connection_task(router, graceful, stream, peer, permit));
+                    tasks.spawn(connection_task(mount, graceful, stream, peer, permit));
                     Ok(())
                 }),
             };
@@ -226,7 +234,7 @@ impl Server {
 }
 
 fn connection_task<S>(
-    router: &Router,
+    mount: &Mount,
     graceful: &GracefulShutdown,
     stream: S,
     peer: Peer,
@@ -235,7 +243,9 @@ fn connection_task<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let service = ServiceBuilder::new().map_response(allow_options).layer(Extension(peer)).service(router.clone());
+    let mount = mount.clone();
+    let handle = move |request: Request<Incoming>| mount.clone().handle(request.map(Body::new));
+    let service = ServiceBuilder::new().map_response(allow_options).layer(Extension(peer)).service_fn(handle);
     let mut connection = http1::Builder::new();
     connection.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
     // Otherwise a request is dropped if the client closes right after sending it, and a release would be lost.

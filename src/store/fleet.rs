@@ -1,9 +1,11 @@
-//! Host heartbeats and the list of live daemons.
+//! Host heartbeats, the list of live daemons, and what they share about web UI sessions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use uuid::Uuid;
 
 use super::{StoreError, TimeZones, TokenCounter};
 use crate::clock::Sample;
@@ -61,6 +63,36 @@ pub trait Hosts: Send + Sync {
     #[doc(hidden)]
     fn time_zones(&self) -> Option<&dyn TimeZones> {
         None
+    }
+
+    /// The sign-outs that the hosts share. Without them, signing out ends a session only on one daemon.
+    #[doc(hidden)]
+    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
+        None
+    }
+}
+
+/// What every daemon needs to know about the viewers of the web UI.
+pub struct SharedSessions {
+    /// The database's random identity. It is the shared secret of viewers who have no token.
+    pub identity: String,
+    pub signed_out: HashSet<Uuid>,
+}
+
+#[async_trait]
+pub trait UiSessions: Send + Sync {
+    /// Records that a session has ended, and deletes the records of expired sessions. Idempotent.
+    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError>;
+
+    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError>;
+}
+
+impl SharedSessions {
+    /// Takes rows that each have the identity and at most one session.
+    pub(super) fn from_rows(rows: Vec<(String, Option<String>)>) -> Result<Self, StoreError> {
+        let signed_out = rows.iter().filter_map(|(_, session)| session.as_ref()?.parse().ok()).collect();
+        let (identity, _) = rows.into_iter().next().ok_or_else(super::rows::missing)?;
+        Ok(Self { identity, signed_out })
     }
 }
 

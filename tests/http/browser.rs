@@ -105,7 +105,7 @@ impl Page {
     /// Returns the hidden fields of the form for `action`.
     #[track_caller]
     pub fn form(&self, action: &str) -> Vec<(String, String)> {
-        let begin = format!("action=\"/actions/{action}\"");
+        let begin = format!("/actions/{action}\"");
         let at = self.text.find(&begin).unwrap_or_else(|| panic!("no form for {action} in {}", self.text));
         let form = &self.text[at..at + self.text[at..].find("</form>").unwrap()];
         let hidden = form.split("<input type=\"hidden\" ").skip(1);

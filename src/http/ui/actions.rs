@@ -98,14 +98,15 @@ pub async fn perform_action(
     let (flash, redirect_to) = match result {
         Ok(result) => (Flash { text: result.text, rejected: None }, result.redirect_to),
         Err(ActionError(text)) => {
-            (Flash { text, rejected: Some(RejectedForm { action, fields: fields.clone() }) }, None)
+            let fields = fields.clone().without(&["form", "back"]);
+            (Flash { text, rejected: Some(RejectedForm { action, fields }) }, None)
         }
     };
     let back = redirect_to.unwrap_or_else(|| local_path(fields.get("back")));
-    Ok(redirect(&with_flash_id(&back, ui.flashes.insert(flash)), None))
+    Ok(redirect(&with_flash(&back, &ui.flashes.seal(flash, &viewer.key, ui.clock.now())), None))
 }
 
-fn with_flash_id(path: &str, flash: Uuid) -> String {
+fn with_flash(path: &str, flash: &str) -> String {
     let (path, fragment) =
         path.split_once('#').map_or((path, String::new()), |(path, fragment)| (path, format!("#{fragment}")));
     let separator = if path.contains('?') { '&' } else { '?' };
@@ -284,9 +285,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_flash_id_precedes_the_fragment() {
-        let flash = Uuid::nil();
-        assert_eq!(with_flash_id("/", flash), format!("/?said={flash}"));
-        assert_eq!(with_flash_id("/?job=a#jobs", flash), format!("/?job=a&said={flash}#jobs"));
+    fn the_flash_precedes_the_fragment() {
+        let flash = "0a";
+        assert_eq!(with_flash("/", flash), format!("/?said={flash}"));
+        assert_eq!(with_flash("/?job=a#jobs", flash), format!("/?job=a&said={flash}#jobs"));
     }
 }

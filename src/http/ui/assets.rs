@@ -8,6 +8,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use siphasher::sip::SipHasher13;
 
+use super::paths::link;
 use crate::http::problem::Problem;
 
 #[derive(Debug)]
@@ -38,19 +39,26 @@ impl Asset {
     }
 
     pub fn path(&self) -> String {
-        format!("/assets/{}", self.name)
+        link(&format!("/assets/{}", self.name))
     }
 }
 
-pub fn content_hash(text: &str) -> String {
+fn content_hash(text: &str) -> String {
     let mut hasher = SipHasher13::new();
     hasher.write(text.as_bytes());
     format!("{:016x}", hasher.finish())
 }
 
+/// During a rolling upgrade, a proxy can send the request for another version's asset here. The current asset is better
+/// than none, but must not be cached under that name.
 pub async fn serve_asset(Path(name): Path<String>) -> Result<Response, Problem> {
+    fn without_hash(name: &str) -> Option<(&str, &str)> {
+        let (stem, rest) = name.split_once('.')?;
+        rest.split_once('.').filter(|(hash, _)| hash.len() == 16).map(|(_, extension)| (stem, extension))
+    }
     let all = [&STYLE, &SCRIPT, &ICON, &ALERT_ICON];
-    let asset = all.into_iter().find(|asset| asset.name == name).ok_or_else(Problem::unknown_path)?;
-    let headers = [(CONTENT_TYPE, asset.content_type), (CACHE_CONTROL, "public, max-age=31536000, immutable")];
-    Ok((headers, asset.text).into_response())
+    let asset = all.into_iter().find(|asset| without_hash(&asset.name) == without_hash(&name));
+    let asset = asset.ok_or_else(Problem::unknown_path)?;
+    let caching = if asset.name == name { "public, max-age=31536000, immutable" } else { "no-store" };
+    Ok(([(CONTENT_TYPE, asset.content_type), (CACHE_CONTROL, caching)], asset.text).into_response())
 }

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::http::header::{ACCEPT, COOKIE, HOST, ORIGIN, REFERER};
+use axum::http::header::{ACCEPT, COOKIE, ORIGIN, REFERER};
 use axum::http::{HeaderMap, HeaderName};
+use chrono::Utc;
 use subtle::ConstantTimeEq;
 use uuid::Uuid;
 
-use super::assets::content_hash;
 use super::fields::Fields;
-use super::sessions::Sessions;
+use super::sessions::key::Key;
+use super::sessions::sign_outs::SignOuts;
+use super::sessions::{Session, cookie_name};
 use super::viewer::{Identity, Viewer};
-use crate::config::HttpScope;
+use crate::config::{HttpScope, PublicUrl};
 use crate::fleet::HostName;
-use crate::http::auth::{Access, Peer, bearer_token, is_loopback_host, unknown_token};
+use crate::http::auth::{Access, Peer, bearer_token, host_header, is_loopback_host, is_public_host, unknown_token};
 use crate::http::problem::Problem;
 
 /// Browsers send this header only to HTTPS and loopback origins.
@@ -22,12 +24,9 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 #[derive(Debug)]
 pub struct Authenticator {
     pub access: Arc<Access>,
-    /// Derived from the host name, because browsers share cookies between all ports of a machine and tunnels to several
-    /// daemons can end on the same machine.
-    pub cookie_name: String,
-    pub sessions: Sessions,
-    /// The CSRF token for viewers who are authenticated by Unix peer credentials.
-    csrf_token: Uuid,
+    pub sign_outs: SignOuts,
+    /// The key of viewers without a token until the cluster's key has been read. Other daemons do not accept it.
+    pub local_key: Key,
 }
 
 #[derive(Debug)]
@@ -40,57 +39,84 @@ pub enum AuthError {
 
 impl Authenticator {
     pub fn new(access: Arc<Access>, host: &HostName) -> Self {
-        let cookie_name = format!("cronlatch-{}", content_hash(host.as_str()));
-        Self { access, cookie_name, sessions: Sessions::default(), csrf_token: Uuid::new_v4() }
+        Self { access, sign_outs: SignOuts::default(), local_key: Key::new(&format!("{host} {}", Uuid::new_v4())) }
+    }
+
+    /// Reads what [`Self::authenticate`] needs from the database for this request, waiting only briefly.
+    pub async fn prepare(&self, headers: &HeaderMap, peer: Peer) {
+        let lacks_key = self.access.peer_scope(peer).is_some() && self.sign_outs.cluster_key().is_none();
+        if lacks_key || !self.sessions(headers).is_empty() {
+            self.sign_outs.refresh().await;
+        }
     }
 
     /// Identifies the client by bearer token, session cookie or peer credentials, in that order.
     pub fn authenticate(&self, headers: &HeaderMap, peer: Peer) -> Result<Viewer, AuthError> {
         self.access.check_host(headers).map_err(AuthError::Rejected)?;
-        let viewer = |scope, sees_output, identity, csrf_token| Viewer {
+        let viewer = |scope, identity, key, csrf_token| Viewer {
             scope,
-            sees_output,
+            sees_output: true,
             identity,
+            key,
             csrf_token,
             is_signed_in: false,
             flash: None,
         };
         if let (Some(token), true) = (bearer_token(headers), self.access.has_token_file()) {
             let scope = self.access.token_scope(token).ok_or_else(|| AuthError::Rejected(unknown_token()))?;
-            return Ok(viewer(scope, true, token_identity(None, peer), None));
+            return Ok(viewer(scope, token_identity(None, peer), Key::new(token), None));
         }
-        let found = self.session_cookie(headers).and_then(|cookie| self.sessions.find(cookie, &self.access));
-        if let Some((session, scope)) = found {
-            let viewer = viewer(scope, true, token_identity(session.name, peer), Some(session.csrf_token));
+        let newest = self.sessions(headers).into_iter().max_by_key(|(session, scope, _)| (session.expires_at, *scope));
+        if let Some((session, scope, key)) = newest {
+            let csrf_token = key.csrf_token(session.id);
+            let viewer = viewer(scope, token_identity(session.name, peer), key, Some(csrf_token));
             return Ok(Viewer { is_signed_in: true, ..viewer });
         }
-        // A browser reaches a Unix socket through a tunnel, so it sends a loopback host name. Any other name could
-        // belong to a site that uses DNS rebinding.
-        let is_tunnel = || is_loopback_host(header_text(headers, &HOST));
-        if let (Some(scope), Peer::Unix(uid), true) = (self.access.peer_scope(peer), peer, is_tunnel()) {
-            return Ok(viewer(scope, true, Identity::User(uid), Some(self.csrf_token)));
+        // A browser reaches a Unix socket through a tunnel or the proxy. Any other host name could belong to a site that
+        // uses DNS rebinding.
+        let host = host_header(headers);
+        let is_known_host =
+            is_loopback_host(host) || (!self.access.has_token_file() && self.access.is_proxy_host(host));
+        let scope = self.access.request_peer_scope(headers, peer).filter(|_| is_known_host);
+        if let (Some(scope), Peer::Unix(uid)) = (scope, peer) {
+            let key = self.sign_outs.cluster_key().unwrap_or_else(|| self.local_key.clone());
+            let csrf_token = key.csrf_token(Uuid::nil());
+            return Ok(viewer(scope, Identity::User(uid), key, Some(csrf_token)));
         }
         if self.access.has_token_file() {
             return Err(AuthError::SignInRequired);
         }
-        Ok(viewer(HttpScope::Read, false, Identity::Anonymous, None))
+        Ok(Viewer { sees_output: false, ..viewer(HttpScope::Read, Identity::Anonymous, self.local_key.clone(), None) })
     }
 
-    /// Checks that a form comes from one of this daemon's pages and carries the viewer's CSRF token.
+    /// Returns the request's valid sessions, each with the scope and key of its token. A browser can have several.
+    pub fn sessions(&self, headers: &HeaderMap) -> Vec<(Session, HttpScope, Key)> {
+        let all = headers.get_all(COOKIE).iter().filter_map(|header| str::from_utf8(header.as_bytes()).ok());
+        let cookies: Vec<_> =
+            all.flat_map(|all| all.split(';')).filter_map(|pair| pair.trim().split_once('=')).collect();
+        let Some(tokens) = self.access.tokens().filter(|_| !cookies.is_empty()) else { return Vec::new() };
+        let mut found = Vec::new();
+        for token in tokens.iter() {
+            let key = Key::new(&token.secret);
+            let own_name = cookie_name(&key);
+            let values = cookies.iter().filter(|(name, _)| *name == own_name);
+            let sessions = values.filter_map(|(_, value)| Session::from_cookie(value, &key, Utc::now()));
+            found.extend(sessions.map(|session| (session, token.scope, key.clone())));
+        }
+        found.retain(|(session, ..)| !self.sign_outs.contains(session.id));
+        found
+    }
+
+    /// Checks that a form comes from the web UI and carries the viewer's CSRF token.
     pub fn check_form(&self, viewer: &Viewer, headers: &HeaderMap, fields: &Fields) -> Result<(), Problem> {
         let Some(csrf_token) = viewer.csrf_token else { return Ok(()) };
-        check_origin(headers)?;
+        check_origin(headers, self.access.public_url().as_ref())?;
         let sent = fields.parsed::<Uuid>("form").unwrap_or_default();
-        if bool::from(sent.as_bytes().ct_eq(csrf_token.as_bytes())) {
+        let is_sent = |token: Uuid| bool::from(sent.as_bytes().ct_eq(token.as_bytes()));
+        if is_sent(csrf_token) || (!viewer.is_signed_in && is_sent(self.local_key.csrf_token(Uuid::nil()))) {
             return Ok(());
         }
         Err(Problem::forbidden("This form has expired. Go back, reload the page and submit it again."))
-    }
-
-    pub fn session_cookie<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
-        let all = headers.get_all(COOKIE).iter().filter_map(|header| header.to_str().ok());
-        let mut pairs = all.flat_map(|header| header.split(';')).filter_map(|pair| pair.trim().split_once('='));
-        pairs.find(|(name, _)| *name == self.cookie_name).map(|(_, value)| value)
     }
 }
 
@@ -102,44 +128,59 @@ fn token_identity(name: Option<String>, peer: Peer) -> Identity {
     }
 }
 
-/// Requires `Sec-Fetch-Site` or, in its absence, `Origin` to show that the request is same-origin.
-pub fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
+/// Requires `Sec-Fetch-Site` or `Origin` to show that the request is same-origin.
+pub fn check_origin(headers: &HeaderMap, public_url: Option<&PublicUrl>) -> Result<(), Problem> {
+    let origin = header_text(headers, &ORIGIN);
     let is_same_origin = match header_text(headers, &SEC_FETCH_SITE) {
-        "" => authority(header_text(headers, &ORIGIN))
-            .is_some_and(|origin| is_same_host(origin, header_text(headers, &HOST))),
-        site => site == "same-origin",
+        "" => is_own_url(origin, headers, public_url),
+        // Without `public_url`, the origin is unknown behind a proxy that replaces the Host header.
+        "same-origin" => public_url.is_none() || origin.is_empty() || is_own_url(origin, headers, public_url),
+        _ => false,
     };
     if is_same_origin {
         return Ok(());
     }
-    Err(Problem::forbidden("This form was not submitted from this daemon's web UI."))
+    Err(Problem::forbidden(
+        "This form was not submitted from this daemon's web UI. Behind a proxy, `[http] public_url` must have the \
+         scheme, host and port that the browser uses.",
+    ))
 }
 
 /// Returns whether the user followed a link from another site, in which case the browser withholds the cookie.
-pub fn is_cross_site(headers: &HeaderMap) -> bool {
+pub fn is_cross_site(headers: &HeaderMap, public_url: Option<&PublicUrl>) -> bool {
     match header_text(headers, &SEC_FETCH_SITE) {
-        "" => authority(header_text(headers, &REFERER))
-            .is_some_and(|from| !is_same_host(from, header_text(headers, &HOST))),
+        "" => {
+            let referrer = header_text(headers, &REFERER);
+            split_origin(referrer).is_some() && !is_own_url(referrer, headers, public_url)
+        }
         site => ["cross-site", "same-site"].contains(&site),
     }
+}
+
+/// Returns whether `url` is at the public origin, or at the address that the client used to connect directly.
+fn is_own_url(url: &str, headers: &HeaderMap, public_url: Option<&PublicUrl>) -> bool {
+    let (Some((origin, authority)), host) = (split_origin(url), host_header(headers)) else { return false };
+    // The public name can lead to the daemon itself, but only on another port.
+    let is_proxied = |url: &PublicUrl| {
+        host.eq_ignore_ascii_case(&url.host) || (is_public_host(host, url) && host.ends_with(&format!(":{}", url.port)))
+    };
+    public_url.is_some_and(|url| origin.eq_ignore_ascii_case(&url.origin))
+        || (!authority.is_empty() && authority.eq_ignore_ascii_case(host) && !public_url.is_some_and(is_proxied))
 }
 
 pub fn accepts_html(headers: &HeaderMap) -> bool {
     header_text(headers, &ACCEPT).contains("text/html")
 }
 
-fn header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
+pub fn header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// Returns the host and port of a URL in the form of a `Host` header.
-fn authority(address: &str) -> Option<&str> {
-    let (_, rest) = address.split_once("://")?;
-    rest.split('/').next()
-}
-
-fn is_same_host(one: &str, other: &str) -> bool {
-    !one.is_empty() && one.eq_ignore_ascii_case(other)
+/// Returns the origin of a URL, and its host and port in the form of a `Host` header.
+fn split_origin(url: &str) -> Option<(&str, &str)> {
+    let (scheme, rest) = url.split_once("://")?;
+    let authority = rest.split('/').next()?;
+    Some((&url[..scheme.len() + "://".len() + authority.len()], authority))
 }
 
 #[cfg(test)]
@@ -157,7 +198,7 @@ mod tests {
 
     #[test]
     fn a_form_is_accepted_only_from_the_same_origin() {
-        let is_accepted = |pairs: &[(&'static str, &str)]| check_origin(&headers(pairs)).is_ok();
+        let is_accepted = |pairs: &[(&'static str, &str)]| check_origin(&headers(pairs), None).is_ok();
         assert!(is_accepted(&[("sec-fetch-site", "same-origin")]));
         // Behind a proxy that rewrites the Host header.
         assert!(is_accepted(&[("sec-fetch-site", "same-origin"), ("origin", "https://a.example"), ("host", "b")]));
@@ -173,6 +214,28 @@ mod tests {
             &[],
         ] {
             assert!(!is_accepted(foreign), "{foreign:?}");
+        }
+    }
+
+    #[test]
+    fn behind_a_proxy_only_the_public_origin_and_the_direct_address_are_accepted() {
+        let url = PublicUrl::parse("https://a.example:8443/cron/").expect("valid");
+        for (origin, host, is_own) in [
+            ("https://a.example:8443", "a.example", true),
+            ("https://a.example:8443", "127.0.0.1:8470", true),
+            ("http://127.0.0.1:8470", "127.0.0.1:8470", true),
+            ("http://a.example:8470", "a.example:8470", true),
+            ("https://a.example", "a.example", false),
+            ("http://a.example:8443", "a.example:8443", false),
+            ("https://a.example:8443.b.example", "a.example", false),
+            ("https://b.example:8443", "127.0.0.1:8470", false),
+        ] {
+            for site in ["", "same-origin"] {
+                let sent = headers(&[("origin", origin), ("host", host), ("sec-fetch-site", site)]);
+                assert_eq!(check_origin(&sent, Some(&url)).is_ok(), is_own, "{sent:?}");
+            }
+            let link = headers(&[("referer", &format!("{origin}/cron/runs")), ("host", host)]);
+            assert_eq!(is_cross_site(&link, Some(&url)), !is_own, "{link:?}");
         }
     }
 }

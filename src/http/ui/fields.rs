@@ -4,12 +4,13 @@ use std::str::FromStr;
 
 use axum::extract::Request;
 use axum::http::Uri;
+use serde::{Deserialize, Serialize};
 use url::form_urlencoded;
 
 use crate::http::body;
 use crate::http::problem::Problem;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fields(Vec<(String, String)>);
 
 impl Fields {
@@ -33,6 +34,17 @@ impl Fields {
 
     pub fn parsed<T: FromStr>(&self, name: &str) -> Option<T> {
         self.get(name)?.parse().ok()
+    }
+
+    pub fn without(mut self, names: &[&str]) -> Self {
+        self.0.retain(|(name, _)| !names.contains(&name.as_str()));
+        self
+    }
+
+    /// Returns false if there are no fields.
+    pub fn remove_largest(&mut self) -> bool {
+        let largest = self.0.iter().enumerate().max_by_key(|(_, (name, value))| name.len() + value.len());
+        largest.map(|(index, _)| index).map(|index| self.0.remove(index)).is_some()
     }
 
     /// Returns the fields whose names start with `prefix`, with the prefix removed.

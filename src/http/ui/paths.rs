@@ -2,19 +2,20 @@
 
 use std::fmt::Write;
 
+use crate::http::prefix;
 use crate::trigger::RunId;
 
 /// Returns the URL that a browser uses for a path of the UI, such as `/runs`. The other functions here return such URLs too.
 pub fn link(path: &str) -> String {
-    path.to_owned()
+    prefix::add(path, &prefix::current())
 }
 
 pub fn job_path(job: &str) -> String {
-    format!("/jobs/{}", percent_encode(job))
+    link(&format!("/jobs/{}", percent_encode(job)))
 }
 
 pub fn run_path(run: RunId) -> String {
-    format!("/runs/{run}")
+    link(&format!("/runs/{run}"))
 }
 
 /// Encodes a path segment or query value. Everything except letters, digits and `-._~` is escaped.
@@ -34,18 +35,19 @@ fn percent_encode(text: &str) -> String {
 pub fn with_query(path: &str, fields: &[(&str, Option<&str>)]) -> String {
     let pairs = fields.iter().filter_map(|(name, value)| Some(format!("{name}={}", percent_encode((*value)?))));
     let pairs: Vec<_> = pairs.collect();
-    if pairs.is_empty() { path.to_owned() } else { format!("{path}?{}", pairs.join("&")) }
+    if pairs.is_empty() { link(path) } else { format!("{}?{}", link(path), pairs.join("&")) }
 }
 
-/// Returns `input` if it is a path on this site, or `/` otherwise. This prevents open redirects.
+/// Returns the URL for `input` if it is a path of the UI, or the overview's otherwise. This prevents open redirects.
 pub fn local_path(input: Option<&str>) -> String {
     let is_local = |path: &&str| {
         let second = path.as_bytes().get(1);
         path.starts_with('/')
             && !matches!(second, Some(b'/' | b'\\'))
+            && !path.split(['/', '\\', '?', '#']).any(|segment| segment.to_lowercase().replace("%2e", ".") == "..")
             && path.bytes().all(|byte| byte.is_ascii_graphic())
     };
-    input.filter(is_local).unwrap_or("/").to_owned()
+    link(input.filter(is_local).unwrap_or("/"))
 }
 
 #[cfg(test)]
@@ -55,6 +57,17 @@ mod tests {
     #[test]
     fn a_job_name_is_encoded_as_one_path_segment() {
         assert_eq!(job_path("a/b?c=<ä>&d#e%2F"), "/jobs/a%2Fb%3Fc%3D%3C%C3%A4%3E%26d%23e%252F");
+    }
+
+    #[tokio::test]
+    async fn urls_stay_below_the_prefix() {
+        let urls = async {
+            let back = ["/cron/runs?a", "/cron", "/crontab", "/cron/%2E./other"].map(|path| local_path(Some(path)));
+            ([link("/"), job_path("a"), with_query("/runs", &[("job", Some("a"))])], back)
+        };
+        let (links, back) = prefix::scope("/cron".to_owned(), urls).await;
+        assert_eq!(links, ["/cron/", "/cron/jobs/a", "/cron/runs?job=a"]);
+        assert_eq!(back, ["/cron/runs?a", "/cron", "/cron/crontab", "/cron/"]);
     }
 
     #[test]

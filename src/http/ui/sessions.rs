@@ -1,75 +1,79 @@
-//! In-memory sessions of signed-in browsers.
+//! Sessions of signed-in browsers.
+//!
+//! A session is a cookie that is signed with the user's token, so every daemon that has the token can verify it without
+//! the database. It ends when it expires, when the token is removed from the token file, or when it is signed out.
 
-use std::collections::HashMap;
+pub mod key;
+pub mod sign_outs;
 
-use parking_lot::Mutex;
+use chrono::{DateTime, TimeDelta, Utc};
 use subtle::ConstantTimeEq;
 use uuid::Uuid;
 
-use crate::config::HttpScope;
-use crate::http::auth::Access;
+use key::{Key, from_hex, to_hex};
 
-/// When this is reached, the oldest session is evicted.
-const MAX_SESSIONS: usize = 256;
+const LIFETIME: TimeDelta = TimeDelta::days(7);
 
-/// A session lasts until the user signs out, its token is removed from the token file, or the daemon exits.
-#[derive(Debug, Default)]
-pub struct Sessions {
-    /// The cookie is `ID.SECRET`. The ID is the key, and the secret is compared in constant time.
-    sessions: Mutex<HashMap<Uuid, Session>>,
-}
-
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    secret: Uuid,
-    /// The token that the user signed in with.
-    token: String,
-    /// Orders the sessions by age.
-    sequence: u64,
+    pub id: Uuid,
+    pub expires_at: DateTime<Utc>,
     /// The unverified name that the user entered.
     pub name: Option<String>,
-    pub csrf_token: Uuid,
 }
 
-impl std::fmt::Debug for Session {
-    /// Omits the secrets.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Session").field("name", &self.name).finish_non_exhaustive()
+impl Session {
+    pub fn new(name: Option<String>, now: DateTime<Utc>) -> Self {
+        Self { id: Uuid::new_v4(), expires_at: now + LIFETIME, name }
     }
-}
 
-impl Sessions {
-    /// Creates a session and returns its cookie value.
-    pub fn create(&self, token: String, name: Option<String>) -> String {
-        let (id, secret) = (Uuid::new_v4(), Uuid::new_v4());
-        let mut sessions = self.sessions.lock();
-        let sequence = sessions.values().map(|session| session.sequence + 1).max().unwrap_or_default();
-        if sessions.len() >= MAX_SESSIONS {
-            let oldest = sessions.iter().min_by_key(|(_, session)| session.sequence).map(|(id, _)| *id);
-            oldest.and_then(|oldest| sessions.remove(&oldest));
+    /// Returns the cookie's value, `ID.EXPIRY.NAME.SIGNATURE`.
+    pub fn to_cookie(&self, key: &Key) -> String {
+        let name = to_hex(self.name.as_deref().unwrap_or_default().as_bytes());
+        let content = format!("{}.{}.{name}", self.id.simple(), self.expires_at.timestamp_millis());
+        format!("{content}.{}", signature(key, &content))
+    }
+
+    /// Returns the session if `cookie` is signed with `key` and has not expired.
+    pub fn from_cookie(cookie: &str, key: &Key, now: DateTime<Utc>) -> Option<Self> {
+        let (content, sent) = cookie.rsplit_once('.')?;
+        if !bool::from(sent.as_bytes().ct_eq(signature(key, content).as_bytes())) {
+            return None;
         }
-        sessions.insert(id, Session { secret, token, sequence, name, csrf_token: Uuid::new_v4() });
-        format!("{}.{}", id.simple(), secret.simple())
-    }
-
-    /// Returns the session for `cookie` and the current scope of its token.
-    pub fn find(&self, cookie: &str, access: &Access) -> Option<(Session, HttpScope)> {
-        let (id, secret) = parse_cookie(cookie)?;
-        let session = self.sessions.lock().get(&id).cloned()?;
-        let is_match = bool::from(session.secret.as_bytes().ct_eq(secret.as_bytes()));
-        let scope = is_match.then(|| access.token_scope(&session.token)).flatten()?;
-        Some((session, scope))
-    }
-
-    /// Removes a session without checking its secret, so the request must already be authenticated.
-    pub fn remove(&self, cookie: &str) {
-        if let Some((id, _)) = parse_cookie(cookie) {
-            self.sessions.lock().remove(&id);
-        }
+        let mut parts = content.split('.');
+        let id = parts.next()?.parse().ok()?;
+        let expires_at = DateTime::from_timestamp_millis(parts.next()?.parse().ok()?)?;
+        let name = String::from_utf8(from_hex(parts.next()?)?).ok().filter(|name| !name.is_empty());
+        (now < expires_at).then_some(Self { id, expires_at, name })
     }
 }
 
-fn parse_cookie(cookie: &str) -> Option<(Uuid, Uuid)> {
-    let (id, secret) = cookie.split_once('.')?;
-    Some((Uuid::try_parse(id).ok()?, Uuid::try_parse(secret).ok()?))
+fn signature(key: &Key, content: &str) -> String {
+    to_hex(&key.derive("session", content.as_bytes()))
+}
+
+/// Each token has its own cookie, because browsers share cookies between all ports of a machine, and tunnels to several
+/// clusters can end on the same one.
+pub fn cookie_name(key: &Key) -> String {
+    format!("cronlatch-{}", to_hex(&key.derive("cookie name", &[])[..8]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cookie_is_valid_only_unchanged_with_its_token_and_until_it_expires() {
+        let (key, now) = (Key::new("0123456789abcdef"), DateTime::from_timestamp(1_800_000_000, 0).unwrap());
+        let session = Session::new(Some("Zoë; a.b".to_owned()), now);
+        let cookie = session.to_cookie(&key);
+        assert_eq!(Session::from_cookie(&cookie, &Key::new("0123456789abcdef"), now), Some(session));
+        assert_eq!(Session::from_cookie(&cookie, &Key::new("0123456789abcdeg"), now), None);
+        assert_eq!(Session::from_cookie(&cookie, &key, now + LIFETIME), None);
+        for at in 0..cookie.len() {
+            let digit = if cookie[at..].starts_with('1') { '2' } else { '1' };
+            let changed = format!("{}{digit}{}", &cookie[..at], &cookie[at + 1..]);
+            assert_eq!(Session::from_cookie(&changed, &key, now), None, "{changed}");
+        }
+    }
 }

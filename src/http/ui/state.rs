@@ -75,6 +75,11 @@ impl PageData {
         }
     }
 
+    /// Returns a receiver for the result of each reload.
+    pub(in crate::http) fn job_sets(&self) -> watch::Receiver<Arc<JobSet>> {
+        self.schedule.clone()
+    }
+
     /// Returns the jobs that this host currently has loaded.
     pub(super) fn plan(&self) -> Arc<JobSet> {
         self.schedule.borrow().clone()

@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::fields::Fields;
 use super::flash::Flash;
+use super::sessions::key::Key;
 use crate::config::HttpScope;
 use crate::fleet::HostName;
 use crate::http::auth::HTTP_USER;
@@ -18,6 +19,8 @@ pub struct Viewer {
     /// Whether the viewer can see job output, commands and parameters.
     pub sees_output: bool,
     pub identity: Identity,
+    /// Protects the viewer's flash messages.
+    pub key: Key,
     /// `None` for clients without a session or peer credentials. A bearer token needs no CSRF protection, because
     /// another site cannot make a client send it.
     pub csrf_token: Option<Uuid>,

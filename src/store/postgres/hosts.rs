@@ -1,14 +1,16 @@
-//! Implements [`Hosts`], [`TimeZones`] and [`Drains`]: host heartbeats, shared time zone rules and drains.
+//! Implements [`Hosts`], [`UiSessions`], [`TimeZones`] and [`Drains`]: the state that hosts share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use uuid::Uuid;
 
 use super::{PostgresStore, sql};
 use crate::clock::{BootInstant, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::store::fleet::{SharedSessions, UiSessions};
 use crate::store::rows::{self, column, millis};
 use crate::store::{
     DrainRequest, Drained, Drains, Fleet, HostDrain, HostHeartbeat, HostTzdata, Hosts, RulesRow, RulesStamp,
@@ -35,6 +37,25 @@ impl Hosts for PostgresStore {
 
     fn time_zones(&self) -> Option<&dyn TimeZones> {
         Some(self)
+    }
+
+    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl UiSessions for PostgresStore {
+    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError> {
+        let query = self.query(sql::SIGN_OUT).bind(session).bind(expires_at);
+        self.fetch_all("record a sign-out", query).await.map(drop)
+    }
+
+    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError> {
+        let query = self.query(sql::SIGN_OUTS);
+        let rows =
+            self.fetch_map("list sign-outs", query, |row| Ok((column(row, "identity")?, column(row, "session")?)));
+        SharedSessions::from_rows(rows.await?)
     }
 }
 

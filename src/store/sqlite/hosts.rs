@@ -1,16 +1,18 @@
-//! Implements [`Hosts`], [`TimeZones`] and [`Drains`]: host heartbeats, shared time zone rules and drains.
+//! Implements [`Hosts`], [`UiSessions`], [`TimeZones`] and [`Drains`]: the state that hosts share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use uuid::Uuid;
 
 use super::encoding::{json, timestamp};
 use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
 use crate::clock::{BootInstant, Sample};
 use crate::fleet::{HostName, HostRow, InstanceId};
+use crate::store::fleet::{SharedSessions, UiSessions};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
     DrainRequest, Drained, Drains, Fleet, HostDrain, HostHeartbeat, HostTzdata, Hosts, RulesRow, RulesStamp,
@@ -34,6 +36,27 @@ impl Hosts for SqliteStore {
 
     fn time_zones(&self) -> Option<&dyn TimeZones> {
         Some(self)
+    }
+
+    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl UiSessions for SqliteStore {
+    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError> {
+        let mut transaction = self.begin("record a sign-out").await?;
+        transaction.all(sqlx::query(sql::PRUNE_SIGN_OUTS)).await?;
+        transaction.all(sqlx::query(sql::SIGN_OUT).bind(session.to_string()).bind(timestamp(expires_at))).await?;
+        transaction.commit().await
+    }
+
+    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError> {
+        let query = sqlx::query(sql::SIGN_OUTS);
+        let rows =
+            self.fetch_map("list sign-outs", query, |row| Ok((column(row, "identity")?, column(row, "session")?)));
+        SharedSessions::from_rows(rows.await?)
     }
 }
 

@@ -5,6 +5,7 @@
 use maud::{Markup, html};
 
 use crate::http::ui::fields::Fields;
+use crate::http::ui::paths::link;
 use crate::http::ui::viewer::Viewer;
 use crate::job::{Accepts, Job, Parameter};
 use crate::store::{Holder, OpenStart, RunRow};
@@ -19,7 +20,7 @@ type Action<'a> = (&'a str, (&'a str, &'a str));
 fn form(viewer: &Viewer, (action, (name, value)): Action<'_>, back: &str, content: Markup) -> Markup {
     html! {
         @if viewer.can_write() {
-            form .stack method="post" action={ "/actions/" (action) } {
+            form .stack method="post" action=(link(&format!("/actions/{action}"))) {
                 @if let Some(token) = viewer.csrf_token { input type="hidden" name="form" value=(token); }
                 input type="hidden" name=(name) value=(value);
                 input type="hidden" name="back" value=(back);

@@ -10,6 +10,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use crate::fleet::HostName;
 use crate::http::ui::assets::{ALERT_ICON, Asset, ICON, SCRIPT, STYLE};
+use crate::http::ui::paths::link;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::health::Severity;
@@ -91,17 +92,19 @@ impl<'a> Page<'a> {
             }
         };
         let icon = if self.severity > Some(Severity::Ok) { &ALERT_ICON } else { &ICON };
-        (HEADERS, document(host, self.title, &body, icon, None).into_string()).into_response()
+        // Behind a load balancer, the title must not change with the daemon that serves a live update.
+        let site = self.ui.auth.access.public_url().map_or_else(|| host.to_string(), |url| url.host);
+        (HEADERS, document(&site, self.title, &body, icon, None).into_string()).into_response()
     }
 
     fn header(&self) -> Markup {
         html! {
             header.top {
-                a.name href="/" { "cronlatch" }
+                a.name href=(link("/")) { "cronlatch" }
                 nav aria-label="Main" {
                     ul {
                         @for (section, path, name) in NAVIGATION {
-                            li { a href=(path) aria-current=[(section == self.section).then_some("page")] { (name) } }
+                            li { a href=(link(path)) aria-current=[(section == self.section).then_some("page")] { (name) } }
                         }
                     }
                 }
@@ -127,7 +130,7 @@ pub fn standalone_page(
             (content)
         }
     };
-    (status, HEADERS, document(host, title, &body, &ICON, refresh_to).into_string()).into_response()
+    (status, HEADERS, document(host.as_str(), title, &body, &ICON, refresh_to).into_string()).into_response()
 }
 
 /// Returns the value of the `data-severity` attribute.
@@ -139,7 +142,7 @@ pub fn severity_name(severity: Severity) -> &'static str {
     }
 }
 
-fn document(host: &HostName, title: &str, body: &Markup, icon: &Asset, refresh_to: Option<&str>) -> Markup {
+fn document(site: &str, title: &str, body: &Markup, icon: &Asset, refresh_to: Option<&str>) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -148,7 +151,7 @@ fn document(host: &HostName, title: &str, body: &Markup, icon: &Asset, refresh_t
                 meta name="viewport" content="width=device-width";
                 meta name="color-scheme" content="light dark";
                 @if let Some(path) = refresh_to { meta http-equiv="refresh" content={ "0; url=" (path) }; }
-                title { (title) " · " (host) " · cronlatch" }
+                title { (title) " · " (site) " · cronlatch" }
                 link rel="icon" type="image/svg+xml" href=(icon.path());
                 link rel="stylesheet" href=(STYLE.path());
                 script src=(SCRIPT.path()) defer {}
@@ -161,7 +164,7 @@ fn document(host: &HostName, title: &str, body: &Markup, icon: &Asset, refresh_t
 fn sign_out_button(viewer: &Viewer) -> Markup {
     html! {
         @if let (true, Some(csrf_token)) = (viewer.is_signed_in, viewer.csrf_token) {
-            form #sign-out method="post" action="/sign-out" {
+            form #sign-out method="post" action=(link("/sign-out")) {
                 input type="hidden" name="form" value=(csrf_token);
                 button.quiet { "Sign out" }
             }

@@ -10,6 +10,7 @@ use crate::fleet::HostName;
 use crate::http::problem::ProblemDetail;
 use crate::http::ui::auth::accepts_html;
 use crate::http::ui::html::layout::standalone_page;
+use crate::http::ui::paths::link;
 
 /// Middleware that renders a problem response as a page if the client accepts HTML.
 pub async fn render_error_page(State(host): State<HostName>, request: Request, next: Next) -> Response {
@@ -21,7 +22,7 @@ pub async fn render_error_page(State(host): State<HostName>, request: Request, n
     let status = response.status();
     let content = html! {
         p { (detail) }
-        p { a href="/" { "Go to the overview" } }
+        p { a href=(link("/")) { "Go to the overview" } }
     };
     let mut page = standalone_page(&host, status.canonical_reason().unwrap_or("Error"), status, content, None);
     for (name, value) in response.headers() {

@@ -1,4 +1,4 @@
-//! Statements for host heartbeats, shared time zone rules and drains.
+//! Statements for host heartbeats, shared time zone rules, drains and sign-outs.
 
 macro_rules! host_columns {
     () => {
@@ -112,3 +112,13 @@ WITH host AS MATERIALIZED (
     WHERE host = (SELECT name FROM host) AND drained_to IS NULL
 )
 SELECT name FROM host";
+
+/// A row is kept for an extra day, because each host judges the expiry of a session by its own clock.
+pub const SIGN_OUT: &str = "
+WITH pruned AS (
+    DELETE FROM sign_outs WHERE expires_at < (SELECT cronlatch_now_v1()) - interval '1 day'
+)
+INSERT INTO sign_outs (session, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+
+pub const SIGN_OUTS: &str =
+    "SELECT d.identity, s.session::text AS session FROM database_identity d LEFT JOIN sign_outs s ON true";

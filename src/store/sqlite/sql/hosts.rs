@@ -1,4 +1,4 @@
-//! Statements for host heartbeats, shared time zone rules and drains.
+//! Statements for host heartbeats, shared time zone rules, drains and sign-outs.
 
 pub const HEARTBEAT: &str = "
 INSERT INTO hosts (instance, name, version, labels, schedule_digest, clock_offset_ms, draining, stale_after_ms,
@@ -98,3 +98,11 @@ FROM cronlatch_now_v1 c LEFT JOIN host_jobs j ON true";
 pub const FORGET_DAEMONS: &str = "DELETE FROM hosts WHERE name = $1";
 
 pub const FORGET_HOST_JOBS: &str = "UPDATE host_jobs SET forgotten = true WHERE host = $1";
+
+/// A row is kept for an extra day, because each host judges the expiry of a session by its own clock.
+pub const PRUNE_SIGN_OUTS: &str = "
+DELETE FROM sign_outs WHERE expires_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-1 day')";
+
+pub const SIGN_OUT: &str = "INSERT INTO sign_outs (session, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+
+pub const SIGN_OUTS: &str = "SELECT d.identity, s.session FROM database_identity d LEFT JOIN sign_outs s ON true";
