@@ -138,17 +138,17 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
         let (run, from, to) = (id(number), ago(from), ago(to));
         script += &format!(
             "INSERT INTO runs (id, job, scheduled_at, trigger, state, reason, created_at, host, instance, owner, resource, \
-             token, claimed_at, finished_at, start_deadline_ms) \
+             token, claimed_at, finished_at, start_deadline_ms, start_by) \
              VALUES ('{run}', 'job{number}', '{from}', 'schedule', '{state}', {reason}, \
-             '{from}', 'web-1', '{run}', 'o', '{lock}', {number}, '{from}', '{to}', 0);"
+             '{from}', 'web-1', '{run}', 'o', '{lock}', {number}, '{from}', '{to}', 0, '{to}');"
         );
     }
     let (run, blocker, at, since) = (id(9), id(2), ago(2_500), ago(3_000));
     script += &format!(
         "INSERT INTO runs (id, job, scheduled_at, trigger, state, reason, created_at, resource, finished_at, blocked_by, \
-         held_lock, held_since, start_deadline_ms) \
+         held_lock, held_since, start_deadline_ms, start_by) \
          VALUES ('{run}', 'report', '{at}', 'schedule', 'skipped', 'lock_held', '{at}', 'db', \
-         '{at}', '{blocker}', 'db', '{since}', 0);"
+         '{at}', '{blocker}', 'db', '{since}', 0, '{at}');"
     );
     stage.database.execute(&script);
 
@@ -159,7 +159,7 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     let html = page(&stage.door, "/timeline?since=1h&lock=db");
     assert_eq!(names(&html), ["db"]);
     assert_eq!(between(&html, "<span>slot ", "<"), ["1 of db", "2 of db", "10 of db"]);
-    assert!(html.find("<form id=\"timeline-filter\"").unwrap() < html.find("<figure").unwrap());
+    assert!(html.find("id=\"timeline-filter\"").unwrap() < html.find("<figure").unwrap());
     let lane = lanes(&html).remove(0);
     assert_eq!(lane.class_of(&["job2 on web-1\n", "timed out", "blocked report once"]), Some("host-0"), "{lane:#?}");
     assert_eq!(lane.class_of(&["2 short holds", "1 failed"]), Some("host-0"), "{lane:#?}");

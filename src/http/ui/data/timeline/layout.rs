@@ -26,7 +26,7 @@ const TRIGGER_GAP: u32 = 40;
 const MARK_WIDTH: u32 = 100;
 
 /// Failures often come in long series, so their marks leave space for a count.
-const FAILURE_MARK_WIDTH: u32 = 600;
+const FAILURE_MARK_WIDTH: u32 = 800;
 
 const MAX_ELEMENTS: usize = 1_200;
 

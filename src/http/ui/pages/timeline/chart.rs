@@ -24,7 +24,7 @@ const NARROW_CHARS: u32 = 45;
 
 const BAR_HEIGHT: u32 = 20;
 
-/// Text that starts beyond this position would leave the chart, so it ends there instead.
+/// Text that starts beyond this position could leave the chart.
 const RIGHT_MARGIN: u32 = 9_400;
 
 pub fn timeline_chart(model: &TimelineModel) -> Markup {
@@ -118,7 +118,7 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
         html! {
             @if summary.has_failed {
                 rect.failed fill="url(#failed)" x=(x) width=(width) y=(y) height=(height) rx="2" {}
-                rect.strip fill=(fill) x=(x) width=(width) y=(format!("{:.1}", top + bar_height)) height="2" {}
+                rect.host-strip fill=(fill) x=(x) width=(width) y=(format!("{:.1}", top + bar_height)) height="2" {}
             } @else {
                 rect fill=(fill) x=(x) width=(width) y=(y) height=(height) rx="2" {}
             }
@@ -169,10 +169,9 @@ fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) 
     let run = failures.iter().rfind(|failure| mark.kind == MarkKind::Failure(failure.kind)).map(|failure| &failure.run);
     // Draw a takeover to the right of its position and an end to the left, because they often coincide.
     let shift = if mark.kind == MarkKind::TookOver { 10 } else { -8 };
-    let (count_x, anchor) = if mark.x > RIGHT_MARGIN { (-9, Some("end")) } else { (9, None) };
     let shape = html! {
         (icon(mark.kind))
-        @if mark.count > 1 { text.count x=(count_x) y="4" text-anchor=[anchor] { "×" (mark.count) } }
+        @if mark.count > 1 && mark.x <= RIGHT_MARGIN { text.count x="9" y="4" { "×" (mark.count) } }
     };
     html! {
         svg x=(percent(mark.x)) overflow="visible" {
