@@ -143,6 +143,26 @@ fn a_session_works_on_both_daemons_however_nginx_forwards_requests() {
 }
 
 #[test]
+fn a_sign_out_that_cannot_be_stored_reaches_the_other_daemon_later() {
+    let (fleet, (_folder, token_file)) = (Fleet::new(), tokens());
+    let database = Database::sqlite_in(fleet.folder());
+    let Cluster { doors, database, fleet: _fleet } =
+        Cluster::start(fleet, database, |_| format!("listen = '127.0.0.1:0'\n{token_file}"));
+    database.execute(
+        "INSERT INTO sign_outs VALUES ('expired', '2020-01-01T00:00:00.000Z'); ALTER TABLE sign_outs RENAME TO hidden",
+    );
+    let mut browser = Browser::signed_in(&doors[0], WRITE);
+    let (copied, (_, csrf_token)) = (browser.cookies(), browser.read("/jobs/idle").form("pause").remove(0));
+    let is_signed_in = |door| Browser::new(door).read_with("/", &[("cookie", &copied)]).text.contains("Sign out");
+    assert!(doors.iter().all(is_signed_in));
+    assert_eq!(browser.send("/sign-out", &[("form", &csrf_token)]).reply.status, 303);
+    assert!(!is_signed_in(&doors[0]));
+    database.execute("ALTER TABLE hidden RENAME TO sign_outs");
+    eventually("the other daemon ends the session", WAIT_TIMEOUT, || !is_signed_in(&doors[1]));
+    assert_eq!(database.rows("sign_outs").len(), 1, "the expired row is deleted");
+}
+
+#[test]
 fn forms_work_at_the_root_over_unix_sockets_without_a_token_file() {
     let fleet = Fleet::new();
     let (folder, database) = (fleet.folder().to_owned(), Database::sqlite_in(fleet.folder()));
