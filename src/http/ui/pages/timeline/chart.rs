@@ -27,6 +27,9 @@ const BAR_HEIGHT: u32 = 20;
 /// Text that starts beyond this position could leave the chart.
 const RIGHT_MARGIN: u32 = 9_400;
 
+/// An icon before this position would cover the name of its lane.
+const LEFT_MARGIN: u32 = 100;
+
 pub fn timeline_chart(model: &TimelineModel) -> Markup {
     let (from, to) = (model.request.span.from.timestamp_millis(), model.request.span.to.timestamp_millis());
     html! {
@@ -168,7 +171,7 @@ fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) 
     let failures = slot.track.failures_of(mark.hold);
     let run = failures.iter().rfind(|failure| mark.kind == MarkKind::Failure(failure.kind)).map(|failure| &failure.run);
     // Draw a takeover to the right of its position and an end to the left, because they often coincide.
-    let shift = if mark.kind == MarkKind::TookOver { 10 } else { -8 };
+    let shift = if mark.kind == MarkKind::TookOver || mark.x < LEFT_MARGIN { 10 } else { -8 };
     let shape = html! {
         (icon(mark.kind))
         @if mark.count > 1 && mark.x <= RIGHT_MARGIN { text.count x="9" y="4" { "×" (mark.count) } }
