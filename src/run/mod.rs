@@ -49,7 +49,10 @@ pub(crate) use notify::{
 pub use notify::{NotificationEvent, Notifier, ping_once};
 pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, OfflineStart};
 pub use output::LiveOutputs;
-pub(crate) use output::{RecordingsSnapshot, STDOUT_OMITTED, Transcript, is_whole_tail, missing_output};
+pub(crate) use output::{
+    RecordingsSnapshot, STDOUT_OMITTED, Style, StyledText, Styler, Transcript, is_whole_tail, missing_output,
+    unescape_tail,
+};
 pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{
     CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,

@@ -36,7 +36,7 @@ const note = text => page.locator("#note", { hasText: text }).waitFor();
 
 // Opens what is folded away, fills it in, and sends it.
 const act = async (within, name, button, fields = {}) => {
-  const folded = within.locator("details.act", { has: page.locator("summary", { hasText: name }) });
+  const folded = within.locator("details.act", { has: within.page().locator("summary", { hasText: name }) });
   await folded.locator("summary").click();
   for (const [field, value] of Object.entries(fields)) await folded.locator(`[name="${field}"]`).fill(value);
   await folded.getByRole("button", { name: button }).click();
@@ -56,6 +56,16 @@ try {
     await watcher.goto(home);
     await watcher.locator("#live", { hasText: "Live" }).waitFor();
     await watcher.evaluate(() => (window.isTheSame = true));
+    await watcher.locator("#more-problems summary").click();
+  });
+
+  const painter = await watched(context);
+  await step("see coloured output arrive", async () => {
+    await painter.goto(`${home}/jobs/paint`);
+    await act(painter.locator("#job"), "Run now", "Run now");
+    await watcher.locator("#running .ansi-green", { hasText: "🦀 ok" }).waitFor();
+    await painter.goto(home + (await watcher.locator("#running li", { hasText: "paint" }).locator("a").first().getAttribute("href")));
+    await painter.locator("pre.output > span > .ansi-green", { hasText: /^🦀 ok$/ }).waitFor();
   });
 
   await step("run a job by its page", async () => {
@@ -72,6 +82,28 @@ try {
     await run.waitFor({ state: "detached" });
     await watcher.locator("#job-list tr", hostile).locator(".last", { hasText: "succeeded" }).waitFor();
     assert.ok(await watcher.evaluate(() => window.isTheSame), "the page was read anew as a whole");
+  });
+
+  await step("see a progress bar replace its line, in a colour that arrived in two parts", async () => {
+    await painter.locator("pre.output .ansi-red", { hasText: "100%" }).waitFor();
+    assert.ok((await painter.locator("pre.output").textContent()).endsWith("\n4000\n🦀 ok\n100%"));
+    await painter.close();
+  });
+
+  await step("see the opened problems stay open while they change", async () => {
+    await page.goto(`${home}/jobs/broken-0`);
+    await act(page.locator("#job"), "Pause", "Pause");
+    await watcher.locator("#wrong li", { hasText: "broken-0 failed" }).waitFor({ state: "detached" });
+    await watcher.locator("#wrong li", { hasText: "broken-9 failed" }).waitFor();
+  });
+
+  await step("find the first job on the first screen", async () => {
+    for (const [width, height] of [[360, 740], [1280, 800]]) {
+      await page.setViewportSize({ width, height });
+      await page.goto(home);
+      const { y } = await page.locator("#job-list tbody tr").first().boundingBox();
+      assert.ok(y + 40 <= height, `at ${width}x${height} it is at ${y}`);
+    }
   });
 
   await step("pause and resume a job", async () => {

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::http::fixtures::{Fixture, WRITE, tokens};
+use crate::http::job_pages::insert_run;
 use crate::support::client::Endpoint;
 use crate::support::schedule::{EVERY_SECOND, NEVER};
 
@@ -19,7 +20,14 @@ fn pages_update_live_perform_authorized_actions_and_escape_input() {
     let (folder, keys) = tokens();
     let finish_file = folder.path().join("let-go");
     let report = format!("echo \"{HOSTILE}\"; until test -e {}; do sleep 0.05; done", finish_file.display());
+    let paint = format!(
+        r"printf '\033[32m🦀 ok\033[0m\n10%%\033[3'; until test -e {}; do sleep 0.05; done; printf '1m\r100%%'; exec sleep 600",
+        finish_file.display()
+    );
+    let broken: Vec<_> = (0..12).map(|number| format!("broken-{number}")).collect();
     let stage = Fixture::tcp_with(&keys, |schedule| {
+        let schedule = broken.iter().fold(schedule, |all, job| all.job(job, NEVER, "false", &[]));
+        let schedule = schedule.job("paint", NEVER, &format!("seq 4000; {paint}"), &[]);
         let schedule = schedule.job("backup", EVERY_SECOND, "exec sleep 600", &["lock = \"shared\""]);
         let schedule = schedule.job(LONG, EVERY_SECOND, "true", &[]);
         schedule.job("sync", EVERY_SECOND, "true", &["lock = \"shared\""]).job(
@@ -29,6 +37,7 @@ fn pages_update_live_perform_authorized_actions_and_escape_input() {
             &[&format!("description = {HOSTILE:?}")],
         )
     });
+    (0..).zip(&broken).for_each(|(number, job)| insert_run(&stage.database, number, job, "failed", Some(1)));
     let Endpoint::Tcp(address) = &stage.door else { unreachable!("it is TCP") };
     stage.database.wait_for_run("sync", "is blocked", |run| run.reason.as_deref() == Some("lock_held"));
 

@@ -1,1 +1,203 @@
-//! Filled in by a following commit.
+//! What the overview, a job's page and a run's page say about jobs and their output.
+
+use crate::http::browser::Browser;
+use crate::http::fixtures::Fixture;
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
+use crate::support::wait::{WAIT_TIMEOUT, eventually};
+
+fn sqlite_with(jobs: impl FnOnce(Schedule) -> Schedule) -> Fixture {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    Fixture::with(fleet, database, jobs)
+}
+
+/// Records a finished run in the distant past, one minute later for each `number`.
+pub fn insert_run(database: &Database, number: u32, job: &str, state: &str, seconds: Option<u32>) {
+    let at = |second: u32| format!("'2020-01-01T{:02}:{:02}:{second:02}.000Z'", number / 60, number % 60);
+    let (start, end) = (at(0), at(seconds.unwrap_or(0)));
+    let started = if seconds.is_some() { start.as_str() } else { "NULL" };
+    database.query(&format!(
+        "INSERT INTO runs (id, job, scheduled_at, trigger, state, created_at, started_at, finished_at, resource, \
+         start_deadline_ms, start_by) VALUES ('00000000-{number:04x}-7000-8000-000000000000', '{job}', {start}, \
+         'schedule', '{state}', {start}, {started}, {end}, 'l', 1, {start})"
+    ));
+}
+
+/// Returns the text between the first `from` and the next `to`.
+#[track_caller]
+fn between<'a>(text: &'a str, from: &str, to: &str) -> &'a str {
+    let (_, rest) = text.split_once(from).unwrap_or_else(|| panic!("{from:?} is missing in {text}"));
+    rest.split(to).next().unwrap()
+}
+
+fn cell(overview: &str, job: &str, class: &str) -> String {
+    let row = between(overview, &format!("<tr data-job=\"{job}\">"), "</tr>");
+    between(row, &format!("<td class=\"{class}\">"), "</td>").to_owned()
+}
+
+fn check_last_triggers(fleet: Fleet, database: Database) {
+    let states = ["lost", "skipped", "missed", "cancelled"];
+    let stage = Fixture::with(fleet, database, |schedule| {
+        let schedule = states.iter().chain(&["gap"]).fold(schedule, |all, job| all.job(job, NEVER, "true", &[]));
+        let schedule = schedule.job("source", NEVER, "false", &[]).bare("next", "true", &["after = \"source\""]);
+        schedule.bare("end", "true", &["after = \"next\""])
+    });
+    for (number, state) in (10..).zip(states) {
+        insert_run(&stage.database, number, state, state, None);
+    }
+    insert_run(&stage.database, 1, "gap", "succeeded", Some(1));
+    stage.database.query(
+        "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) VALUES ('gap', \
+         'missed', 'too_old', '2020-02-01T00:00:00.000Z', '2020-02-03T00:00:00.000Z', 3, '2020-02-03T00:00:00.000Z')",
+    );
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/source", "trigger", &[]);
+    let others = [("gap", "missed"), ("next", "blocked"), ("end", "blocked"), ("idle", "none in the history")];
+    for (job, state) in states.map(|state| (state, state)).into_iter().chain(others) {
+        let is_first = |text: &str| text.split("</span>").next().unwrap().ends_with(&format!(">{state}"));
+        eventually(format!("{job} is {state}"), WAIT_TIMEOUT, || is_first(&cell(&browser.read("/").text, job, "last")));
+        let page = browser.read(&format!("/jobs/{job}")).text;
+        assert!(is_first(between(&page, "<dt>Last trigger</dt>", "</dd>")), "{page}");
+    }
+}
+
+#[test]
+fn the_last_trigger_is_shown_however_it_ended_on_sqlite() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    check_last_triggers(fleet, database);
+}
+
+#[test]
+fn the_last_trigger_is_shown_however_it_ended_on_postgres() {
+    check_last_triggers(Fleet::new(), Database::postgres());
+}
+
+#[test]
+fn only_a_job_that_will_run_counts_down() {
+    let stage = sqlite_with(|schedule| {
+        let yearly = "0 0 1 1 *";
+        (schedule.job("due", yearly, "true", &[]).job("timed", yearly, "true", &[]).job("paused", yearly, "true", &[]))
+            .job("off", yearly, "true", &["enabled = false"])
+            .job("over", yearly, "true", &["active_until = \"2020-01-01\""])
+    });
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/paused", "pause", &[]).lacks("class=\"coming\"");
+    let timed = browser.act("/jobs/timed", "pause", &[("until", "2090-06-01T12:00:00Z")]).text;
+    assert!(between(&timed, "<ol class=\"coming\">", "</li>").contains(">2091-01-01 00:00:00 "), "{timed}");
+    let overview = browser.read("/").text;
+    for (job, text) in [
+        ("due", ">in "),
+        ("timed", "2090-06-01"),
+        ("paused", "paused"),
+        ("off", "disabled"),
+        ("over", "schedule ended"),
+    ] {
+        let page = browser.read(&format!("/jobs/{job}")).text;
+        for next in [cell(&overview, job, "next").as_str(), between(&page, "<dt>Next runs</dt>", "</dd>")] {
+            assert!(next.contains(text) && next.contains("data-far") == (job == "due"), "{job}: {next}");
+        }
+    }
+}
+
+#[test]
+fn a_job_page_shows_the_definition_and_the_durations() {
+    let keys = [
+        "timezone = \"Asia/Tokyo\"\nretries = 3\nretry_delay = \"5s\"\nlock = \"db\"",
+        "overlap = \"wait\"\nwait_for = \"2m\"\n[locks.db]\nslots = 3",
+    ];
+    let stage =
+        sqlite_with(|schedule| schedule.job("a", "15 2 29 FEB *", "true", &keys).bare("b", "true", &["after = \"a\""]));
+    insert_run(&stage.database, 1, "a", "succeeded", Some(10));
+    insert_run(&stage.database, 2, "a", "failed", Some(20));
+    (3..55).for_each(|number| insert_run(&stage.database, number, "a", "skipped", None));
+    let mut browser = Browser::new(&stage.door);
+    let page = browser.read("/jobs/a?state=skipped");
+    page.has(">15 2 29 FEB *</code>").has("<dd>Asia/Tokyo</dd>").has("db (3 slots)").has("wait up to 2m");
+    page.has("up to 3, first after 5s").has("2020-01-01 09:54:00 JST").lacks(" style=");
+    page.has("<dt>Downstream</dt><dd><ul><li><a class=\"job\" href=\"/jobs/b\">");
+    page.has("2 runs: median 15s, longest 20s; 1 did not succeed");
+    let bar = |state: &str| between(&page.text, &format!("JST: {state} after"), "</a>");
+    assert!(bar("succeeded").contains("height=\"50\"") && !bar("succeeded").contains('×'), "{}", page.text);
+    assert!(bar("failed").contains("height=\"100\"") && bar("failed").contains('×'), "{}", page.text);
+    let page = browser.read("/jobs/b");
+    page.has("<dt>Upstream</dt><dd><ul><li><a class=\"job\" href=\"/jobs/a\">").has("No recent run has a duration");
+}
+
+#[test]
+fn a_rerun_is_not_advised_while_it_is_in_progress() {
+    let shell = "mkdir failed && exit 1; until test -e end; do sleep 0.05; done";
+    let stage = sqlite_with(|schedule| schedule.job("a", NEVER, shell, &[]).bare("b", "true", &["after = \"a\""]));
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/a", "trigger", &[]);
+    let run = format!("/runs/{}", stage.database.wait_for_run("a", "fails", |run| run.state == "failed").id);
+    eventually("a rerun is advised", WAIT_TIMEOUT, || browser.read("/jobs/a").text.contains("cronlatch rerun"));
+    browser.act(&run, "rerun", &[]);
+    for path in ["/", "/jobs/a", run.as_str()] {
+        eventually(format!("{path} shows the rerun"), WAIT_TIMEOUT, || {
+            browser.read(path).text.contains("A rerun is in progress")
+        });
+        browser.read(path).has("a failed").lacks("`cronlatch rerun`").lacks("/actions/rerun");
+    }
+    std::fs::write(stage.fleet.folder().join("end"), "").unwrap();
+}
+
+#[test]
+fn output_is_coloured_on_its_page_and_escaped_in_its_download() {
+    let print = r"printf '\033[1;31m<red>\033[0m\033]0;title\007 C:\\reports\n1%%\r100%%\n'";
+    let stage = sqlite_with(|schedule| {
+        (schedule.job("\"short/1\"", NEVER, print, &[]).job("tail", NEVER, print, &["store_output = false"])).job(
+            "bar",
+            NEVER,
+            r"printf 'working\rdone\n'",
+            &[],
+        )
+    });
+    let mut browser = Browser::new(&stage.door);
+    let coloured = "<span class=\"ansi-red ansi-bold\">&lt;red&gt;</span> C:\\reports\n100%\n</pre>";
+    let escaped = "\\u{1b}[1;31m<red>\\u{1b}[0m\\u{1b}]0;title\\u{7} C:\\reports\n1%\\r100%\n";
+    for (job, shown, file) in
+        [("short/1", coloured, escaped), ("tail", coloured, escaped), ("bar", ">done\n</pre>", "working\\rdone\n")]
+    {
+        browser.act(&format!("/jobs/{}", job.replace('/', "%2F")), "trigger", &[]);
+        let id = stage.database.wait_for_run(job, "has ended", |run| run.state == "succeeded").id;
+        eventually(format!("{job} is shown"), WAIT_TIMEOUT, || {
+            browser.read(&format!("/runs/{id}")).text.contains(shown)
+        });
+        let download = browser.read(&format!("/runs/{id}/output"));
+        assert_eq!(download.text, file);
+        assert_eq!(download.reply.header("content-type"), Some("text/plain; charset=utf-8"));
+        let disposition = format!("attachment; filename=\"{}-{}.txt\"", job.replace('/', "-"), &id[28..]);
+        assert_eq!(download.reply.header("content-disposition"), Some(disposition.as_str()));
+    }
+    assert_eq!(browser.read("/runs/0123456789/output").reply.status, 404);
+}
+
+#[test]
+fn a_download_has_more_than_the_page_shows() {
+    let shell = "yes $(seq -s '' 300) | head -n 3200";
+    let stage = sqlite_with(|schedule| {
+        let keys = ["output = \"discard\"\nstore_output = true\n[output]\nmax_per_run = \"4M\""];
+        schedule.job("long", NEVER, shell, &keys)
+    });
+    let mut browser = Browser::new(&stage.door);
+    browser.act("/jobs/long", "trigger", &[]);
+    let id = stage.database.wait_for_run("long", "has ended", |run| run.state == "succeeded").id;
+    let all = ((1..=300).map(|n| n.to_string()).collect::<String>() + "\n").repeat(3200);
+    eventually("all is stored", WAIT_TIMEOUT, || {
+        !stage.database.query("SELECT run FROM run_outputs WHERE is_complete").is_empty()
+    });
+    assert!(browser.read(&format!("/runs/{id}/output")).text == all);
+    assert!(browser.read(&format!("/runs/{id}")).text.contains("download the output to see"));
+}
+
+#[test]
+fn a_download_is_refused_to_a_viewer_who_cannot_see_output() {
+    let stage = Fixture::tcp_with("", |schedule| schedule.job("tells", EVERY_SECOND, "echo hidden-4711", &[]));
+    let run = stage.database.wait_for_run("tells", "has ended", |run| run.state == "succeeded");
+    let mut browser = Browser::new(&stage.door);
+    browser.read(&format!("/runs/{}", run.id)).lacks("/output\"");
+    assert_eq!(browser.read(&format!("/runs/{}/output", run.id)).lacks("hidden-4711").reply.status, 403);
+}

@@ -1,5 +1,8 @@
 //! Live updates through server-sent events. A `changed` event makes the browser fetch its page again. Output changes
 //! too often for that, so `output` events carry the text itself, which replaces or extends what the page shows.
+//!
+//! A stream needs nothing from the daemon that rendered the page or served the previous stream: its first `output` event
+//! for a run replaces the text.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -11,23 +14,22 @@ use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::response::Sse;
 use axum::response::sse::{Event, KeepAlive};
-use serde_json::json;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use uuid::Uuid;
 
+use super::data::output::{MAX_OUTPUT_TEXT, read_stored_output};
 use super::data::snapshot::{Snapshot, SnapshotState, Subscription};
 use super::fields::Fields;
-use super::html::components::tail_lines;
+use super::html::output::{output_event, preview};
 use super::paths::with_query;
 use super::state::UiState;
 use crate::http::auth::{Peer, request_peer};
 use crate::http::problem::Problem;
 use crate::job::JobName;
-use crate::run::Transcript;
-use crate::store::SharedStore;
+use crate::run::{StyledText, Styler, Transcript};
 use crate::trigger::{RunId, RunState};
 
 /// How often to check for new output.
@@ -39,36 +41,11 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 /// The maximum number of runs whose output one stream carries.
 const MAX_OUTPUT_RUNS: usize = 30;
 
-/// The most stored output that a page loads at once, and how long the database may take for it.
-const MAX_OUTPUT_TEXT: usize = 2 << 20;
-const OUTPUT_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// Stored output is extended while the page has this much. Less is sent whole, and more starts again from the database.
 const APPEND_BETWEEN: std::ops::Range<usize> = 16 << 10..2 * MAX_OUTPUT_TEXT;
 
 /// How long stored output is still polled when its run is no longer active.
 const LATE_OUTPUT_WAIT: Duration = Duration::from_secs(30);
-
-/// Reads the stored output after the position of `transcript`. Returns `None` if the database does not answer.
-pub(super) async fn read_stored_output(store: &SharedStore, run: RunId, transcript: &mut Transcript) -> Option<String> {
-    let read = async {
-        let (mut text, mut is_cut) = (String::new(), false);
-        loop {
-            let has_more = transcript.read(store, run).await.ok()?;
-            text += &transcript.take_text();
-            is_cut |=
-                text.drain(..text.ceil_char_boundary(text.len().saturating_sub(MAX_OUTPUT_TEXT))).next().is_some();
-            if !has_more {
-                return Some(if is_cut {
-                    format!("[... use `cronlatch logs {run}` for more ...]\n{text}")
-                } else {
-                    text
-                });
-            }
-        }
-    };
-    timeout(OUTPUT_TIMEOUT, read).await.ok().flatten()
-}
 
 /// The changes that a page subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,6 +90,9 @@ impl Topic {
             if is_covered(finding.job.as_deref().unwrap_or_default(), finding.run) {
                 finding.short.hash(&mut hasher);
             }
+        }
+        if let Self::Run(run) = self {
+            snapshot.reruns.iter().filter(|rerun| rerun.repeats(*run)).for_each(|rerun| rerun.run.hash(&mut hasher));
         }
         if *self == Self::All {
             situation.asked.iter().for_each(|open| open.request.hash(&mut hasher));
@@ -174,6 +154,7 @@ struct EventSender {
 #[derive(Default)]
 struct StoredOutput {
     transcript: Transcript,
+    styler: Styler,
     /// The length of the text.
     size: usize,
     /// `None` if no more output is expected.
@@ -216,8 +197,8 @@ impl EventSender {
             return Some(());
         }
         (self.fingerprint, self.last_reload) = (fingerprint, Instant::now());
-        // Browsers ignore events without data (HTML standard, "interpreting an event stream").
-        self.events.send(Event::default().event("changed").data("page")).await.ok()
+        // The fingerprint lets the script notice that another daemon answered its request with an older snapshot.
+        self.events.send(Event::default().event("changed").data(fingerprint?.to_string())).await.ok()
     }
 
     /// Sends the new stored output of the page's run, on whichever host it is.
@@ -228,7 +209,7 @@ impl EventSender {
         stored.poll_until =
             if is_open { Some(now + LATE_OUTPUT_WAIT) } else { Some(until).filter(|until| now < *until) };
         let append = APPEND_BETWEEN.contains(&stored.size);
-        let mut next = if append { stored.transcript.clone() } else { Transcript::default() };
+        let mut next = if append { stored.transcript.clone() } else { Transcript::unescaped() };
         let Some(text) = read_stored_output(&ui.store, run, &mut next).await else { return Some(()) };
         let is_complete = |transcript: &Transcript| transcript.state().map(|state| state.is_complete);
         if is_complete(&next) != is_complete(&stored.transcript) {
@@ -242,8 +223,12 @@ impl EventSender {
             return Some(());
         }
         stored.size = text.len() + if append { stored.size } else { 0 };
-        let data = json!({ "run": run.to_string(), "text": text, "append": append }).to_string();
-        self.events.send(Event::default().event("output").data(data)).await.ok()
+        if !append {
+            stored.styler = Styler::default();
+        }
+        let mut data = output_event(run, &stored.styler.push(&text));
+        data["append"] = append.into();
+        self.events.send(Event::default().event("output").data(data.to_string())).await.ok()
     }
 
     /// Sends the tail of this host's runs that have written more. The overview receives only the last few lines of each.
@@ -259,9 +244,9 @@ impl EventSender {
             if self.written.insert(run, written) == Some(written) {
                 continue;
             }
-            let lines = ui.data.outputs.last_lines(run).unwrap_or_default();
-            let text = if matches!(self.topic, Topic::Run(_)) { &lines } else { tail_lines(&lines) };
-            let data = json!({ "run": run.to_string(), "text": text }).to_string();
+            let lines = ui.data.outputs.unescaped_lines(run).unwrap_or_default();
+            let text = if matches!(self.topic, Topic::Run(_)) { StyledText::of(&lines) } else { preview(&lines) };
+            let data = output_event(run, &text).to_string();
             self.events.send(Event::default().event("output").data(data)).await.ok()?;
         }
         Some(())

@@ -22,8 +22,31 @@ pub(super) fn escape_line(line: &[u8]) -> Cow<'_, str> {
     escaped.into()
 }
 
+/// Formats one line of output.
+pub(super) type LineFormat = fn(&[u8]) -> Cow<'_, str>;
+
+/// Returns whether `output`, once escaped, seems to have escape sequences or carriage returns. Backslashes are not
+/// escaped, so the job may also have written `\r` itself, as in `C:\reports`.
+pub(super) fn is_ambiguous(output: &[u8]) -> bool {
+    output.split(|byte| *byte == b'\n').map(escape_line).any(|line| line.contains("\\u{1b}") || line.contains("\\r"))
+}
+
+/// Restores the escape sequences in a tail, for a [`Styler`](super::Styler). A carriage return hides the text before it,
+/// so it is restored only next to a sequence or in a line of percentages.
+pub(crate) fn unescape_tail(tail: &str) -> String {
+    let has_percentage = |part: &&str| part.as_bytes().windows(2).any(|pair| matches!(pair, [b'0'..=b'9', b'%']));
+    let unescape = |line: &str| {
+        let line = line.replace("\\u{1b}", "\x1b").replace("\\u{7}", "\x07").replace("\\u{8}", "\x08");
+        if line.split("\\r").filter(has_percentage).count() > 1 {
+            return line.replace("\\r", "\r");
+        }
+        line.replace("\\r\x1b[", "\r\x1b[").replace("\x1b[K\\r", "\r").replace("\x1b[2K\\r", "\r")
+    };
+    tail.split_inclusive('\n').map(unescape).collect()
+}
+
 /// Matches control characters except tab, the separators at which some viewers break lines, and direction overrides.
-fn needs_escaping(c: char) -> bool {
+pub(super) fn needs_escaping(c: char) -> bool {
     (c.is_control() && c != '\t')
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -31,6 +54,13 @@ fn needs_escaping(c: char) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_tail_gets_its_sequences_back_but_keeps_its_backslashes() {
+        for line in ["\x1b[31mred\x1b]0;t\x07", "1% a\r50% b\rdone", "a\r\x1b[Kb", "\x1b[1mC:\\reports 50%", r"a\r\n"] {
+            assert_eq!(unescape_tail(&escape_line(line.as_bytes())), line);
+        }
+    }
 
     #[test]
     fn invalid_utf8_is_replaced_and_control_characters_are_escaped() {

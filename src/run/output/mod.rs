@@ -24,6 +24,7 @@ mod reader;
 mod sink;
 mod stderr_end;
 mod stored;
+mod styled;
 mod tail;
 
 use std::sync::Arc;
@@ -31,11 +32,13 @@ use std::sync::Arc;
 use super::Assignment;
 use crate::events::RunLabel;
 use crate::lock::FencingToken;
+pub(crate) use escape::unescape_tail;
 pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
 pub(super) use pump::Pump;
 pub(super) use reader::ReaderSnapshot;
 pub(super) use stored::Recorder;
 pub(crate) use stored::{RecordingsSnapshot, Transcript, missing_output};
+pub(crate) use styled::{Style, StyledText, Styler};
 pub use tail::LiveOutputs;
 pub(crate) use tail::{STDOUT_OMITTED, is_whole_tail};
 

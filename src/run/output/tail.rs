@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::escape::escape_line;
+use super::escape::{LineFormat, escape_line};
 use super::stderr_end::StderrEnd;
 use super::stored::Recordings;
 use super::{STDERR, bytes_as_string};
@@ -69,8 +69,12 @@ impl Tail {
     /// Returns the last lines that fit into 8 KiB, each with a line feed. If they do not include the last lines of
     /// standard error, those come first. Returns `None` if there was no output.
     pub(super) fn text(&self) -> Option<String> {
+        self.formatted(escape_line)
+    }
+
+    fn formatted(&self, format: LineFormat) -> Option<String> {
         let split = |limit: usize| {
-            let (text, size) = last_lines(&self.bytes, self.starts_in_line, limit);
+            let (text, size) = last_lines(&self.bytes, self.starts_in_line, limit, format);
             (self.stderr.before(self.end() - size as u64), text)
         };
         let (displaced, text) = split(TAIL_SIZE);
@@ -79,7 +83,7 @@ impl Tail {
             return (!text.is_empty()).then_some(text);
         }
         let (displaced, text) = split(TAIL_SIZE - STDERR_SHARE - STDOUT_OMITTED.len());
-        Some(last_lines(&displaced, false, STDERR_SHARE).0 + STDOUT_OMITTED + &text)
+        Some(last_lines(&displaced, false, STDERR_SHARE, format).0 + STDOUT_OMITTED + &text)
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
@@ -96,12 +100,12 @@ impl Tail {
     }
 }
 
-/// Escapes the last lines of `bytes` that fit into `limit`, and also returns their size in `bytes`. The text starts
+/// Formats the last lines of `bytes` that fit into `limit`, and also returns their size in `bytes`. The text starts
 /// within a line only if it would otherwise fill less than half of the limit.
-fn last_lines(bytes: &[u8], starts_in_line: bool, limit: usize) -> (String, usize) {
+fn last_lines(bytes: &[u8], starts_in_line: bool, limit: usize, format: LineFormat) -> (String, usize) {
     let (mut lines, mut room, mut size) = (Vec::new(), limit, 0);
     for line in bytes.split_inclusive(|byte| *byte == b'\n').rev() {
-        let mut text = escape_line(line.strip_suffix(b"\n").unwrap_or(line)).into_owned() + "\n";
+        let mut text = format(line.strip_suffix(b"\n").unwrap_or(line)).into_owned() + "\n";
         let is_cut = text.len() > room || (starts_in_line && size + line.len() == bytes.len());
         if is_cut && room <= limit / 2 {
             break;
@@ -141,6 +145,12 @@ impl LiveOutputs {
     pub fn last_lines(&self, run: RunId) -> Option<String> {
         let tail = self.runs.lock().get(&run).cloned()?;
         Some(tail.lock().text().unwrap_or_default())
+    }
+
+    /// Like [`Self::last_lines`], but with control characters. Pass the result through a [`Styler`](super::Styler).
+    pub(crate) fn unescaped_lines(&self, run: RunId) -> Option<String> {
+        let tail = self.runs.lock().get(&run).cloned()?;
+        Some(tail.lock().formatted(String::from_utf8_lossy).unwrap_or_default())
     }
 
     /// Returns a counter that increases whenever the run writes output, or `None` if the run is not active here.

@@ -38,8 +38,6 @@ if (address.searchParams.has("said")) {
 
 // --- Parts that have changed are replaced.
 
-const LIVE_AGAIN = 30_000;
-
 // What a part says, but for how long ago it was, and what runs write: that comes by itself.
 const bones = part => {
   const copy = part.cloneNode(true);
@@ -49,31 +47,43 @@ const bones = part => {
 
 // Whoever fills in a form, marks a text or drags over a picture is not disturbed.
 const isInUse = part =>
-  part.querySelector("details[open], input:focus, select:focus, .selection") !== null ||
+  part.querySelector("details[open]:not(.fold), input:focus, select:focus, .selection") !== null ||
   (!getSelection().isCollapsed && part.contains(getSelection().anchorNode));
 
-// The stored output of each run, as the events have sent it.
-const texts = new Map();
+// The output of each run as the events have sent it: an element, and whether it is stored output or a tail.
+const outputs = new Map();
+
+// Stored output always replaces the page's text, because the next event extends it. A tail may be older than that text,
+// so it only fills the element if the page came from a daemon that does not have the run.
+const restoreOutput = part => {
+  for (const pre of part.querySelectorAll("[data-output]")) {
+    const sent = outputs.get(pre.dataset.output);
+    if (sent?.element.hasChildNodes() && (sent.isStored || !pre.hasChildNodes())) pre.replaceChildren(sent.element);
+  }
+};
 
 const replace = (part, fresh) => {
   const focused = part.contains(document.activeElement) ? document.activeElement : null;
+  const fold = focused?.matches(".fold > summary") && focused.parentNode.id;
   part.replaceWith(fresh);
-  // The next event extends the text that the events have sent, which may differ from the text in the fresh page.
-  for (const output of fresh.querySelectorAll("pre.output[data-output]")) {
-    if (texts.has(output.dataset.output)) output.textContent = texts.get(output.dataset.output);
-  }
-  const isSame = other => (focused.id ? other.id === focused.id : other.isEqualNode(focused));
-  if (focused) [...fresh.querySelectorAll("a, button, summary, pre, figure")].find(isSame)?.focus();
+  restoreOutput(fresh);
+  const isSame = other =>
+    fold ? other.parentNode.id === fold : focused.id ? other.id === focused.id : other.isEqualNode(focused);
+  if (focused) [...fresh.querySelectorAll("a, button, summary, pre, figure")].find(isSame)?.focus({ preventScroll: true });
   fresh.querySelectorAll("pre.output").forEach(output => (output.scrollTop = output.scrollHeight));
 };
 
+// Resolves to the fingerprint of the state that the page now shows.
 const readAgain = async () => {
   const answer = await fetch(location.href, { headers: { accept: "text/html" } });
+  // A proxy answers like this while the daemon that it chose is down.
+  if (answer.status >= 500) throw new Error(answer.statusText);
   const page = new DOMParser().parseFromString(await answer.text(), "text/html");
   const now = page.querySelector("main[data-live]");
   // Signed out, say.
   if (!now) return location.reload();
   ahead = Number(now.dataset.now) - Date.now();
+  for (const fold of document.querySelectorAll("details.fold")) page.getElementById(fold.id)?.toggleAttribute("open", fold.open);
   for (const part of document.querySelectorAll("[data-part]")) {
     const fresh = page.getElementById(part.id);
     if (fresh && !isInUse(part) && bones(part) !== bones(fresh)) replace(part, document.adoptNode(fresh));
@@ -83,21 +93,32 @@ const readAgain = async () => {
     document.title = page.title;
     document.getElementById("news").textContent = document.querySelector("h1").textContent;
   }
+  for (const [run, { wasShown }] of outputs) if (wasShown && !outputElement(run)) outputs.delete(run);
   tellTimes();
+  return new URL(now.dataset.live, location.href).searchParams.get("since");
 };
 
 // One after the other, and no more often than once a second.
 let reading = null;
 let isStale = false;
-const changed = () => {
+// Behind a proxy, the page can come from a daemon that has not yet seen what the stream announced, or that is down.
+let announced = null;
+let triesLeft = 0;
+const refresh = () => {
   isStale = reading !== null;
   reading ??= readAgain()
-    .catch(() => {})
-    .then(() => new Promise(rest => setTimeout(rest, 1000)))
-    .then(() => {
+    .then(shown => announced === null || shown === announced, () => false)
+    .then(async isCurrent => {
+      await new Promise(rest => setTimeout(rest, 1000));
       reading = null;
-      if (isStale) changed();
+      if (isStale || (!isCurrent && triesLeft-- > 0)) refresh();
     });
+};
+
+const changed = event => {
+  announced = event?.data ?? null;
+  triesLeft = 2;
+  refresh();
 };
 
 // --- The server says when.
@@ -106,30 +127,52 @@ const say = text => {
   document.getElementById("live").textContent = text;
 };
 
+const outputElement = run => document.querySelector(`[data-output="${CSS.escape(run)}"]`);
+
+const removeUnterminatedLine = element => {
+  while (element.lastChild && !element.lastChild.textContent.includes("\n")) element.lastChild.remove();
+  const last = element.lastChild;
+  if (last) last.textContent = last.textContent.slice(0, last.textContent.lastIndexOf("\n") + 1);
+};
+
+// Output is only ever inserted as text. A daemon of an earlier version sends no `spans`.
 const write = ({ data }) => {
-  const { run, text, append } = JSON.parse(data);
-  // Only stored output has `append`. A tail from memory is older than the one in a fresh page.
-  if (append !== undefined) texts.set(run, append ? texts.get(run) + text : text);
-  for (const output of document.querySelectorAll(`[data-output="${CSS.escape(run)}"]`)) {
-    const isAtEnd = output.scrollHeight - output.scrollTop - output.clientHeight < 40;
-    if (append) output.append(text);
-    else output.textContent = text;
-    if (isAtEnd) output.scrollTop = output.scrollHeight;
+  const { run, text, append, replaces_line: replacesLine, spans = [[text.length, ""]] } = JSON.parse(data);
+  const pre = outputElement(run);
+  const isAtEnd = pre && pre.scrollHeight - pre.scrollTop - pre.clientHeight < 40;
+  const element = (append && outputs.get(run)?.element) || document.createElement("span");
+  if (replacesLine) removeUnterminatedLine(element);
+  let at = 0;
+  for (const [length, className] of spans) {
+    const textContent = text.slice(at, (at += length));
+    element.append(className ? Object.assign(document.createElement("span"), { className, textContent }) : textContent);
   }
+  // Only stored output has `append`.
+  outputs.set(run, { element, isStored: append !== undefined, wasShown: pre !== null });
+  if (!element.hasChildNodes()) return;
+  if (pre && element.parentNode !== pre) pre.replaceChildren(element);
+  if (isAtEnd) pre.scrollTop = pre.scrollHeight;
 };
 
 let source = null;
+let reconnection = null;
+let failures = 0;
 
 const listen = () => {
   source?.close();
+  clearTimeout(reconnection);
   source = new EventSource(main.dataset.live);
-  source.addEventListener("open", () => say("Live"));
+  source.addEventListener("open", () => {
+    failures = 0;
+    say("Live");
+  });
   source.addEventListener("changed", changed);
   source.addEventListener("output", write);
   source.addEventListener("error", () => {
     say("Live updates stopped: the daemon is unreachable.");
-    // It gives up by itself if it was refused.
-    if (source.readyState === EventSource.CLOSED) setTimeout(() => document.hidden || (changed(), listen()), LIVE_AGAIN);
+    // The browser does not reconnect after an error status, which a proxy sends while one daemon is down.
+    if (source.readyState !== EventSource.CLOSED) return;
+    reconnection = setTimeout(() => document.hidden || (changed(), listen()), Math.min(30_000, 1000 * 2 ** failures++));
   });
 };
 

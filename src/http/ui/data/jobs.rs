@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use chrono_tz::Tz;
+
 use super::snapshot::Snapshot;
 use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
@@ -23,8 +25,8 @@ pub enum JobStatus {
     Waiting,
     Paused,
     Succeeded,
-    /// The job has no result yet.
-    New,
+    /// The job is idle and has no problem, but its last result, if it has one, is not a success.
+    Other,
 }
 
 impl JobStatus {
@@ -35,7 +37,7 @@ impl JobStatus {
         (Self::Waiting, "waiting", "waiting"),
         (Self::Paused, "paused", "paused"),
         (Self::Succeeded, "well", "succeeded"),
-        (Self::New, "new", "no result yet"),
+        (Self::Other, "new", "other"),
     ];
 }
 
@@ -98,7 +100,12 @@ impl JobSummary<'_> {
             return JobStatus::Waiting;
         }
         let has_succeeded = self.outcomes.iter().any(|run| run.state == RunState::Succeeded);
-        if has_succeeded { JobStatus::Succeeded } else { JobStatus::New }
+        if has_succeeded { JobStatus::Succeeded } else { JobStatus::Other }
+    }
+
+    /// Returns the time zone in which the job's times are shown.
+    pub fn zone(&self, default: Tz) -> Tz {
+        self.job.map_or(default, |job| job.schedule.zone())
     }
 
     pub fn last_outcome(&self) -> Option<&RunRow> {

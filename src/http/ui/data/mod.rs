@@ -2,6 +2,9 @@
 
 pub mod cache;
 pub mod jobs;
+pub mod output;
+pub mod recent;
+pub mod reruns;
 pub mod runs;
 pub mod snapshot;
 pub mod timeline;

@@ -11,7 +11,9 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
+use super::reruns::{PendingRerun, withdraw_advice};
 use crate::clock::DatabaseClock;
+use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
@@ -53,6 +55,7 @@ pub struct Snapshot {
     pub jobs: Arc<HealthInputs>,
     /// The cluster's problems, most severe first.
     pub problems: Vec<Problem>,
+    pub reruns: Vec<PendingRerun>,
 }
 
 #[derive(Clone, Debug)]
@@ -108,6 +111,14 @@ impl SnapshotPoller {
             timeout(REFRESH_WAIT, latest.wait_for(is_fresh)).await.ok();
         }
         latest.borrow().clone()
+    }
+
+    /// Like [`Self::fresh`], but includes the action that the viewer has just performed, possibly on another daemon.
+    pub async fn fresh_for(&self, viewer: &Viewer) -> SnapshotState {
+        if viewer.flash.is_some() {
+            self.invalidate();
+        }
+        self.fresh().await
     }
 
     pub fn invalidate(&self) {
@@ -188,8 +199,10 @@ impl Snapshot {
         let blocked = store.history(&blocked).await?;
         let jobs = jobs.read(store).await?;
         let at = clock.now();
-        let problems = health::problems(&situation, &jobs, at);
-        Ok(Self { at, version, situation, locks, blocked, jobs, problems })
+        let mut problems = health::problems(&situation, &jobs, at);
+        let reruns = PendingRerun::read(store, &situation, &problems).await?;
+        withdraw_advice(&mut problems, &reruns);
+        Ok(Self { at, version, situation, locks, blocked, jobs, problems, reruns })
     }
 }
 

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, Offset, Utc};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::paths::{job_path, run_path};
+use crate::job::tzdata;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::{json, utc};
 use crate::store::{PausedJob, RunRow};
@@ -22,8 +24,19 @@ pub fn relative_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
     }
 }
 
-pub fn relative_and_absolute_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
-    html! { (relative_time(at, now)) " " small.soft { (utc(at)) } }
+pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc>) -> Markup {
+    html! { (relative_time(at, now)) " " small.soft.below { (absolute_time(at, zone)) } }
+}
+
+pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Markup {
+    html! { time.absolute datetime=(json(at)) title=(utc(at)) { (zoned(at, zone)) } }
+}
+
+/// Formats a time with its zone's abbreviation, or with the offset if the rules in use differ from those of `chrono_tz`.
+pub fn zoned(at: DateTime<Utc>, zone: Tz) -> String {
+    let (local, named) = (tzdata::local_time(at, zone), at.with_timezone(&zone));
+    let suffix = if named.offset().fix() == *local.offset() { named.format("%Z") } else { local.format("%:z") };
+    format!("{} {suffix}", local.format("%Y-%m-%d %H:%M:%S"))
 }
 
 /// Shows the time elapsed since `from`. The script keeps it current.
@@ -73,17 +86,12 @@ pub fn state_link(run: &RunRow) -> Markup {
     html! { a href=(run_path(run.run)) { (state_badge(run.state)) } }
 }
 
-/// Shows when a run finished, or its scheduled time if it has no finish time.
-pub fn finish_time(run: &RunRow, now: DateTime<Utc>) -> Markup {
-    relative_time(run.finished_at.unwrap_or(run.scheduled_at).min(now), now)
-}
-
-pub fn pause_details(paused: &PausedJob, now: DateTime<Utc>) -> Markup {
+pub fn pause_details(paused: &PausedJob, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         (relative_time(paused.from.min(now), now))
         @if let Some(by) = &paused.by { " by " (by) }
         @if let Some(reason) = &paused.reason { ": " (reason) }
-        @if let Some(until) = paused.until { "; resumes " (relative_time(until, now)) }
+        @if let Some(until) = paused.until { "; resumes at " (absolute_time(until, zone)) }
     }
 }
 
@@ -105,11 +113,16 @@ pub fn outage_banner(latest: &SnapshotState, now: DateTime<Utc>) -> Markup {
     }
 }
 
-/// Returns the last few lines, for the output preview on the overview page.
-pub fn tail_lines(lines: &str) -> &str {
-    const LINES: usize = 3;
-    let mut breaks = lines.trim_end_matches('\n').rmatch_indices('\n').map(|(at, _)| at + 1);
-    &lines[breaks.nth(LINES - 1).unwrap_or(0)..]
+/// Shows the first few of `items` and folds the others away. The script keeps the fold open across updates by its `id`.
+pub fn folded_list(id: &str, items: &[Markup]) -> Markup {
+    const SHOWN: usize = 5;
+    let (shown, folded) = items.split_at(items.len().min(SHOWN));
+    html! {
+        @if !shown.is_empty() { ul.plain { @for item in shown { (item) } } }
+        @if !folded.is_empty() {
+            details.fold id=(id) { summary { (folded.len()) " more" } ul.plain { @for item in folded { (item) } } }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -124,10 +137,10 @@ mod tests {
     }
 
     #[test]
-    fn the_last_lines_are_shown() {
-        assert_eq!(tail_lines("1\n2\n3\n4\n"), "2\n3\n4\n");
-        assert_eq!(tail_lines("1\n2\n3\n"), "1\n2\n3\n");
-        assert_eq!(tail_lines("1"), "1");
-        assert_eq!(tail_lines(""), "");
+    fn an_absolute_time_tells_a_repeated_hour_apart() {
+        let zoned = |text: &str, zone| zoned(text.parse().unwrap(), zone);
+        assert_eq!(zoned("2024-10-27T00:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 CEST");
+        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 CET");
+        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::UTC), "2024-10-27 01:30:00 UTC");
     }
 }

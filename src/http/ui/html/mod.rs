@@ -1,6 +1,9 @@
 //! Markup that several pages share.
 
 pub mod components;
+pub mod duration_chart;
 pub mod forms;
 pub mod layout;
+pub mod output;
 pub mod run_table;
+pub mod triggers;

@@ -1,9 +1,10 @@
 //! A table of run history entries.
 
 use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::components::{job_link, relative_time, run_reason, state_link};
+use super::components::{job_link, relative_and_absolute_time, run_reason, state_link};
 use crate::operator::history::{Entry, describe_range, failed_upstream, range_state};
 use crate::operator::run_details::run_duration;
 use crate::store::{MissedRow, RunRow};
@@ -18,6 +19,7 @@ pub enum JobColumn {
 pub fn run_table<'a>(
     entries: impl IntoIterator<Item = &'a Entry>,
     job_column: JobColumn,
+    zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
     html! {
@@ -35,8 +37,8 @@ pub fn run_table<'a>(
             tbody {
                 @for entry in entries {
                     @match entry {
-                        Entry::Run(row) => (run_row(row, job_column, now)),
-                        Entry::Range(range) => (range_row(range, job_column, now)),
+                        Entry::Run(row) => (run_row(row, job_column, zone, now)),
+                        Entry::Range(range) => (range_row(range, job_column, zone, now)),
                     }
                 }
             }
@@ -44,12 +46,12 @@ pub fn run_table<'a>(
     }
 }
 
-fn run_row(row: &RunRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
+fn run_row(row: &RunRow, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         tr data-run=(row.run) {
             td.first { (state_link(row)) }
             @if job_column == JobColumn::Shown { td.name { (job_link(&row.job)) } }
-            td.at { (relative_time(row.scheduled_at, now)) }
+            td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
             td.why { (run_reason(row, now)) }
@@ -58,12 +60,12 @@ fn run_row(row: &RunRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
 }
 
 /// A row for a range of triggers that did not produce runs.
-fn range_row(range: &MissedRow, job_column: JobColumn, now: DateTime<Utc>) -> Markup {
+fn range_row(range: &MissedRow, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         tr {
             td.first { span.state data-state=(range_state(range)) { (range_state(range)) } }
             @if job_column == JobColumn::Shown { td.name { (job_link(&range.job)) } }
-            td.at { (relative_time(range.to, now)) }
+            td.at { (relative_and_absolute_time(range.to, zone, now)) }
             td.took {}
             td.host { (range.target.as_str()) }
             td.why {

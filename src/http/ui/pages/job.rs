@@ -1,5 +1,6 @@
-//! The page for one job: its status, schedule and run history.
+//! The page for one job: its status, definition, durations and run history.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use axum::Extension;
@@ -7,27 +8,38 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;
-use chrono::{DateTime, Datelike, Utc};
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use super::runs::{load_runs, run_list, state_select};
-use crate::clock::human;
+use super::job_definition::definition;
+use super::runs::{run_list, state_select};
 use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
-use crate::http::ui::data::runs::RunListQuery;
+use crate::http::ui::data::recent::RecentRuns;
+use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::fields::Fields;
-use crate::http::ui::html::components::{finish_time, outage_banner, pause_details, relative_time, state_link};
+use crate::http::ui::html::components::{
+    absolute_time, outage_banner, pause_details, relative_and_absolute_time, state_link,
+};
+use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, severity_name};
+use crate::http::ui::html::run_table::JobColumn;
+use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::job_path;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
-use crate::job::{Command, Job, JobName, tzdata};
-use crate::operator::timestamp::{json, utc};
+use crate::job::JobName;
+use crate::operator::history::Entry;
+use crate::store::RunRow;
+use crate::trigger::RunState;
 
 const UPCOMING_RUNS: usize = 5;
+
+/// If the newest page of the history has fewer durations, as for a job that is mostly skipped, older ones are read.
+const MIN_DURATIONS: usize = 10;
 
 pub async fn job_page(
     State(ui): State<Arc<UiState>>,
@@ -37,48 +49,87 @@ pub async fn job_page(
 ) -> Result<Response, Problem> {
     let Path(name) = name.map_err(|error| Problem::not_found(error.body_text()))?;
     let name = JobName::new(name).map_err(|error| Problem::not_found(error.to_string()))?;
-    let latest = ui.data.poller.fresh().await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
     let index = JobIndex::new(&plan, snapshot);
-    let fields = Fields::from_query(&uri);
-    let query = RunListQuery { job: Some(name.clone()), ..RunListQuery::from_fields(&fields) };
+    let query = RunListQuery { job: Some(name.clone()), ..RunListQuery::from_fields(&Fields::from_query(&uri)) };
     let path = job_path(name.as_str());
-    let found = load_runs(&ui, latest.version(), &query).await;
+    let found = query.cached(&ui, latest.version()).await;
     if snapshot.is_some() && !index.contains(&name) && found.as_ref().is_some_and(|found| found.is_empty()) {
         return Err(Problem::not_found(index.not_found(&name)));
     }
     let summary = index.summary(&name);
+    let zone = summary.zone(ui.timezone);
+    // If the database did not answer, further queries would only delay the page.
+    let (recent, timed) = if found.is_some() {
+        let recent = RecentRuns::load(&ui, &latest, std::slice::from_ref(&name)).await;
+        (recent, timed_runs(&ui, latest.version(), &name).await)
+    } else {
+        (RecentRuns::default(), None)
+    };
     Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
         (outage_banner(&latest, now))
         .columns {
             section #job .part.side data-part aria-label="Job details" {
                 @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) { p { (description) } }
-                (job_status(&summary, now))
-                (schedule(&viewer, &summary, now))
+                (job_status(&summary, &recent, zone, now))
                 .acts {
                     (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
                     @if summary.paused.is_some() { (forms::resume(&viewer, name.as_str(), &path)) }
                     @else { (forms::pause(&viewer, name.as_str(), &path)) }
                 }
+                (definition(&viewer, &summary, &plan, snapshot))
             }
             div {
+                section #durations .part data-part aria-labelledby="durations-title" {
+                    h2 #durations-title { "Durations" }
+                    @match &timed {
+                        Some(runs) => (duration_chart(runs.iter(), zone)),
+                        None => p.soft { "Cannot load the run history." },
+                    }
+                }
                 section.part aria-labelledby="runs-title" {
                     h2 #runs-title { "Runs" }
                     form.filter method="get" action=(path) role="search" {
                         (state_select(query.state.as_deref()))
                         button { "Filter" }
                     }
-                    #runs data-part { (run_list(found.as_deref(), &query, &path, now)) }
+                    #runs data-part { (run_list(found.as_deref(), &query, JobColumn::Hidden, zone, now)) }
                 }
             }
         }
     }))
 }
 
-/// Shows the job's problems, its current and last runs and whether it is paused.
-fn job_status(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Markup {
+/// Returns recent runs that have a duration, newest first, whichever part of the history the page lists.
+async fn timed_runs(ui: &UiState, version: Option<u64>, job: &JobName) -> Option<Vec<RunRow>> {
+    let mut runs = Vec::new();
+    for state in [None, Some(RunState::Succeeded), Some(RunState::Failed)] {
+        let name = state.map(|state| state.as_str().to_owned());
+        let query = RunListQuery { job: Some(job.clone()), state: name, before: None, limit: RUNS_PER_PAGE };
+        let found = query.cached(ui, version).await?;
+        runs.extend(found.iter().filter_map(|entry| match entry {
+            Entry::Run(run) if duration_of(run).is_some() => Some(RunRow::clone(run)),
+            _ => None,
+        }));
+        if state.is_none() && (runs.len() >= MIN_DURATIONS || found.len() < RUNS_PER_PAGE as usize) {
+            break;
+        }
+    }
+    runs.sort_by_key(|run| Reverse((run.scheduled_at, run.run)));
+    runs.dedup_by_key(|run| run.run);
+    Some(runs)
+}
+
+/// Shows the job's problems, whether it is paused, and its current, last and next runs.
+fn job_status(summary: &JobSummary<'_>, recent: &RecentRuns, zone: Tz, now: DateTime<Utc>) -> Markup {
+    let time = |at: DateTime<Utc>| relative_and_absolute_time(at.min(now), zone, now);
+    let last = recent.last_trigger(summary.name).and_then(Entry::id);
+    let upcoming = upcoming_times(summary, now);
     html! {
-        @if let Some(paused) = summary.paused { p #pause { span.state data-state="paused" { "paused" } " " (pause_details(paused, now)) } }
+        @if let Some(paused) = summary.paused {
+            p #pause { span.state data-state="paused" { "paused" } " " (pause_details(paused, zone, now)) }
+        }
         @if !summary.problems.is_empty() {
             ul.findings aria-label="Problems" {
                 @for finding in summary.problems.iter().map(|problem| &problem.finding) {
@@ -88,20 +139,22 @@ fn job_status(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Markup {
         }
         dl.facts {
             @for run in &summary.open {
+                div { dt { "Current run" } dd { (state_link(run)) @if let Some(host) = &run.host { " on " (host) } } }
+            }
+            div { dt { "Last trigger" } dd { (last_trigger(summary, recent, time)) } }
+            @for run in summary.outcomes.iter().filter(|run| Some(run.run) != last || !run.target.as_str().is_empty()) {
                 div {
-                    dt { "Current run" }
-                    dd {
-                        (state_link(run))
-                        @if let Some(host) = &run.host { " on " (host) }
-                    }
+                    dt { "Last result" @if !run.target.as_str().is_empty() { " on " (run.target.as_str()) } }
+                    dd { (state_link(run)) " " (time(run.finished_at.unwrap_or(run.scheduled_at))) }
                 }
             }
-            @for run in &summary.outcomes {
-                div {
-                    dt { "Last run" @if !run.target.as_str().is_empty() { " on " (run.target.as_str()) } }
-                    dd {
-                        (state_link(run)) " "
-                        (finish_time(run, now))
+            div {
+                dt { "Next runs" }
+                dd {
+                    (next_trigger(summary, zone, now))
+                    @if !upcoming.is_empty() {
+                        @if summary.paused.is_some() { small.soft.below { "then at" } }
+                        ol.coming { @for at in upcoming { li { (absolute_time(at, zone)) } } }
                     }
                 }
             }
@@ -109,63 +162,12 @@ fn job_status(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Markup {
     }
 }
 
-/// Shows the job as this host has it configured.
-fn schedule(viewer: &Viewer, summary: &JobSummary<'_>, now: DateTime<Utc>) -> Markup {
-    let Some(job) = summary.job else {
-        return html! { p.soft { "This job is not configured on this host. Other hosts may have it." } };
-    };
-    let zone = job.schedule.zone();
-    html! {
-        dl.facts {
-            div { dt { "Schedule" } dd { @if job.enabled { (job.describe_schedule()) } @else { "disabled" } } }
-            @if let Some(first) = upcoming_times(job, now).first() {
-                div {
-                    dt { "Next runs" }
-                    dd {
-                        (relative_time(*first, now))
-                        ol.coming { @for at in upcoming_times(job, now) { li { time datetime=(json(at)) title=(utc(at)) { (format_local(at, now, zone)) } } } }
-                    }
-                }
-            }
-            div { dt { "Lock" } dd { (job.resource) } }
-            div { dt { "Runs on" } dd { (job.placement) } }
-            @if let Some(timeout) = job.timeout { div { dt { "Timeout" } dd { (human(timeout)) } } }
-            @if viewer.sees_output { div { dt { "Command" } dd { code { (command(job)) } } } }
-        }
-    }
-}
-
-/// Formats a time in the job's time zone, with the year if it is not the current one.
-fn format_local(at: DateTime<Utc>, now: DateTime<Utc>, zone: Tz) -> String {
-    let (at, now) = (tzdata::local_time(at, zone), tzdata::local_time(now, zone));
-    let format = if at.year() == now.year() { "%a %-d %b, %H:%M:%S" } else { "%a %-d %b %Y, %H:%M:%S" };
-    at.format(format).to_string()
-}
-
-fn upcoming_times(job: &Job, now: DateTime<Utc>) -> Vec<DateTime<Utc>> {
-    if !job.enabled {
-        return Vec::new();
-    }
-    std::iter::successors(job.schedule.next_after(now), |at| job.schedule.next_after(*at)).take(UPCOMING_RUNS).collect()
-}
-
-fn command(job: &Job) -> String {
-    match &job.command {
-        Command::Shell(line) => line.clone(),
-        Command::Argv(words) => words.join(" "),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_in_another_year_includes_the_year() {
-        let at = |text: &str| text.parse::<DateTime<Utc>>().expect("a valid time");
-        let format_local = |text| format_local(at(text), at("2026-12-31T22:59:59Z"), Tz::Europe__Berlin);
-        assert_eq!(format_local("2026-12-31T22:59:59Z"), "Thu 31 Dec, 23:59:59");
-        assert_eq!(format_local("2026-12-31T23:00:00Z"), "Fri 1 Jan 2027, 00:00:00");
-        assert_eq!(format_local("2028-01-01T02:00:00Z"), "Sat 1 Jan 2028, 03:00:00");
-    }
+/// Returns the next times at which the job will run, which excludes those in its pause.
+fn upcoming_times(summary: &JobSummary<'_>, now: DateTime<Utc>) -> Vec<DateTime<Utc>> {
+    let Some(job) = summary.job.filter(|job| job.enabled) else { return Vec::new() };
+    // The end of a pause is not part of it.
+    let before_end = |until: DateTime<Utc>| (until - chrono::TimeDelta::milliseconds(1)).max(now);
+    let after = summary.paused.map_or(Some(now), |paused| paused.until.map(before_end));
+    let first = after.and_then(|after| job.schedule.next_after(after));
+    std::iter::successors(first, |at| job.schedule.next_after(*at)).take(UPCOMING_RUNS).collect()
 }

@@ -1,7 +1,9 @@
 //! One module per page.
 
+pub mod download;
 pub mod error;
 pub mod job;
+mod job_definition;
 pub mod overview;
 pub mod run;
 pub mod runs;

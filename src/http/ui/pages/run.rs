@@ -7,25 +7,31 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::clock::human;
 use crate::http::problem::Problem;
+use crate::http::ui::data::output::read_stored_output;
 use crate::http::ui::data::runs::{RunDetails, RunLookup, look_up_run};
+use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::{
     job_link, outage_banner, relative_and_absolute_time, run_link, run_reason, state_badge,
 };
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, redirect};
+use crate::http::ui::html::output::output_markup;
 use crate::http::ui::html::run_table::{JobColumn, run_table};
-use crate::http::ui::live::{Topic, read_stored_output};
-use crate::http::ui::paths::run_path;
+use crate::http::ui::live::Topic;
+use crate::http::ui::paths::{link, run_path};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
+use crate::job::JobName;
 use crate::operator::health::Severity;
+use crate::operator::history::Entry;
 use crate::operator::run_details::run_duration;
 use crate::operator::run_details::{describe_holder, memory, parameters, printable};
-use crate::run::{Transcript, missing_output};
+use crate::run::{StyledText, Transcript, missing_output, unescape_tail};
 use crate::store::{RunRow, StartedBy};
 use crate::trigger::{RunState, TerminationSignal};
 
@@ -36,7 +42,7 @@ pub async fn run_page(
     id: Result<Path<String>, PathRejection>,
 ) -> Result<Response, Problem> {
     let Ok(Path(id)) = id else { return Err(Problem::unknown_path()) };
-    let latest = ui.data.poller.fresh().await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
     let lookup = ui.data.runs.get_or_load(latest.version(), id.clone(), look_up_run(&ui.store, &id, &plan)).await;
     let Some(lookup) = lookup else {
@@ -46,13 +52,10 @@ pub async fn run_page(
         }));
     };
     let details = match &*lookup {
-        RunLookup::None => {
-            let detail = format!("Run {id:?} is not in the history. Check the ID; old runs are pruned.");
-            return Err(Problem::not_found(detail));
-        }
+        RunLookup::None => return Err(unknown_run(&id)),
         RunLookup::Many(runs) => {
             return Ok(Page::new(&ui, &viewer, NavSection::Runs, "Several runs match this ID").render(html! {
-                section.part { (run_table(runs, JobColumn::Shown, now)) }
+                section.part { (run_table(runs, JobColumn::Shown, ui.timezone, now)) }
             }));
         }
         RunLookup::One(details) if details.row.run.to_string() != id => {
@@ -62,7 +65,8 @@ pub async fn run_page(
     };
     let row = &details.row;
     let title = format!("{} {}", row.job, row.state);
-    let path = run_path(row.run);
+    let job = JobName::new(row.job.as_str()).ok();
+    let zone = job.as_ref().and_then(|job| plan.find(job)).map_or(ui.timezone, |job| job.schedule.zone());
     let shown =
         if viewer.sees_output { Some(ShownOutput::load(&ui, row, latest.outage.is_none()).await) } else { None };
     let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
@@ -74,14 +78,43 @@ pub async fn run_page(
             div {
                 (output(row, shown.as_ref()))
                 (trigger_outcome(details))
-                (attempts(details, now))
+                (attempts(details, zone, now))
             }
             section.part aria-label="Run details" {
-                (detail_list(&viewer, details, now))
-                @if row.state.is_final() { (forms::rerun(&viewer, row, &path)) } @else { (forms::cancel(&viewer, row, &path)) }
+                .acts { (action(&viewer, details, snapshot)) }
+                (detail_list(&viewer, details, zone, now))
             }
         }
     }))
+}
+
+pub fn unknown_run(id: &str) -> Problem {
+    Problem::not_found(format!("Run {id:?} is not in the history. Check the ID; old runs are pruned."))
+}
+
+/// Offers to cancel an unfinished run and to rerun a finished one, or says why a rerun has to wait.
+fn action(viewer: &Viewer, RunDetails { row, attempts, .. }: &RunDetails, snapshot: Option<&Snapshot>) -> Markup {
+    let path = run_path(row.run);
+    let retry = attempts.iter().find(|attempt| matches!(attempt, Entry::Run(run) if !run.state.is_final()));
+    let rerun = snapshot.and_then(|snapshot| snapshot.reruns.iter().find(|rerun| rerun.repeats(row.run)));
+    let is_paused = snapshot.is_some_and(|snapshot| snapshot.situation.paused.iter().any(|it| it.job == row.job));
+    html! {
+        @if !row.state.is_final() {
+            (forms::cancel(viewer, row, &path))
+        } @else if let Some(retry) = retry.and_then(Entry::id) {
+            p.soft { "Another attempt is in progress (run " (run_link(retry)) ")." }
+        } @else if let Some(rerun) = rerun {
+            p.soft {
+                @match rerun.run {
+                    Some(run) => { "A rerun is in progress (run " (run_link(run)) ")." },
+                    None => "A rerun has been requested.",
+                }
+            }
+        } @else {
+            (forms::rerun(viewer, row, &path))
+            @if is_paused && viewer.can_write() { p.soft { "Job " (job_link(&row.job)) " is paused. Resume it before a rerun." } }
+        }
+    }
 }
 
 fn severity(state: RunState) -> Option<Severity> {
@@ -94,7 +127,7 @@ fn severity(state: RunState) -> Option<Severity> {
 }
 
 struct ShownOutput {
-    text: String,
+    text: StyledText,
     /// Clauses that explain what the text lacks.
     notes: Vec<String>,
     may_grow: bool,
@@ -103,41 +136,47 @@ struct ShownOutput {
 impl ShownOutput {
     /// Loads the stored output. Without any, uses the tail: from memory if the run is active here, else from its row.
     async fn load(ui: &UiState, row: &RunRow, is_reachable: bool) -> Self {
-        let mut transcript = Transcript::default();
+        let mut transcript = Transcript::unescaped();
         let stored = if is_reachable { read_stored_output(&ui.store, row.run, &mut transcript).await } else { None };
-        let live = ui.data.outputs.last_lines(row.run);
+        let live = ui.data.outputs.unescaped_lines(row.run);
         let is_live = live.is_some();
-        let tail = live.or_else(|| row.output_tail.as_deref().map(printable));
+        let row =
+            &RunRow { output_tail: ui.data.outputs.last_lines(row.run).or(row.output_tail.clone()), ..row.clone() };
+        let tail = live.or_else(|| row.output_tail.as_deref().map(|tail| unescape_tail(&printable(tail))));
+        let tail = tail.unwrap_or_default();
         let may_grow = !row.state.is_final() || transcript.awaits_end_of(row);
         let Some(mut text) = stored else {
             let notes = vec!["the database did not answer; showing at most the last 8 KiB".to_owned()];
-            return Self { text: tail.unwrap_or_default(), notes, may_grow: true };
+            return Self { text: StyledText::of(&tail), notes, may_grow: true };
         };
         if row.state.is_final() {
             transcript.finish();
             text += &transcript.take_text();
         }
-        let mut notes = missing_output(&RunRow { output_tail: tail.clone(), ..row.clone() }, &transcript);
+        let mut notes = missing_output(row, &transcript);
         if text.is_empty() && !is_live && matches!(row.state, RunState::Claimed | RunState::Running) {
             notes.push(
                 "no output is stored so far; if the job stores none, its end appears when the run finishes".to_owned(),
             );
         }
-        Self { text: if text.is_empty() { tail.unwrap_or_default() } else { text }, notes, may_grow }
+        Self { text: StyledText::of(if text.is_empty() { &tail } else { &text }), notes, may_grow }
     }
 }
 
 fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     html! {
         section #output .part aria-labelledby="output-title" {
-            h2 #output-title { "Output" }
+            .line {
+                h2 #output-title { "Output" }
+                @if shown.is_some_and(|shown| shown.may_grow || !shown.text.text.is_empty()) {
+                    a #download href=(link(&format!("/runs/{}/output", row.run))) { "Download" }
+                }
+            }
             @if let Some(ShownOutput { text, notes, may_grow }) = shown {
                 @for note in notes { p.soft { "Note: " (note) "." } }
-                @if *may_grow || !text.is_empty() {
-                    // HTML parsers drop a line feed directly after the start tag.
+                @if *may_grow || !text.text.is_empty() {
                     pre.output data-output=[may_grow.then_some(row.run)] tabindex="0" role="region" aria-label="Job output" {
-                        @if text.starts_with('\n') { "\n" }
-                        (text)
+                        (output_markup(text))
                     }
                 } @else if notes.is_empty() {
                     p.soft { "No output." }
@@ -162,20 +201,20 @@ fn trigger_outcome(details: &RunDetails) -> Markup {
     }
 }
 
-fn attempts(details: &RunDetails, now: DateTime<Utc>) -> Markup {
+fn attempts(details: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         @if details.attempts.len() > 1 {
             section #attempts .part aria-labelledby="attempts-title" {
                 h2 #attempts-title { "Attempts" }
-                (run_table(&details.attempts, JobColumn::Hidden, now))
+                (run_table(&details.attempts, JobColumn::Hidden, zone, now))
             }
         }
     }
 }
 
 /// Lists the same fields as `cronlatch runs show`.
-fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, now: DateTime<Utc>) -> Markup {
-    let at = |time: Option<DateTime<Utc>>| time.map(|time| relative_and_absolute_time(time, now));
+fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
+    let at = |time: Option<DateTime<Utc>>| time.map(|time| relative_and_absolute_time(time, zone, now));
     let text = |text: Option<String>| text.map(|text| html! { (text) });
     let started_by = context.started_by.as_ref();
     let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::chunk;
 use crate::job::JobName;
+use crate::run::output::escape::is_ambiguous;
 use crate::run::output::stderr_end::{Piece, StderrEnd};
 use crate::run::output::{STDERR, bytes_as_string};
 use crate::store::output::{Chunk, OutputState, OutputWrite};
@@ -122,6 +123,8 @@ impl Recording {
     /// Notes that the job has exited. `is_in_row` says that the run's row gets all of the output.
     pub(super) fn end(&mut self, is_in_row: bool) {
         (0..2).for_each(|stream| self.release_partial_line(stream));
+        // The row has only escaped text, from which the web UI cannot always restore colours and progress bars.
+        let is_in_row = is_in_row && !self.sealed.values().chain([&self.open]).any(|piece| is_ambiguous(&piece.bytes));
         let needs_write = self.was_sent || (self.open.end() > 0 && !is_in_row);
         self.phase = if needs_write { Phase::Ended } else { Phase::Done };
         self.due_at = self.due_at.min(Instant::now());

@@ -25,9 +25,15 @@ pub(crate) struct Transcript {
     text: String,
     omitted: u64,
     state: Option<OutputState>,
+    is_unescaped: bool,
 }
 
 impl Transcript {
+    /// Keeps control characters, so the text is not safe to display until a [`Styler`](crate::run::Styler) has read it.
+    pub(crate) fn unescaped() -> Self {
+        Self { is_unescaped: true, ..Self::default() }
+    }
+
     pub(crate) fn position(&self) -> u64 {
         self.position
     }
@@ -114,6 +120,10 @@ impl Transcript {
         if until > self.position {
             let size = until - self.position;
             self.end_line();
+            if self.is_unescaped {
+                // The gap may contain the end of the current style.
+                self.text += "\x1b[0m";
+            }
             self.text += &format!("[... {size} {} omitted ...]\n", if size == 1 { "byte" } else { "bytes" });
             (self.position, self.omitted) = (until, self.omitted + size);
         }
@@ -128,16 +138,21 @@ impl Transcript {
         self.held = bytes.split_off(bytes.len() - undecided_len(&bytes));
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
             let content = line.strip_suffix(b"\n");
-            self.text += &escape_line(content.unwrap_or(line));
+            self.push_text(content.unwrap_or(line));
             self.text.extend(content.map(|_| '\n'));
             self.is_in_line = content.is_none();
         }
     }
 
+    fn push_text(&mut self, line: &[u8]) {
+        let text = if self.is_unescaped { String::from_utf8_lossy(line) } else { escape_line(line) };
+        self.text += &text;
+    }
+
     fn end_line(&mut self) {
         let held = std::mem::take(&mut self.held);
         if std::mem::take(&mut self.is_in_line) || !held.is_empty() {
-            self.text += &escape_line(&held);
+            self.push_text(&held);
             self.text.push('\n');
         }
     }

@@ -4,11 +4,12 @@ use maud::{Markup, html};
 
 use super::view::Overview;
 use crate::fleet::{HostRow, Label};
-use crate::http::ui::html::components::{elapsed_time, job_link, pause_details, relative_time};
+use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, pause_details, relative_time};
 use crate::http::ui::html::forms;
-use crate::http::ui::paths::run_path;
+use crate::http::ui::paths::{link, run_path, with_query};
 use crate::operator::describe_clock_offset;
 use crate::operator::held_locks::HeldLock;
+use crate::store::PausedJob;
 
 const MAX_LOCKS: usize = 50;
 const MAX_PAUSED_JOBS: usize = 20;
@@ -68,18 +69,21 @@ fn clock_offset(ms: Option<i64>) -> String {
 /// The section is present but empty if no job is paused, so that live updates can fill it.
 pub fn paused_section(view: &Overview<'_>) -> Markup {
     let paused = &view.snapshot.situation.paused;
+    let item = |paused: &PausedJob| {
+        html! {
+            li data-paused=(paused.job) {
+                .line { (job_link(&paused.job)) (forms::resume(view.viewer, &paused.job, &link("/"))) }
+                p.soft { (pause_details(paused, view.ui.timezone, view.now)) }
+            }
+        }
+    };
     html! {
         section #paused data-part class=[(!paused.is_empty()).then_some("part")] aria-label=[(!paused.is_empty()).then_some("Paused jobs")] {
             @if !paused.is_empty() {
                 h2 { "Paused" }
-                ul.plain {
-                    @for paused in paused.iter().take(MAX_PAUSED_JOBS) {
-                        li data-paused=(paused.job) {
-                            .line { (job_link(&paused.job)) (forms::resume(view.viewer, &paused.job, "/")) }
-                            p.soft { (pause_details(paused, view.now)) }
-                        }
-                    }
-                    @if paused.len() > MAX_PAUSED_JOBS { li { a href="/?state=paused#jobs" { (paused.len() - MAX_PAUSED_JOBS) " more" } } }
+                (folded_list("more-paused", &Vec::from_iter(paused.iter().take(MAX_PAUSED_JOBS).map(item))))
+                @if paused.len() > MAX_PAUSED_JOBS {
+                    p { a href={ (with_query("/", &[("state", Some("paused"))])) "#jobs" } { "All " (paused.len()) " paused jobs" } }
                 }
             }
         }
@@ -92,7 +96,7 @@ pub fn locks_section(view: &Overview<'_>) -> Markup {
         section #locks .part data-part aria-labelledby="locks-title" {
             h2 #locks-title { "Locks held" }
             @if locks.is_empty() { p.soft { "No locks are held." } }
-            ul.plain { @for held in locks.iter().take(MAX_LOCKS) { (lock_item(view, held)) } }
+            (folded_list("more-locks", &Vec::from_iter(locks.iter().take(MAX_LOCKS).map(|held| lock_item(view, held)))))
             @if locks.len() > MAX_LOCKS {
                 p.soft { (locks.len() - MAX_LOCKS) " more not shown. Run " code { "cronlatch locks" } " to list all locks." }
             }
@@ -119,7 +123,7 @@ fn lock_item(view: &Overview<'_>, held: &HeldLock) -> Markup {
                     " for " (elapsed_time(holder.acquired_at.min(view.now), view.now))
                 }
             }
-            @if holder.owner.forced_by().is_none() { (forms::release(view.viewer, holder, "/")) }
+            @if holder.owner.forced_by().is_none() { (forms::release(view.viewer, holder, &link("/"))) }
         }
     }
 }

@@ -1,20 +1,24 @@
 //! The overview section that lists jobs with their last, next and recent runs.
 
 use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::clock::counted;
-use crate::http::ui::data::jobs::{JOBS_PER_PAGE, JobFilter, JobIndex, JobStatus, JobSummary, group_by_job};
-use crate::http::ui::html::components::{finish_time, job_link, relative_time, state_link};
-use crate::http::ui::paths::{run_path, with_query};
+use crate::http::ui::data::jobs::{JOBS_PER_PAGE, JobFilter, JobIndex, JobStatus, JobSummary};
+use crate::http::ui::data::recent::RecentRuns;
+use crate::http::ui::data::snapshot::SnapshotState;
+use crate::http::ui::html::components::{job_link, relative_time, state_link};
+use crate::http::ui::html::triggers::{last_trigger, next_trigger};
+use crate::http::ui::paths::{link, run_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::job::JobName;
 use crate::operator::health::Kind;
+use crate::operator::history::Entry;
 use crate::operator::run_details::{explain_state, run_duration};
 use crate::operator::timestamp::utc;
 use crate::store::RunRow;
-
-const RECENT_RUNS: u32 = 16;
+use crate::trigger::RunState;
 
 /// The filter form is shown only if there are more jobs than this.
 const FILTER_THRESHOLD: usize = 10;
@@ -23,15 +27,13 @@ pub async fn jobs_section(
     ui: &UiState,
     index: &JobIndex<'_>,
     filter: &JobFilter,
-    version: Option<u64>,
+    latest: &SnapshotState,
     now: DateTime<Utc>,
 ) -> Markup {
     let (page, total) = index.page(filter);
     let names: Vec<JobName> = page.iter().map(|summary| summary.name.clone()).collect();
-    let query = ui.store.newest_of_each(&names, RECENT_RUNS);
-    let runs =
-        if names.is_empty() { None } else { ui.data.recent_runs.get_or_load(version, names.clone(), query).await };
-    let strips = group_by_job(runs.iter().flat_map(|runs| runs.iter()));
+    let recent = RecentRuns::load(ui, latest, &names).await;
+    let strips = recent.by_job();
     html! {
         section #jobs .part aria-labelledby="jobs-title" {
             h2 #jobs-title { "Jobs" }
@@ -43,13 +45,13 @@ pub async fn jobs_section(
                             tr {
                                 th scope="col" { "Job" }
                                 th scope="col" { "Schedule" }
-                                th scope="col" { "Last run" }
+                                th scope="col" { "Last trigger" }
                                 th scope="col" { "Next run" }
                                 th scope="col" { "Recent runs" }
                             }
                         }
                         tbody {
-                            @for summary in &page { (row(summary, strips.get(summary.name.as_str()), now)) }
+                            @for summary in &page { (row(summary, &recent, strips.get(summary.name.as_str()), ui.timezone, now)) }
                         }
                     }
                 }
@@ -61,7 +63,7 @@ pub async fn jobs_section(
 
 fn filter_form(filter: &JobFilter) -> Markup {
     html! {
-        form.filter method="get" action="/#jobs" role="search" {
+        form.filter method="get" action={ (link("/")) "#jobs" } role="search" {
             label { "Job" input type="search" name="job" value=(filter.name); }
             label {
                 "State"
@@ -77,32 +79,43 @@ fn filter_form(filter: &JobFilter) -> Markup {
     }
 }
 
-fn row(summary: &JobSummary<'_>, strip: Option<&Vec<&RunRow>>, now: DateTime<Utc>) -> Markup {
-    let next = summary.job.filter(|job| job.enabled).and_then(|job| job.schedule.next_after(now));
+fn row(
+    summary: &JobSummary<'_>,
+    recent: &RecentRuns,
+    strip: Option<&Vec<&RunRow>>,
+    zone: Tz,
+    now: DateTime<Utc>,
+) -> Markup {
+    let time = |at: DateTime<Utc>| html! { small.soft { (relative_time(at.min(now), now)) } };
+    let last = recent.last_trigger(summary.name);
+    // A trigger that did not run must not hide the result before it.
+    let has_not_run =
+        !matches!(last, Some(Entry::Run(run)) if run.started_at.is_some() && run.state != RunState::Cancelled);
+    let earlier = summary.last_outcome().filter(|run| has_not_run && Some(run.run) != last.and_then(Entry::id));
+    let has_failed =
+        |run: Option<&RunRow>| run.is_some_and(|run| matches!(run.state, RunState::Failed | RunState::Lost));
+    let is_shown = |kind: Kind| match kind {
+        Kind::Failed => has_failed(earlier) || matches!(last, Some(Entry::Run(run)) if has_failed(Some(&**run))),
+        Kind::Missed => {
+            matches!(last, Some(Entry::Run(run)) if run.state == RunState::Missed)
+                || matches!(last, Some(Entry::Range(_)))
+        }
+        Kind::UpstreamFailed => matches!(last, Some(Entry::Range(_))),
+        _ => false,
+    };
     html! {
         tr data-job=(summary.name) {
             th scope="row" { (job_link(summary.name.as_str())) }
             td.ticks { @if let Some(job) = summary.job { (job.describe_schedule()) } }
             td.last {
-                @if let Some(run) = summary.last_outcome() {
-                    (state_link(run))
-                    " "
-                    small.soft { (finish_time(run, now)) }
-                } @else { span.soft { "no result yet" } }
-                @for problem in summary.problems.iter().filter(|problem| problem.kind != Kind::Failed) {
-                    @let state = if problem.kind == Kind::Overdue { "overdue" } else { "missed" };
+                (last_trigger(summary, recent, time))
+                @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run)) } }
+                @for problem in summary.problems.iter().filter(|problem| !is_shown(problem.kind)) {
+                    @let state = match problem.kind { Kind::Overdue | Kind::Failed => problem.kind.as_str(), _ => "missed" };
                     " " span.state data-state=(state) title=(problem.finding.text) { (problem.kind.as_str().replace('_', " ")) }
                 }
             }
-            td.next {
-                @if summary.paused.is_some() { span.state data-state="paused" { "paused" } }
-                @else if summary.job.is_some_and(|job| !job.enabled) { span.soft { "disabled" } }
-                @else if let Some(next) = next { (relative_time(next, now)) }
-                @else if summary.job.is_none() {
-                    span.soft title="This job is not configured on this host." { "not on this host" }
-                }
-                @else { span.soft { "–" } }
-            }
+            td.next { (next_trigger(summary, summary.zone(zone), now)) }
             td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default())) }
         }
     }

@@ -1,4 +1,6 @@
 //! The handler that assembles the overview from its sections.
+//!
+//! Only parts of bounded height precede the job list, so that it starts on the first screen.
 
 use std::sync::Arc;
 
@@ -23,12 +25,13 @@ use crate::http::ui::viewer::Viewer;
 use crate::operator::health::Severity;
 
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
-    let latest = ui.data.poller.fresh().await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan) = (ui.clock.now(), ui.data.plan());
-    let filter = JobFilter::from_fields(&Fields::from_query(&uri));
+    let fields = Fields::from_query(&uri);
+    let filter = JobFilter::from_fields(&fields);
     let snapshot = latest.snapshot.as_deref();
     let index = JobIndex::new(&plan, snapshot);
-    let jobs = jobs_section(&ui, &index, &filter, latest.version(), now).await;
+    let jobs = jobs_section(&ui, &index, &filter, &latest, now).await;
     let Some(snapshot) = snapshot else {
         let title = "Waiting for the database";
         return Page::new(&ui, &viewer, NavSection::Overview, title).live(Topic::All.stream_url(None)).render(html! {
@@ -49,14 +52,15 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .render(html! {
             (outage_banner(&latest, now))
             p #summary .summary data-part { (view.summary(index.len())) }
-            (problems_section(&findings))
+            (problems_section(&findings, fields.get("problems") == Some("all")))
+            nav.jump aria-label="Sections" {
+                a href="#running" { "Running" } a href="#waiting" { "Waiting" } a href="#hosts" { "Hosts" } a href="#locks" { "Held locks" }
+            }
             .columns {
+                (jobs)
                 div {
                     (running_section(&view))
                     (waiting_section(&view))
-                    (jobs)
-                }
-                div {
                     (hosts_section(&view))
                     (locks_section(&view))
                     (paused_section(&view))

@@ -3,15 +3,15 @@
 use maud::{Markup, html};
 
 use super::view::Overview;
-use crate::http::ui::html::components::{elapsed_time, job_link, relative_time, run_reason, state_link, tail_lines};
+use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, relative_time, run_reason, state_link};
 use crate::http::ui::html::forms;
+use crate::http::ui::html::output::{output_markup, preview};
+use crate::http::ui::paths::{link, with_query};
 use crate::store::{OpenStart, RunRow, StartedBy};
 use crate::trigger::RunState;
 
 /// The run history shows the rest.
 const MAX_RUNS: usize = 30;
-
-const MAX_BLOCKED_JOBS: usize = 5;
 
 /// Lists active runs, with the last output lines of those on this host.
 pub fn running_section(view: &Overview<'_>) -> Markup {
@@ -21,36 +21,36 @@ pub fn running_section(view: &Overview<'_>) -> Markup {
         section #running .part data-part aria-labelledby="running-title" {
             h2 #running-title { "Running now" }
             @if running.is_empty() { p.soft { "No jobs are running." } }
-            ul.open {
-                @for run in running.iter().take(MAX_RUNS) {
-                    li data-run=(run.run) {
-                        .line {
-                            (state_link(run))
-                            (job_link(&run.job))
-                            span.soft {
-                                @if let Some(host) = &run.host { "on " (host) " " }
-                                "for " (elapsed_time(run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at), view.now))
-                            }
-                            code.more { (run.run.short()) }
-                        }
-                        (output(view, run))
-                    }
-                }
-            }
-            (more_link(running.len()))
+            (folded_list("more-running", &Vec::from_iter(running.iter().take(MAX_RUNS).map(|run| running_item(view, run)))))
+            (more_link(running.len(), RunState::Running))
         }
     }
 }
 
-fn output(view: &Overview<'_>, run: &RunRow) -> Markup {
-    let lines = view.ui.data.outputs.last_lines(run.run).filter(|_| view.viewer.sees_output);
+/// The output element is present even if the run is elsewhere, because the event stream may come from that host.
+fn running_item(view: &Overview<'_>, run: &RunRow) -> Markup {
     html! {
-        @if let Some(lines) = lines { pre.tail data-output=(run.run) { (tail_lines(&lines)) } }
+        li data-run=(run.run) {
+            .line {
+                (state_link(run))
+                (job_link(&run.job))
+                span.soft {
+                    @if let Some(host) = &run.host { "on " (host) " " }
+                    "for " (elapsed_time(run.started_at.or(run.claimed_at).unwrap_or(run.scheduled_at), view.now))
+                }
+            }
+            @if view.viewer.sees_output {
+                @let lines = view.ui.data.outputs.unescaped_lines(run.run).unwrap_or_default();
+                pre.tail data-output=(run.run) { (output_markup(&preview(&lines))) }
+            }
+        }
     }
 }
 
-fn more_link(total: usize) -> Markup {
-    html! { @if total > MAX_RUNS { p { a href="/runs?state=running" { (total - MAX_RUNS) " more" } } } }
+fn more_link(total: usize, state: RunState) -> Markup {
+    html! {
+        @if total > MAX_RUNS { p { a href=(with_query("/runs", &[("state", Some(state.as_str()))])) { "All " (total) " " (state) " runs" } } }
+    }
 }
 
 /// Lists waiting runs, unclaimed manual triggers and recently blocked triggers.
@@ -58,28 +58,29 @@ pub fn waiting_section(view: &Overview<'_>) -> Markup {
     let situation = &view.snapshot.situation;
     let waiting: Vec<_> = situation.open.iter().filter(|run| run.state == RunState::Waiting).collect();
     let blocked = count_by_job(&view.snapshot.blocked);
+    let mut items = Vec::from_iter(waiting.iter().take(MAX_RUNS).map(|run| waiting_item(view, run)));
+    items.extend(situation.asked.iter().take(MAX_RUNS).map(|open| request_item(view, open)));
+    items.extend(blocked.into_iter().map(|(count, run)| blocked_item(view, count, run)));
     html! {
         section #waiting .part data-part aria-labelledby="waiting-title" {
             h2 #waiting-title { "Waiting and blocked" }
-            @if waiting.is_empty() && situation.asked.is_empty() && blocked.is_empty() {
-                p.soft { "No runs are waiting or blocked." }
-            }
-            ul.open {
-                @for run in waiting.iter().take(MAX_RUNS) {
-                    li data-run=(run.run) {
-                        .line {
-                            (state_link(run))
-                            (job_link(&run.job))
-                            span.soft {
-                                (run_reason(run, view.now))
-                                @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.now)) }
-                            }
-                            code.more { (run.run.short()) }
-                        }
-                    }
+            @if items.is_empty() { p.soft { "No runs are waiting or blocked." } }
+            (folded_list("more-waiting", &items))
+            (more_link(waiting.len(), RunState::Waiting))
+        }
+    }
+}
+
+fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
+    html! {
+        li data-run=(run.run) {
+            .line {
+                (state_link(run))
+                (job_link(&run.job))
+                span.soft {
+                    (run_reason(run, view.now))
+                    @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.now)) }
                 }
-                @for open in situation.asked.iter().take(MAX_RUNS) { (request_item(view, open)) }
-                @for (count, run) in blocked { (blocked_item(view, count, run)) }
             }
         }
     }
@@ -94,7 +95,6 @@ fn count_by_job(blocked: &[RunRow]) -> Vec<(usize, &RunRow)> {
             None => jobs.push((1, run)),
         }
     }
-    jobs.truncate(MAX_BLOCKED_JOBS);
     jobs
 }
 
@@ -133,7 +133,7 @@ fn request_item(view: &Overview<'_>, open: &OpenStart) -> Markup {
                     " by " (by.describe())
                     @if let Some(host) = &open.host { ", on " (host) }
                 }
-                (forms::cancel_request(view.viewer, open, "/"))
+                (forms::cancel_request(view.viewer, open, &link("/")))
             }
         }
     }

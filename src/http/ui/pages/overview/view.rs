@@ -6,14 +6,20 @@ use maud::{Markup, html};
 use crate::clock::counted;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::layout::severity_name;
-use crate::http::ui::paths::{job_path, run_path};
+use crate::http::ui::paths::{job_path, run_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::health::{self, Finding, LocalFiles};
 use crate::trigger::RunState;
 
-/// The job list shows the rest.
-const MAX_PROBLEMS: usize = 12;
+/// The other problems are folded away.
+const SHOWN_PROBLEMS: usize = 3;
+
+/// Further problems are loaded only on request, because the page is fetched again for every change.
+const MAX_PROBLEMS: usize = 200;
+
+/// A longer problem is shortened even on a wide screen, until the fold is opened.
+const SHORT_TEXT: usize = 400;
 
 pub struct Overview<'a> {
     pub ui: &'a UiState,
@@ -45,14 +51,19 @@ impl Overview<'_> {
     }
 }
 
-pub fn problems_section(findings: &[Finding]) -> Markup {
+pub fn problems_section(findings: &[Finding], shows_all: bool) -> Markup {
+    let listed = if shows_all { findings } else { &findings[..findings.len().min(MAX_PROBLEMS)] };
+    let (shown, folded) = listed.split_at(listed.len().min(SHOWN_PROBLEMS));
+    let is_short = folded.is_empty() && shown.iter().all(|it| it.short.len() + it.text.len() <= SHORT_TEXT);
     html! {
-        section #wrong data-part aria-label=[(!findings.is_empty()).then_some("Problems")] {
+        section #wrong data-part class=[is_short.then_some("short")] aria-label=[(!findings.is_empty()).then_some("Problems")] {
             @if !findings.is_empty() {
-                ul.findings {
-                    @for finding in findings.iter().take(MAX_PROBLEMS) { (item(finding)) }
-                    @if findings.len() > MAX_PROBLEMS {
-                        li data-severity="warning" { a href="/?state=wrong#jobs" { (findings.len() - MAX_PROBLEMS) " more" } }
+                ul.findings { @for finding in shown { (item(finding)) } }
+                details #more-problems .fold open[shows_all] {
+                    summary { @if folded.is_empty() { "Full text" } @else { "All " (findings.len()) " problems" } }
+                    @if !folded.is_empty() { ul.findings { @for finding in folded { (item(finding)) } } }
+                    @if listed.len() < findings.len() {
+                        p { a href=(with_query("/", &[("problems", Some("all"))])) { "Show the other " (findings.len() - listed.len()) } }
                     }
                 }
             }
@@ -64,9 +75,11 @@ fn item(finding: &Finding) -> Markup {
     let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
     html! {
         li data-severity=(severity_name(finding.severity)) {
-            strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
-            " "
-            span.soft { (finding.text) }
+            p {
+                strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
+                " "
+                span.soft { (finding.text) }
+            }
         }
     }
 }

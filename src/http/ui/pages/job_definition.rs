@@ -1,0 +1,93 @@
+//! The part of a job's page that shows its definition.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+
+use crate::clock::{counted, human};
+use crate::daemon::JobSet;
+use crate::http::ui::data::jobs::JobSummary;
+use crate::http::ui::data::snapshot::Snapshot;
+use crate::http::ui::html::components::job_link;
+use crate::http::ui::viewer::Viewer;
+use crate::job::{Command, Job, OnCrash, Overlap, Retries};
+
+/// Shows the job as this host has it configured. Dependencies include those that only other hosts have.
+pub fn definition(viewer: &Viewer, summary: &JobSummary<'_>, plan: &JobSet, snapshot: Option<&Snapshot>) -> Markup {
+    let registered = snapshot.into_iter().flat_map(|snapshot| &snapshot.jobs.dependencies);
+    let local = plan.jobs().flat_map(|job| job.after.iter().map(|after| (job.name.as_str(), after.as_str())));
+    let (name, mut upstream, mut downstream) = (summary.name.as_str(), BTreeSet::new(), BTreeSet::new());
+    for (job, after) in registered.map(|(job, after)| (job.as_str(), after.as_str())).chain(local) {
+        upstream.extend((job == name).then_some(after));
+        downstream.extend((after == name).then_some(job));
+    }
+    html! {
+        dl.facts.definition {
+            @if let Some(job) = summary.job { (schedule(job)) }
+            (job_links("Upstream", &upstream))
+            (job_links("Downstream", &downstream))
+            @if let Some(job) = summary.job { (execution(viewer, job)) }
+        }
+        @if summary.job.is_none() { p.soft { "This job is not configured on this host. Other hosts may have it." } }
+    }
+}
+
+fn fact(name: &str, value: Markup) -> Markup {
+    html! { div { dt { (name) } dd { (value) } } }
+}
+
+fn job_links(name: &str, jobs: &BTreeSet<&str>) -> Markup {
+    html! { @if !jobs.is_empty() { (fact(name, html! { ul { @for job in jobs { li { (job_link(job)) } } } })) } }
+}
+
+fn schedule(job: &Job) -> Markup {
+    let expressions: Vec<_> = job.schedule.expressions().collect();
+    html! {
+        (fact("Schedule", html! { (job.describe_schedule()) @if !job.enabled { " (disabled)" } }))
+        @if !expressions.is_empty() {
+            (fact("Expression", html! { ul { @for expression in &expressions { li { code.verbatim { (expression) } } } } }))
+        }
+        (fact("Time zone", html! { (job.schedule.zone().name()) }))
+        @if !job.start_delay.is_zero() { (fact("Start delay", html! { (human(job.start_delay)) })) }
+    }
+}
+
+fn execution(viewer: &Viewer, job: &Job) -> Markup {
+    let slots = job.lock_slots();
+    html! {
+        (fact("Lock", html! { (job.resource) @if slots > 1 { " (" (slots) " slots)" } }))
+        (fact("Overlap", html! { (describe_overlap(job.overlap)) }))
+        (fact("Retries", html! { (describe_retries(job.retries)) }))
+        @if let OnCrash::Rerun { max } = job.on_crash {
+            (fact("After a crash", html! { "rerun, at most " (counted(max as usize, "time")) }))
+        }
+        @if let Some(timeout) = job.timeout { (fact("Timeout", html! { (human(timeout)) })) }
+        (fact("Runs on", html! { (job.placement) }))
+        @if viewer.sees_output { (fact("Command", html! { code.verbatim { (command(job)) } })) }
+    }
+}
+
+fn describe_overlap(overlap: Overlap) -> String {
+    match overlap {
+        Overlap::Skip => "skip if the lock is held".to_owned(),
+        Overlap::Wait(limit) => format!("wait up to {} for the lock", human(limit)),
+        Overlap::Replace(limit) => format!("replace the current run, waiting up to {}", human(limit)),
+    }
+}
+
+fn describe_retries(Retries { most, delay, longest_delay }: Retries) -> String {
+    let first = human(delay.min(longest_delay));
+    match most {
+        0 => "none".to_owned(),
+        1 => format!("1, after {first}"),
+        _ if delay >= longest_delay => format!("up to {most}, each after {first}"),
+        _ => format!("up to {most}, first after {first}; the delay doubles up to {}", human(longest_delay)),
+    }
+}
+
+fn command(job: &Job) -> String {
+    match &job.command {
+        Command::Shell(line) => line.clone(),
+        Command::Argv(words) => words.join(" "),
+    }
+}
