@@ -53,7 +53,7 @@ impl RecentRuns {
             // Without any trigger of its own, the job may have been blocked before the upstream job's latest one.
             if (is_suspect || (own.is_none() && !sources.is_empty())) && Instant::now() < until {
                 let query = RunListQuery { job: Some(name.clone()), state: None, before: None, limit: 1 };
-                let found = query.cached(ui, latest.version()).await;
+                let found = load_runs(ui, latest.version(), &query).await;
                 if let Some(entry @ Entry::Range(range)) = found.as_ref().and_then(|found| found.first())
                     && failed_upstream(range).is_some()
                 {
@@ -78,6 +78,11 @@ impl RecentRuns {
     pub fn last_trigger(&self, job: &JobName) -> Option<&Entry> {
         self.last.get(job.as_str())
     }
+}
+
+/// Returns `None` if the database is unreachable and nothing is cached.
+pub async fn load_runs(ui: &UiState, version: Option<u64>, query: &RunListQuery) -> Option<Arc<Vec<Entry>>> {
+    ui.data.run_lists.get_or_load(version, query.clone(), query.load(&ui.store)).await
 }
 
 /// Returns `jobs` and all jobs that they depend on.

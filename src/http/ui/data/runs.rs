@@ -1,12 +1,9 @@
 //! Queries for the run list and for the details of one run.
 
-use std::sync::Arc;
-
 use chrono::TimeDelta;
 
 use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
-use crate::http::ui::state::UiState;
 use crate::job::JobName;
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{Found, find, newest};
@@ -36,12 +33,7 @@ impl RunListQuery {
         }
     }
 
-    /// Returns `None` if the database is unreachable and nothing is cached.
-    pub async fn cached(&self, ui: &UiState, version: Option<u64>) -> Option<Arc<Vec<Entry>>> {
-        ui.data.run_lists.get_or_load(version, self.clone(), self.load(&ui.store)).await
-    }
-
-    async fn load(&self, store: &SharedStore) -> Result<Vec<Entry>, StoreError> {
+    pub async fn load(&self, store: &SharedStore) -> Result<Vec<Entry>, StoreError> {
         let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
         let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(self.limit) };
         entries(store, &filter, &states).await

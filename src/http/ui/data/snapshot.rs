@@ -13,7 +13,6 @@ use tokio::time::{Instant, timeout};
 
 use super::reruns::{PendingRerun, withdraw_advice};
 use crate::clock::DatabaseClock;
-use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
@@ -113,9 +112,9 @@ impl SnapshotPoller {
         latest.borrow().clone()
     }
 
-    /// Like [`Self::fresh`], but includes the action that the viewer has just performed, possibly on another daemon.
-    pub async fn fresh_for(&self, viewer: &Viewer) -> SnapshotState {
-        if viewer.flash.is_some() {
+    /// Like [`Self::fresh`], but includes an action that the viewer has just performed, possibly on another daemon.
+    pub async fn fresh_after(&self, has_acted: bool) -> SnapshotState {
+        if has_acted {
             self.invalidate();
         }
         self.fresh().await

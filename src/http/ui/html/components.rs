@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, Offset, Utc};
+use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
@@ -29,14 +29,12 @@ pub fn relative_and_absolute_time(at: DateTime<Utc>, zone: Tz, now: DateTime<Utc
 }
 
 pub fn absolute_time(at: DateTime<Utc>, zone: Tz) -> Markup {
-    html! { time.absolute datetime=(json(at)) title=(utc(at)) { (zoned(at, zone)) } }
+    html! { time.absolute datetime=(json(at)) title=(zone.name()) { (zoned(at, zone)) } }
 }
 
-/// Formats a time with its zone's abbreviation, or with the offset if the rules in use differ from those of `chrono_tz`.
+/// Formats a time in `zone`, with the offset from UTC that the zone has then.
 pub fn zoned(at: DateTime<Utc>, zone: Tz) -> String {
-    let (local, named) = (tzdata::local_time(at, zone), at.with_timezone(&zone));
-    let suffix = if named.offset().fix() == *local.offset() { named.format("%Z") } else { local.format("%:z") };
-    format!("{} {suffix}", local.format("%Y-%m-%d %H:%M:%S"))
+    tzdata::local_time(at, zone).format("%Y-%m-%d %H:%M:%S %:z").to_string().replace("+00:00", "UTC")
 }
 
 /// Shows the time elapsed since `from`. The script keeps it current.
@@ -139,8 +137,8 @@ mod tests {
     #[test]
     fn an_absolute_time_tells_a_repeated_hour_apart() {
         let zoned = |text: &str, zone| zoned(text.parse().unwrap(), zone);
-        assert_eq!(zoned("2024-10-27T00:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 CEST");
-        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 CET");
+        assert_eq!(zoned("2024-10-27T00:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 +02:00");
+        assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::Europe__Berlin), "2024-10-27 02:30:00 +01:00");
         assert_eq!(zoned("2024-10-27T01:30:00Z", Tz::UTC), "2024-10-27 01:30:00 UTC");
     }
 }

@@ -16,7 +16,7 @@ use super::job_definition::definition;
 use super::runs::{run_list, state_select};
 use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
-use crate::http::ui::data::recent::RecentRuns;
+use crate::http::ui::data::recent::{RecentRuns, load_runs};
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{
@@ -49,12 +49,12 @@ pub async fn job_page(
 ) -> Result<Response, Problem> {
     let Path(name) = name.map_err(|error| Problem::not_found(error.body_text()))?;
     let name = JobName::new(name).map_err(|error| Problem::not_found(error.to_string()))?;
-    let latest = ui.data.poller.fresh_for(&viewer).await;
+    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
     let index = JobIndex::new(&plan, snapshot);
     let query = RunListQuery { job: Some(name.clone()), ..RunListQuery::from_fields(&Fields::from_query(&uri)) };
     let path = job_path(name.as_str());
-    let found = query.cached(&ui, latest.version()).await;
+    let found = load_runs(&ui, latest.version(), &query).await;
     if snapshot.is_some() && !index.contains(&name) && found.as_ref().is_some_and(|found| found.is_empty()) {
         return Err(Problem::not_found(index.not_found(&name)));
     }
@@ -107,7 +107,7 @@ async fn timed_runs(ui: &UiState, version: Option<u64>, job: &JobName) -> Option
     for state in [None, Some(RunState::Succeeded), Some(RunState::Failed)] {
         let name = state.map(|state| state.as_str().to_owned());
         let query = RunListQuery { job: Some(job.clone()), state: name, before: None, limit: RUNS_PER_PAGE };
-        let found = query.cached(ui, version).await?;
+        let found = load_runs(ui, version, &query).await?;
         runs.extend(found.iter().filter_map(|entry| match entry {
             Entry::Run(run) if duration_of(run).is_some() => Some(RunRow::clone(run)),
             _ => None,

@@ -42,7 +42,7 @@ pub async fn run_page(
     id: Result<Path<String>, PathRejection>,
 ) -> Result<Response, Problem> {
     let Ok(Path(id)) = id else { return Err(Problem::unknown_path()) };
-    let latest = ui.data.poller.fresh_for(&viewer).await;
+    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
     let lookup = ui.data.runs.get_or_load(latest.version(), id.clone(), look_up_run(&ui.store, &id, &plan)).await;
     let Some(lookup) = lookup else {

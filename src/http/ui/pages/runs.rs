@@ -11,6 +11,7 @@ use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::http::ui::data::jobs::JobIndex;
+use crate::http::ui::data::recent::load_runs;
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::outage_banner;
@@ -28,9 +29,9 @@ const PATH: &str = "/runs";
 
 pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let query = RunListQuery::from_fields(&Fields::from_query(&uri));
-    let latest = ui.data.poller.fresh_for(&viewer).await;
+    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
     let (now, snapshot) = (ui.clock.now(), latest.snapshot.as_deref());
-    let found = query.cached(&ui, latest.version()).await;
+    let found = load_runs(&ui, latest.version(), &query).await;
     let plan = ui.data.plan();
     let index = JobIndex::new(&plan, snapshot);
     let is_empty = found.as_ref().is_some_and(|found| found.is_empty());

@@ -25,7 +25,7 @@ use crate::http::ui::viewer::Viewer;
 use crate::operator::health::Severity;
 
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
-    let latest = ui.data.poller.fresh_for(&viewer).await;
+    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
     let (now, plan) = (ui.clock.now(), ui.data.plan());
     let fields = Fields::from_query(&uri);
     let filter = JobFilter::from_fields(&fields);
