@@ -48,7 +48,7 @@ GRANT SELECT ON
     cronlatch_hold_ends_v1, cronlatch_queue_v1, cronlatch_schema, cronlatch_silences_v1, database_identity,
     distributed_locks, forced_releases, grant_log, holds, host_drains, host_jobs, hosts, job_definitions, job_progress,
     job_upstreams, jobs, lock_limits, lock_slots, lock_waiters, notices, notifications, outages, pauses, requests,
-    restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, silences, subscriptions,
+    restores, run_output_chunks, run_outputs, runs, scheduled_jobs, schedules_read, sign_outs, silences, subscriptions,
     time_zone_rules, trigger_ranges
 TO cronlatch_daemon, cronlatch_reader;
 
@@ -57,7 +57,7 @@ GRANT INSERT, UPDATE, DELETE ON
     notifications, pauses, requests, run_output_chunks, run_outputs, runs, schedules_read, silences
 TO cronlatch_daemon;
 GRANT INSERT, UPDATE ON jobs TO cronlatch_daemon;
-GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, subscriptions, trigger_ranges
+GRANT INSERT, DELETE ON forced_releases, job_upstreams, outages, scheduled_jobs, sign_outs, subscriptions, trigger_ranges
 TO cronlatch_daemon;
 GRANT INSERT ON restores, time_zone_rules TO cronlatch_daemon;
 

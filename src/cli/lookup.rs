@@ -35,7 +35,8 @@ pub(super) fn require_lock(db: &Database, resource: &Resource, path: &Path) -> R
     let held = db.query_checked(async |store| store.lock_names(resource).await)?;
     let jobs = db.config().jobs.iter();
     let configured = jobs.map(|job| job.resource.as_str());
-    let known: BTreeSet<&str> = held.iter().map(String::as_str).chain(configured).collect();
+    let counted = db.config().reloadable.lock_slots.keys().map(Resource::as_str);
+    let known: BTreeSet<&str> = held.iter().map(String::as_str).chain(configured).chain(counted).collect();
     if known.contains(resource.as_str()) {
         return Ok(());
     }

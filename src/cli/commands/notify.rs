@@ -62,8 +62,12 @@ fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
         Some(settings) => settings.daemon.host.to_string(),
         None => rustix::system::uname().nodename().to_string_lossy().into_owned(),
     };
+    let mut sample = sample(name, &host);
+    if let Some(url) = &loaded.reloadable.public_url {
+        sample["url"] = json!(format!("{url}/"));
+    }
     block_on_workers(1, async {
-        post_webhook(webhook, &sample(name, &host)).await.map_err(|error| {
+        post_webhook(webhook, &sample).await.map_err(|error| {
             let delay = error.retry_after.map(|delay| format!("; try again in {}", human(delay))).unwrap_or_default();
             Failure::unavailable(format!("cannot deliver the test to {target}: {}{delay}", error.message))
         })

@@ -131,6 +131,11 @@ impl Keys {
         if let Some(near) = self.nearest(key) {
             return (UNKNOWN.to_owned(), format!("Did you mean `{near}`?"));
         }
+        if std::ptr::eq(self, &raw const LOCK) && !ALL.iter().any(|(_, keys)| keys.known.contains(&key)) {
+            let remedy =
+                format!("Valid keys here: {}. For the slots of one lock, use [locks.NAME].", self.known.join(", "));
+            return (UNKNOWN.to_owned(), remedy);
+        }
         let elsewhere = ALL.iter().map(|(_, keys)| *keys).find(|keys| keys.known.contains(&key));
         if let Some(keys) = elsewhere {
             return (format!("This key is not valid {}.", self.context), format!("It belongs {}.", keys.context));

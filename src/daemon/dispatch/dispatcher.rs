@@ -163,7 +163,12 @@ impl Dispatcher {
     }
 
     /// Waits until the trigger is due, holds its job's claim mutex and is admitted; `None` if it is given up. Cancel safe.
-    async fn until_ready(&self, due: &DueTrigger, early_by: Duration, kept_guard: Option<OwnedMutexGuard<()>>) -> Option<(OwnedMutexGuard<()>, Admitted)> {
+    async fn until_ready(
+        &self,
+        due: &DueTrigger,
+        early_by: Duration,
+        kept_guard: Option<OwnedMutexGuard<()>>,
+    ) -> Option<(OwnedMutexGuard<()>, Admitted)> {
         if !self.admission.until_due(due, early_by).await {
             return None;
         }

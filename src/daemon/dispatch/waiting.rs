@@ -93,8 +93,7 @@ impl WaitingRuns {
             let began = BootInstant::now();
             let has_failed = self.db.health.observe(self.poll(&mut state).await).is_none();
             let (has_places, took) = (!state.places.is_empty(), BootInstant::now().since(began));
-            let expects_change =
-                has_failed || !state.in_doubt.is_empty() || has_places || !self.blocked.is_empty();
+            let expects_change = has_failed || !state.in_doubt.is_empty() || has_places || !self.blocked.is_empty();
             state.spare = None;
             tokio::select! {
                 Some(slot) = async { Some(state.queued.as_mut()?.await) } => {

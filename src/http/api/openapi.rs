@@ -55,7 +55,10 @@ struct CommonResponses;
 /// Responses of every operation that requires authentication, that is, does not declare `security(())`.
 const AUTHENTICATED_RESPONSES: [(&str, &str); 3] = [
     ("401", "The bearer token is missing or unknown."),
-    ("421", "The daemon listens on a loopback address and the `Host` header names another host."),
+    (
+        "421",
+        "The daemon listens on a loopback address and the `Host` header names neither that nor `[http] public_url`.",
+    ),
     ("503", "The daemon is overloaded or the database is unreachable. The request may have taken effect; retry it."),
 ];
 

@@ -9,7 +9,7 @@ use crate::store::rows::column;
 use crate::store::{Checkup, DatabaseFacts, PostgresFacts, StoreError};
 
 /// The privileges that the daemon and the CLI need on each table and view. `config/postgresql-roles.sql` grants them.
-pub(super) const PRIVILEGES: [(&str, &str); 34] = [
+pub(super) const PRIVILEGES: [(&str, &str); 35] = [
     ("cronlatch_hold_ends_v1", "SELECT"),
     ("cronlatch_queue_v1", "SELECT"),
     ("cronlatch_schema", "SELECT"),
@@ -40,6 +40,7 @@ pub(super) const PRIVILEGES: [(&str, &str); 34] = [
     ("runs", "SELECT INSERT UPDATE DELETE"),
     ("scheduled_jobs", "SELECT INSERT DELETE"),
     ("schedules_read", "SELECT INSERT UPDATE DELETE"),
+    ("sign_outs", "SELECT INSERT DELETE"),
     ("silences", "SELECT INSERT UPDATE DELETE"),
     ("subscriptions", "SELECT INSERT DELETE"),
     ("time_zone_rules", "SELECT INSERT"),

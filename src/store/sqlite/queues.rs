@@ -54,7 +54,9 @@ impl LockQueues for SqliteStore {
             Verdict::Queued(_) => None,
         };
         match acquired {
-            Some(Acquired::Granted(ref grant)) => transaction.end_turn(lock, &resource, grant.token, Some(turn.slots), turn.waiter).await?,
+            Some(Acquired::Granted(ref grant)) => {
+                transaction.end_turn(lock, &resource, grant.token, Some(turn.slots), turn.waiter).await?
+            }
             Some(Acquired::Held(_)) | None if turn.waits => {
                 let query = sqlx::query(sql::QUEUE_COMMAND)
                     .bind(turn.waiter.to_string())
@@ -129,7 +131,8 @@ impl Transaction<'_> {
             }
         }
         let now = first.time("now")?;
-        let has_stepped = expected_now.is_some_and(|it| (now - it.at(BootInstant::now())).abs() > TimeDelta::seconds(1));
+        let has_stepped =
+            expected_now.is_some_and(|it| (now - it.at(BootInstant::now())).abs() > TimeDelta::seconds(1));
         let is_free = |name: &Resource| holders.iter().all(|holder| holder.resource != *name);
         let free = expired.filter(|_| has_stepped).or_else(|| names.into_iter().find(is_free));
         let (count, oldest) = (i64::try_from(holders.len()).unwrap_or(i64::MAX), holders.into_iter().next());
