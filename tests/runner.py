@@ -48,6 +48,7 @@ INTEGRATION_LANES = (
             "http::conformity::",
             "http::exclusion::",
             "http::fuzz::",
+            "http::proxied::chromium",
             "http::renewal_margin::",
             "http::metrics::continuous_scraping",
             "shim::",

@@ -65,3 +65,9 @@ fn read_name(name: String, entry: &Value<'_>) -> Result<Resource, InvalidValue> 
     }
     Resource::new(name).map_err(|error| reject(error.to_string(), TABLE_REMEDY))
 }
+
+/// Returns the lock in `slots` of which `name` is a slot other than the first. Asking for that would bypass the count.
+pub(crate) fn lock_of_slot<'a>(slots: &'a BTreeMap<Resource, u32>, name: &Resource) -> Option<&'a Resource> {
+    let (lock, 2..) = split_slot(name.as_str()) else { return None };
+    slots.keys().find(|known| known.as_str() == lock)
+}

@@ -67,6 +67,7 @@ pub use load::{check, load, load_jobs, load_to_run};
 pub use loaded::Loaded;
 pub(crate) use loaded::ReloadableSettings;
 pub use locate::{DEFAULT_PATH, PATH_VARIABLE, locate};
+pub(crate) use lock_slots::lock_of_slot;
 pub(crate) use overrides::{HOST_VARIABLE, URL_VARIABLE, is_overriding};
 pub use password_file::{InvalidPasswordFile, read_password};
 pub use problem::{Position, Problem, Scope};

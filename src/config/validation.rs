@@ -11,6 +11,7 @@ use super::document::Field;
 use super::job_keys::catch_up;
 use super::job_keys::parameters::missing_default;
 use super::job_keys::timing::RawTiming;
+use super::lock_slots::lock_of_slot;
 use super::problem::Problem;
 use super::raw_job::{CrashPolicy, JobTable, OverlapPolicy, RawJob};
 use super::schedule_keys::{ScheduleBuilder, ScheduleCache};
@@ -187,6 +188,11 @@ impl Validator<'_> {
         let location = || lock.map_or_else(|| self.job.location.absent("lock"), |lock| lock.location.clone());
         if !self.keys.lock.is_invalid() {
             self.problems.extend(self.keys.placement.validate_lock(&resource, &location()));
+        }
+        if let Some(lock) = lock_of_slot(&self.inherited.lock_slots, &resource) {
+            let message =
+                format!("This is a slot of the lock {:?}, and slots are assigned automatically.", lock.as_str());
+            self.problems.push(location().problem(message, "Use the name of that lock.").cross_key());
         }
         if self.keys.placement.runs_offline() && self.inherited.lock_slots.get(&resource).is_some_and(|n| *n > 1) {
             let message = "The lock has slots, which cannot be counted while the database is unreachable.";

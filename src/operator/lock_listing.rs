@@ -8,7 +8,7 @@ use super::held_locks::HeldLock;
 use super::run_details::describe_command;
 use super::timestamp;
 use crate::lock::{Resource, split_slot};
-use crate::store::queues::{Waiter, Waiting};
+use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{LockRow, SharedStore, StoreError};
 
 pub(crate) struct LockListing {
@@ -16,8 +16,7 @@ pub(crate) struct LockListing {
     pub held: Vec<HeldLock>,
     /// Ordered by lock and place.
     pub waiters: Vec<Waiter>,
-    /// The number of slots of each lock for which live daemons set one.
-    pub limits: BTreeMap<String, u32>,
+    pub limits: BTreeMap<String, Limits>,
 }
 
 impl LockListing {
@@ -47,7 +46,7 @@ impl LockListing {
         let complete = |held| {
             let json = to_json(held);
             LockJson {
-                slots: self.limits.get(json.lock).copied(),
+                slots: self.limits.get(json.lock).map_or(1, |limits| limits.in_force),
                 queue: queues.remove(json.lock).unwrap_or_default(),
                 ..json
             }
@@ -122,8 +121,8 @@ pub(crate) struct LockJson<'a> {
     /// The lock of which `resource` is a slot. The same as `resource` for slot 1.
     lock: &'a str,
     slot: u32,
-    /// The lowest `slots` setting of the live daemons, or null if none has one.
-    slots: Option<u32>,
+    /// How many holders the lock admits at the moment.
+    slots: u32,
     /// Empty except in the lock's first object.
     queue: Vec<WaiterJson<'a>>,
 }
@@ -135,7 +134,7 @@ fn to_json(HeldLock { row, job, holding }: &HeldLock) -> LockJson<'_> {
     LockJson {
         lock,
         slot,
-        slots: None,
+        slots: 1,
         queue: Vec::new(),
         resource: holder.resource.as_str(),
         owner: holder.owner.forced_by().is_none().then(|| holder.owner.as_str()),

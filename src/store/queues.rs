@@ -87,6 +87,15 @@ pub enum Waiting {
     Command(CommandHolder),
 }
 
+/// The number of holders that a lock admits.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// The lowest setting of the live daemons or, if none has one, the highest of the holders and waiters.
+    pub slots: u32,
+    /// The lowest limit of all these.
+    pub in_force: u32,
+}
+
 /// Operations on the queues of locks. [`Runs::claim_slot`](super::Runs::claim_slot) and
 /// [`Runs::take_slot`](super::Runs::take_slot) take the turns of runs.
 #[async_trait]
@@ -115,8 +124,8 @@ pub trait LockQueues: Send + Sync {
     /// Replaces the limits of a daemon, which apply to all callers while it is live. Idempotent.
     async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError>;
 
-    /// Returns the lowest limit of the live daemons for each lock that has one.
-    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError>;
+    /// Returns the limits of each lock for which a live daemon, a holder or a waiter has one.
+    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError>;
 
     /// Deletes abandoned places, and the slots and limits of locks and daemons that have been pruned.
     async fn prune_queues(&self) -> Result<(), StoreError>;
@@ -143,6 +152,7 @@ pub(super) fn waiters(rows: &[impl Row]) -> Result<Vec<Waiter>, StoreError> {
     Ok(waiters)
 }
 
-pub(super) fn limit(row: &impl Row) -> Result<(String, u32), StoreError> {
-    Ok((column(row, "lock")?, u32::try_from(row.integer("slots")?).map_err(rows::malformed)?))
+pub(super) fn limit(row: &impl Row) -> Result<(String, Limits), StoreError> {
+    let number = |name| u32::try_from(row.integer(name)?).map_err(rows::malformed);
+    Ok((column(row, "lock")?, Limits { slots: number("slots")?, in_force: number("in_force")? }))
 }

@@ -26,6 +26,7 @@ fn mistakes_are_reported_with_location_and_fix() {
         ("[locks.\"job:a\"]\nslots = 2", "job:a", "never overlaps with itself"),
         ("[locks.\"db#slot2\"]\nslots = 2", "db#slot2", "slot of another lock"),
         ("[locks.\" \"]\nslots = 2", "locks.", "blank"),
+        ("lock = \"db#slot2\"\n[locks.db]\nslots = 2", "jobs.a.lock", "slots are assigned automatically"),
         (&long, "locks.", "Use a shorter name."),
         (
             "lock = \"db\"\nrun_on = \"every\"\nwhen_unreachable = \"run\"\n[locks.db]\nslots = 2",

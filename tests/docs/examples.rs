@@ -118,6 +118,7 @@ fn every_key_of_the_sample_configuration_is_in_its_section_of_the_reference() {
         let (name, body) = table.split_once(']').expect("the header ends");
         let name = if name == "defaults" || name.starts_with("jobs.") { "jobs.NAME" } else { name };
         let name = if name.starts_with("notify.") { "notify.NAME" } else { name };
+        let name = if name.starts_with("locks.") { "locks.NAME" } else { name };
         let (_, section) = reference.split_once(&format!("\n## `[{name}]`\n")).expect("each table has a section");
         let section = section.split("\n## ").next().expect("split yields at least one part");
         for setting in captures(r"(?m)^(?:#|# example: )?([a-z_]+ = .*)$", body) {

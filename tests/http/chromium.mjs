@@ -101,8 +101,9 @@ try {
     for (const [width, height] of [[360, 740], [1280, 800]]) {
       await page.setViewportSize({ width, height });
       await page.goto(home);
-      const { y } = await page.locator("#job-list tbody tr").first().boundingBox();
-      assert.ok(y + 40 <= height, `at ${width}x${height} it is at ${y}`);
+      // In one step, because a live update may replace the row.
+      const { y } = await page.evaluate(() => document.querySelector("#job-list tbody tr").getBoundingClientRect().toJSON());
+      assert.ok(y > 0 && y + 40 <= height, `at ${width}x${height} it is at ${y}`);
     }
   });
 

@@ -29,19 +29,27 @@ fn each_command_gets_a_slot_until_all_are_held(stage: &Fixture) {
     let slots: Vec<_> = listed.iter().map(|lock| (lock["lock"].as_str(), lock["slot"].as_u64())).collect();
     assert_eq!(slots, [(Some("shared"), Some(1)), (Some("shared"), Some(2))]);
 
+    let chosen = stage.ask(&["lock", "shared#slot3", "--", "true"]);
+    assert!(chosen.code == 64 && chosen.stderr.contains("lock shared to get"), "{chosen:?}");
+
     // The holders' limit applies to a command that has a higher one.
     configure(3);
     let third = stage.lock(&[], "true");
     assert!(third.code == 75 && third.stderr.contains("lock shared has 2 holders and no free slot"), "{third:?}");
+    assert!(stage.ask(&["locks"]).stdout.contains("Lock shared: 2 of 2 slots in use.\n"));
     std::fs::write(stage.file("go1"), "").unwrap();
     assert_eq!(first.answer(WAIT_TIMEOUT).code, 0);
     assert_eq!(stage.lock(&[], "echo $CRONLATCH_LOCK_SLOT").stdout, "1\n");
 
     stage.fleet.configure("web-1", &stage.schedule.on("web-1"));
     assert_eq!(stage.lock(&[], "true").code, 75, "without slots, a command needs the whole lock");
+    let waiter = stage.start(&["--wait", "infinite"], "true");
+    eventually("`locks` shows the waiter's limit", WAIT_TIMEOUT, || {
+        stage.ask(&["locks"]).stdout.contains("1 of 2 slots in use, but a holder or waiter limits it to 1.")
+    });
     std::fs::write(stage.file("go2"), "").unwrap();
     assert_eq!(second.answer(WAIT_TIMEOUT).code, 0);
-    assert_eq!(stage.lock(&[], "true").code, 0);
+    assert_eq!(waiter.answer(WAIT_TIMEOUT).code, 0);
 }
 
 fn hosts_that_disagree_keep_the_lower_limit(stage: &Fixture) {

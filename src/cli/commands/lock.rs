@@ -77,6 +77,11 @@ impl Lock {
         let printable = |c: char| if c.is_control() { '?' } else { c };
         let program = self.command[0].to_string_lossy().chars().map(printable).take(MAX_COMMAND_LENGTH).collect();
         let wait = self.wait.unwrap_or(Wait::Within(Duration::ZERO));
+        if let Some(lock) = config::lock_of_slot(&loaded.reloadable.lock_slots, &resource) {
+            return Err(Failure::usage(format!(
+                "cannot choose slot {resource}; lock {lock} to get the lowest free slot"
+            )));
+        }
         let slots = loaded.reloadable.lock_slots.get(&resource).copied().unwrap_or(1);
         let command = ForegroundCommand {
             payload: Payload::CommandLine { argv: &self.command, linger: self.linger },

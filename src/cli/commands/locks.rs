@@ -17,7 +17,7 @@ use crate::operator::held_locks::HeldLock;
 use crate::operator::held_locks::{describe_eviction, force_release, release_request};
 use crate::operator::lock_listing::{LockListing, describe_waiter};
 use crate::operator::parse_reason;
-use crate::store::queues::{Waiter, Waiting};
+use crate::store::queues::{Limits, Waiter, Waiting};
 use crate::store::{Forced, ForcedRelease, ForcedReleaseMode, SharedStore, StoreError};
 
 const COLUMNS: [Column<'static>; 7] = [
@@ -95,11 +95,14 @@ impl Locks {
 
 /// One line for each listed lock that has several slots.
 fn slot_usage(listing: &LockListing) -> String {
-    let line = |(lock, slots): (&String, &u32)| {
+    let line = |(lock, &Limits { slots, in_force }): (&String, &Limits)| {
         let is_holder =
             |held: &&HeldLock| held.row.is_live() && split_slot(held.row.holder.resource.as_str()).0 == lock;
         let count = listing.held.iter().filter(is_holder).count();
-        (count > 0 && (count > 1 || *slots > 1)).then(|| format!("Lock {lock}: {count} of {slots} slots in use.\n"))
+        let lowered = (in_force < slots).then(|| format!(", but a holder or waiter limits it to {in_force}"));
+        let lowered = lowered.unwrap_or_default();
+        (count > 0 && count.max(slots as usize) > 1)
+            .then(|| format!("Lock {lock}: {count} of {slots} slots in use{lowered}.\n"))
     };
     listing.limits.iter().filter_map(line).collect()
 }

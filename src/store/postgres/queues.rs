@@ -10,7 +10,7 @@ use super::decode::acquired;
 use super::{PostgresStore, sql};
 use crate::fleet::InstanceId;
 use crate::lock::Resource;
-use crate::store::queues::{self, CommandTurn, HeldInTurn, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{Row, column};
 use crate::store::{Acquire, CommandHolder, StoreError};
 
@@ -70,7 +70,7 @@ impl LockQueues for PostgresStore {
         self.fetch_all("register the slots of locks", query).await.map(drop)
     }
 
-    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError> {
+    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
         self.fetch_all("read the slots of locks", self.query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
     }
 

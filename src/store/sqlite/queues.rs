@@ -13,7 +13,7 @@ use super::{SqliteStore, sql};
 use crate::clock::BootInstant;
 use crate::fleet::InstanceId;
 use crate::lock::{FencingToken, Resource};
-use crate::store::queues::{self, CommandTurn, HeldInTurn, LockQueues, NEAR_THE_FRONT, Place, Waiter};
+use crate::store::queues::{self, CommandTurn, HeldInTurn, Limits, LockQueues, NEAR_THE_FRONT, Place, Waiter};
 use crate::store::rows::{self, Row, column};
 use crate::store::{Acquire, Acquired, CommandHolder, Holder, StoreError};
 
@@ -99,7 +99,7 @@ impl LockQueues for SqliteStore {
         self.write("register the slots of locks", query).await.map(drop)
     }
 
-    async fn limits(&self) -> Result<BTreeMap<String, u32>, StoreError> {
+    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
         self.fetch_all("read the slots of locks", sqlx::query(sql::LIMITS)).await?.iter().map(queues::limit).collect()
     }
 

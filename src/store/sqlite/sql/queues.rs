@@ -76,7 +76,20 @@ pub const SET_LIMITS: &str = "
 DELETE FROM lock_limits WHERE instance = $1;
 INSERT INTO lock_limits (lock, instance, slots) SELECT key, $1, value FROM json_each($2)";
 
-pub const LIMITS: &str = concat!("SELECT m.lock, min(m.slots) AS slots FROM ", live_limits!(), " GROUP BY m.lock");
+pub const LIMITS: &str = concat!(
+    "
+SELECT lock, coalesce(min(slots) FILTER (WHERE is_setting), max(slots)) AS slots, min(slots) AS in_force FROM (
+    SELECT m.lock, m.slots, true AS is_setting FROM ",
+    live_limits!(),
+    "
+    UNION ALL
+    SELECT s.lock, s.slots, false FROM lock_slots s JOIN distributed_locks l ON l.resource = s.resource
+    WHERE l.token = s.token AND l.expires_at > (SELECT now FROM cronlatch_now_v1) AND s.slots IS NOT NULL
+    UNION ALL
+    SELECT lock, slots, false FROM cronlatch_queue_v1 WHERE is_present AND is_ready
+) AS limits
+GROUP BY lock"
+);
 
 pub const PRUNE_QUEUES: &str = "
 DELETE FROM lock_waiters
