@@ -36,7 +36,7 @@ fn guarantees_hold_under_faults_on_sqlite() {
 fn selftest_cleans_up_on_sigterm() {
     let corner = Fixture::new(|_| Database::postgres());
     let mut command = corner.start(&["--for", "10m"], &[]);
-    corner.wait_for_work();
+    corner.wait_for_second_slot();
     kill_process(Pid::from_child(&command), Signal::TERM).unwrap();
     assert_eq!(command.wait().unwrap().code(), Some(128 + Signal::TERM.as_raw()));
     assert_eq!(corner.left(), Vec::<String>::new());
@@ -46,7 +46,7 @@ fn selftest_cleans_up_on_sigterm() {
 fn no_daemon_survives_when_selftest_is_killed() {
     let corner = Fixture::new(Database::sqlite_in);
     let mut command = corner.start(&["--for", "10m"], &[]);
-    corner.wait_for_work();
+    corner.wait_for_second_slot();
     let folder = corner.scratch.path().to_str().unwrap().to_owned();
     let is_daemon = |command: &String| command.contains("\0daemon\0") && command.contains(&folder);
     assert!(commands().iter().any(is_daemon));

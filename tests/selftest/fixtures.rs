@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
@@ -51,8 +51,7 @@ impl Fixture {
 
     /// Returns the number of bytes that jobs have written to the ledger.
     pub fn written(&self) -> u64 {
-        let ledgers = self.folders().into_iter().map(|folder| self.scratch.path().join(folder).join("ledger"));
-        ledgers.filter_map(|ledger| Some(fs::metadata(ledger).ok()?.len())).sum()
+        self.ledgers().filter_map(|ledger| Some(fs::metadata(ledger).ok()?.len())).sum()
     }
 
     /// Waits until jobs write more to the ledger.
@@ -60,6 +59,17 @@ impl Fixture {
     pub fn wait_for_work(&self) {
         let before = self.written();
         eventually("jobs write to the ledger", WAIT_TIMEOUT, || self.written() > before + 1_000);
+    }
+
+    /// Waits until a job has run in the second slot of the workload's counted lock.
+    #[track_caller]
+    pub fn wait_for_second_slot(&self) {
+        let is_used = |ledger: PathBuf| fs::read_to_string(ledger).is_ok_and(|text| text.contains("\tcounted#slot2\t"));
+        eventually("a job runs in slot 2", WAIT_TIMEOUT, || self.ledgers().any(is_used));
+    }
+
+    fn ledgers(&self) -> impl Iterator<Item = PathBuf> {
+        self.folders().into_iter().map(|folder| self.scratch.path().join(folder).join("ledger"))
     }
 
     fn folders(&self) -> Vec<String> {
