@@ -51,6 +51,15 @@ fn only_jobs_that_skip_or_replace_are_at_risk() {
 }
 
 #[test]
+fn a_job_that_replaces_is_not_told_to_wait() {
+    let replaces = daily("overlap = \"replace\"");
+    let keep = "To keep `overlap = \"replace\"` for a, give the jobs different times or, if they can safely run at once, \
+                give the lock more `slots`.";
+    assert_warns("", &[&replaces, &daily("overlap = \"wait\"")], &format!("once a day. {keep}"));
+    assert_warns("", &[&replaces, DAILY], &format!("once a day. Set `overlap = \"wait\"` for b. {keep}"));
+}
+
+#[test]
 fn jobs_that_are_never_due_together_get_no_warning() {
     let others = [
         "schedule = \"1 3 * * *\"".to_owned(),

@@ -12,7 +12,7 @@ use crate::config::problem::Problem;
 use crate::contention::times;
 use crate::job::schedule::collisions::{Collisions, Frequency, Series, find};
 use crate::job::schedule::join_list;
-use crate::job::{Job, Overlap, RunOn};
+use crate::job::{Job, JobName, Overlap, RunOn};
 
 /// The search steps that all locks share, and the most that one lock gets. A step takes about a microsecond.
 const SHARED_STEPS: usize = 400_000;
@@ -59,9 +59,9 @@ impl JobIndex {
         let skipping: Vec<_> = due.iter().copied().filter(|job| skips(job)).collect();
         let last = skipping.last()?;
         let slots = last.lock_slots() as usize;
-        let (lock, more_slots) = match slots {
-            1 => (format!("{:?}", last.resource.as_str()), ""),
-            _ => (format!("{:?}, which has {slots} slots,", last.resource.as_str()), ", increase `slots`"),
+        let lock = match slots {
+            1 => format!("{:?}", last.resource.as_str()),
+            _ => format!("{:?}, which has {slots} slots,", last.resource.as_str()),
         };
         let outcome = match due.len() - slots {
             _ if skipping.len() < due.len() => format!("{} can be skipped", list(&skipping)),
@@ -77,13 +77,27 @@ impl JobIndex {
         if !others.is_empty() {
             message += &format!(" Later collisions also involve {}.", list(&others));
         }
-        let to_change: Vec<_> = skipping.iter().chain(&others).copied().filter(|job| skips(job)).collect();
-        let remedy =
-            format!("Set `overlap = \"wait\"` for {}{more_slots}, or give the jobs different times.", list(&to_change));
+        let remedy = remedy(skipping.iter().chain(&others).copied().filter(|job| skips(job)), last);
         // A job can name the default lock of another, which then has no `lock` key.
         let key = skipping.iter().rev().chain(&due).find_map(|job| self.jobs.get(&job.name)?.lock.as_ref())?;
         Some(key.location.problem(message, remedy))
     }
+}
+
+/// Waiting is not suggested for a job with `replace`, because it would no longer stop its previous run.
+fn remedy<'a>(at_risk: impl Iterator<Item = &'a Job>, on_lock: &Job) -> String {
+    let (replacing, skipping): (Vec<_>, Vec<_>) = at_risk.partition(|job| matches!(job.overlap, Overlap::Replace(_)));
+    let wait = || format!("Set `overlap = \"wait\"` for {}", list(&skipping));
+    if replacing.is_empty() {
+        let more_slots = if on_lock.lock_slots() > 1 { ", increase `slots`" } else { "" };
+        return format!("{}{more_slots}, or give the jobs different times.", wait());
+    }
+    let can_have_slots = !on_lock.resource.as_str().starts_with(JobName::LOCK_PREFIX);
+    let more_slots =
+        if can_have_slots { " or, if they can safely run at once, give the lock more `slots`" } else { "" };
+    let keep =
+        format!("To keep `overlap = \"replace\"` for {}, give the jobs different times{more_slots}.", list(&replacing));
+    if skipping.is_empty() { keep } else { format!("{}. {keep}", wait()) }
 }
 
 /// `replace` stops only the job's own run, and skips the trigger if another job holds the lock.
