@@ -7,7 +7,7 @@
 mod replay;
 mod suggestion;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
@@ -20,13 +20,11 @@ use crate::lock::MAX_SLOTS;
 use crate::trigger::RunState;
 use replay::{HoldTimes, Outcome, Request, replay};
 pub(super) use suggestion::reconcile;
+use suggestion::with_margin;
 pub(crate) use suggestion::{Change, Suggestion};
 
 /// A shorter wait in a replay is attributed to clock skew and rounding.
 const NOISE: Duration = Duration::from_millis(100);
-
-/// A holder that was granted the lock less than this before it blocked another job only won a race.
-const RACE: Duration = Duration::from_millis(500);
 
 /// Fewer triggers do not show a job's interval.
 const MIN_TRIGGERS: u32 = 3;
@@ -52,6 +50,9 @@ pub(super) struct Usage<'a> {
 #[derive(Clone, Copy, Default)]
 struct Observed {
     holds: HoldTimes,
+    /// The times of its first and last trigger.
+    first: DateTime<Utc>,
+    last: DateTime<Utc>,
     /// The mean time between its triggers.
     interval: Option<Duration>,
     skipped: usize,
@@ -60,13 +61,13 @@ struct Observed {
     /// The longest wait that its settings are known to allow.
     longest_wait: Duration,
     timed_out: bool,
-    /// The total hold time of the jobs against which it won a race for the lock.
-    rival: Option<Duration>,
 }
 
 impl Observed {
-    fn outlasts_interval(&self) -> bool {
-        self.skipped > 0 && self.interval.is_some_and(|interval| self.holds.mean() > interval)
+    /// Returns the interval to suggest if the job takes longer than its present one.
+    fn longer_interval(&self) -> Option<Duration> {
+        let blocks_itself = self.skipped > 0 && self.interval.is_some_and(|interval| self.holds.mean() > interval);
+        blocks_itself.then(|| with_margin(self.holds.longest))
     }
 }
 
@@ -82,31 +83,36 @@ fn skip_reason(trigger: &BlockedTrigger) -> Option<&str> {
     }
 }
 
-/// Returns at most one suggestion for the lock and one for each job, so that all of them can be applied together.
+/// Returns suggestions that can be applied together. Each allows for those before it: first the intervals of jobs that
+/// block themselves, then the slots of an overloaded lock, then the waits.
 pub(super) fn suggest(activity: &Activity<'_>) -> Vec<Suggestion> {
     let hold_times = replay::hold_times(&activity.holds);
     let mut requests = replay::requests(activity, &hold_times);
     let jobs = observe(activity, &requests, &hold_times);
-    // With a longer interval, such a job runs about as often as it did.
-    requests.retain(|request| request.was_granted || request.job.is_none_or(|job| !jobs[job].outlasts_interval()));
-    let load = load(&requests, &jobs);
+    let mut suggestions: Vec<_> = jobs.iter().filter_map(|(job, seen)| for_self_blocking_job(job, seen)).collect();
+    apply_longer_intervals(&mut requests, &jobs);
+    let load = load(&jobs);
     let mut outcomes = replay(&requests, activity.slots);
     let is_overloaded = load > activity.slots as f64 && outcomes.len() > 1;
     let slots = more_slots(activity, &requests, load, &outcomes);
     if let Some(slots) = slots.filter(|_| is_overloaded) {
         outcomes = replay(&requests, slots);
+        let percent = (load / activity.slots as f64 * 100.0).round().max(101.0);
+        let even = if suggestions.is_empty() { "" } else { ", even with the changes above" };
+        let cause = format!(
+            "Waiting alone cannot help, because the jobs need {percent}% of the time that the lock has{even}. Run them \
+             less often"
+        );
+        suggestions.push(for_lock(activity, slots, &cause));
     }
+    let is_changed = !suggestions.is_empty();
     let mut by_skips: Vec<_> = jobs.iter().collect();
     by_skips.sort_by_key(|(_, seen)| std::cmp::Reverse(seen.skipped));
-    let for_jobs = by_skips.into_iter().filter_map(|(job, seen)| {
-        let outcome = outcomes.get(job).copied().unwrap_or_default();
-        for_job(job, seen, outcome)
-    });
-    let mut suggestions: Vec<_> = for_jobs.collect();
-    if let Some(slots) = slots {
-        // The other suggestions for an overloaded lock depend on this one, so it comes first.
-        let position = if is_overloaded { 0 } else { suggestions.len() };
-        suggestions.insert(position, for_lock(activity, slots, is_overloaded.then_some(load)));
+    for (job, seen) in by_skips {
+        suggestions.extend(for_job(job, seen, outcomes.get(job).copied().unwrap_or_default(), is_changed));
+    }
+    if let Some(slots) = slots.filter(|_| !is_overloaded) {
+        suggestions.push(for_lock(activity, slots, "Waiting cannot avoid every skip. Shorten the longest holds"));
     }
     suggestions
 }
@@ -123,37 +129,49 @@ fn observe<'a>(
         let (first, count) = arrivals.entry(job).or_insert((at, 0));
         *count += 1;
         let interval = (*count >= MIN_TRIGGERS).then(|| elapsed(*first, at) / (*count - 1));
-        jobs.insert(job, Observed { holds: holds(job), interval, ..Observed::default() });
+        jobs.insert(job, Observed { holds: holds(job), first: *first, last: at, interval, ..Observed::default() });
     }
-    let mut races = HashSet::new();
     for trigger in &activity.report.held_off {
         let Some(seen) = jobs.get_mut(trigger.job.as_str()) else { continue };
         seen.skipped += usize::from(is_skip(trigger));
         seen.already_waiting += usize::from(skip_reason(trigger) == Some("already_waiting"));
         seen.timed_out |= skip_reason(trigger) == Some("wait_timed_out");
         seen.longest_wait = seen.longest_wait.max(trigger.waited);
-        if skip_reason(trigger) == Some("lock_held")
-            && trigger.by.held.is_some_and(|held| held < RACE)
-            && let Some(winner) = trigger.by.job.as_deref().filter(|winner| *winner != trigger.job)
-            && races.insert((winner, &trigger.job))
-            && let Some(winner) = jobs.get_mut(winner)
-        {
-            // A job that always lost has no hold times, so it is assumed to take as long as the winner.
-            let loser = hold_times.get(trigger.job.as_str()).unwrap_or(&winner.holds).longest;
-            winner.rival = Some(winner.rival.unwrap_or_default() + loser);
-        }
     }
     jobs
 }
 
-/// Returns how many slots the recurring jobs need on average.
-fn load(requests: &[Request<'_>], jobs: &BTreeMap<&str, Observed>) -> f64 {
-    let recurring = || requests.iter().filter_map(|request| Some((request, jobs[request.job?].interval?)));
-    let start = recurring().map(|(request, _)| request.arrival).min();
-    let end = recurring().map(|(request, interval)| request.arrival + interval).max();
-    let work: Duration = recurring().map(|(request, _)| request.duration).sum();
-    let period = start.zip(end).map(|(start, end)| elapsed(start, end)).filter(|period| !period.is_zero());
-    period.map_or(0.0, |period| work.div_duration_f64(period))
+/// Replaces the requests of each job that blocks itself with those of its suggested interval.
+fn apply_longer_intervals<'a>(requests: &mut Vec<Request<'a>>, jobs: &BTreeMap<&'a str, Observed>) {
+    requests.retain(|request| request.job.is_none_or(|job| jobs[job].longer_interval().is_none()));
+    for (&job, seen) in jobs {
+        let Some(every) = seen.longer_interval() else { continue };
+        // `every` is due at the multiples of its interval since the Unix epoch.
+        let first = seen.first.timestamp() - seen.first.timestamp().rem_euclid(every.as_secs().cast_signed());
+        let arrivals = std::iter::successors(DateTime::from_timestamp(first, 0), |at| Some(*at + every));
+        requests.extend(arrivals.take_while(|at| *at <= seen.last).map(|arrival| Request {
+            job: Some(job),
+            arrival,
+            duration: seen.holds.mean(),
+            was_granted: false,
+            is_open: false,
+        }));
+    }
+    requests.sort_by_key(|request| request.arrival);
+}
+
+/// Returns how many slots the recurring jobs need on average, with their suggested intervals.
+fn load(jobs: &BTreeMap<&str, Observed>) -> f64 {
+    let recurring = || jobs.values().filter_map(|seen| Some((seen, seen.longer_interval().or(seen.interval)?)));
+    let recurring = || recurring().filter(|(_, interval)| !interval.is_zero());
+    let start = recurring().map(|(seen, _)| seen.first).min().unwrap_or_default();
+    let end = recurring().map(|(seen, _)| seen.last).max().unwrap_or_default();
+    let shares = recurring().map(|(seen, interval)| {
+        // A job that missed no trigger counts for the whole period, wherever the period cuts its schedule.
+        let active = elapsed(start.max(seen.first - interval), end.min(seen.last + interval));
+        seen.holds.mean().div_duration_f64(interval) * active.div_duration_f64(elapsed(start, end))
+    });
+    shares.sum()
 }
 
 /// Returns the fewest slots that carry the load and avoid all the skips that slots can, if that is more than now.
@@ -174,62 +192,62 @@ fn more_slots(
     (slots > activity.slots).then_some(slots)
 }
 
-fn for_lock(activity: &Activity<'_>, slots: usize, overload: Option<f64>) -> Suggestion {
+fn for_lock(activity: &Activity<'_>, slots: usize, cause: &str) -> Suggestion {
     let LockReport { lock, hosts, .. } = activity.report;
     // The lock `NAME@HOST` of a job that runs on every host is configured as `NAME`.
     let name = lock.rsplit_once('@').filter(|(_, host)| hosts.iter().any(|share| share.host == *host));
-    let cause = match overload {
-        Some(load) => format!(
-            "Waiting cannot help, because the jobs need {:.0}% of the time that the lock has. Run them less often",
-            (load / activity.slots as f64 * 100.0).ceil()
-        ),
-        None => "Waiting cannot avoid every skip. Shorten the longest holds".to_owned(),
-    };
     let message = format!("{cause} or, if {slots} holders can safely run at once, add slots.");
     let change = Change::Slots { lock: name.map_or(lock.as_str(), |(name, _)| name).to_owned(), slots };
     Suggestion { change, message, is_lower_bound: false }
 }
 
-fn for_job(job: &str, seen: &Observed, outcome: Outcome) -> Option<Suggestion> {
+fn for_self_blocking_job(job: &str, seen: &Observed) -> Option<Suggestion> {
+    let change = Change::Interval { job: job.to_owned(), every: seen.longer_interval()? };
+    let [mean, longest, interval] = [seen.holds.mean(), seen.holds.longest, seen.interval? + NOISE / 2].map(human);
+    let message = format!(
+        "{job} blocks itself: it takes {mean} on average and up to {longest}, but is due every {interval}. A job never \
+         overlaps with itself, so run it less often."
+    );
+    Some(Suggestion { change, message, is_lower_bound: false })
+}
+
+/// `is_changed` is whether the replay used longer intervals or more slots.
+fn for_job(job: &str, seen: &Observed, outcome: Outcome, is_changed: bool) -> Option<Suggestion> {
     let wait = outcome.longest_wait;
-    let avoided = seen.skipped.saturating_sub(outcome.skipped);
-    let was_refused = seen.timed_out || seen.skipped > seen.already_waiting;
-    let (change, mut message) = if let Some(interval) = seen.interval.filter(|_| seen.outlasts_interval()) {
-        let (mean, interval) = (human(seen.holds.mean()), human(interval + NOISE / 2));
-        let message = format!(
-            "{job} blocks itself: it takes {mean} on average but is due every {interval}. Waiting and slots cannot \
-             help, so run it less often."
-        );
-        (Change::interval(job, seen.holds.longest), message)
-    } else if was_refused {
+    if is_changed && wait.is_zero() && !outcome.is_lower_bound {
+        return None;
+    }
+    let it = if is_changed { "With the changes above, it" } else { "It" };
+    let (change, mut message) = if seen.timed_out || seen.skipped > seen.already_waiting {
         let wait = wait.max(seen.longest_wait);
         let mut message =
-            format!("{job} was skipped {}. It would have waited up to {}.", times(seen.skipped), human(wait));
+            format!("{job} was skipped {}. {it} would have waited up to {}.", times(seen.skipped), human(wait));
         if outcome.skipped > 0 {
             let left = counted(outcome.skipped, "trigger");
             message += &format!(" Only one of its triggers can wait at a time, so {left} would still be skipped.");
         }
-        (Change::wait(job, wait.max(seen.rival.unwrap_or_default())), message)
-    } else if seen.skipped > 0 && avoided == 0 {
+        (Change::wait(job, wait), message)
+    } else if (1..=outcome.skipped).contains(&seen.skipped) && seen.longer_interval().is_none() {
+        let needed = wait + seen.holds.longest;
         let message = format!(
-            "{job} was skipped {} because it was due again while it waited, for up to {}. A longer `wait_for` cannot \
-             help, so run it less often.",
+            "{job} was skipped {} because it was due again while it waited. It needs up to {} to wait and run. A \
+             longer `wait_for` cannot help, so run it less often.",
             times(seen.skipped),
+            human(needed)
+        );
+        (Change::Interval { job: job.to_owned(), every: with_margin(needed) }, message)
+    } else if outcome.can_lose_race && seen.longest_wait.is_zero() && !wait.is_zero() {
+        let message = format!(
+            "{job} is due together with another job and can lose the race. {it} would have waited up to {}.",
             human(wait)
         );
-        (Change::interval(job, wait + seen.holds.longest), message)
+        (Change::wait(job, wait), message)
     } else if wait > seen.longest_wait + NOISE {
-        let message = format!("{job} would have waited up to {} if the skipped triggers had run.", human(wait));
-        (Change::wait(job, wait.max(seen.rival.unwrap_or_default())), message)
-    } else if seen.skipped > 0 {
-        let message = format!("{job} already waits. With the other changes, it needs up to {}.", human(wait));
-        (Change::wait(job, wait.max(seen.longest_wait)), message)
+        let message =
+            format!("{job} is delayed if the skipped triggers run. {it} would have waited up to {}.", human(wait));
+        (Change::wait(job, wait), message)
     } else {
-        let rival = seen.rival.filter(|rival| seen.longest_wait.is_zero() || *rival > seen.longest_wait)?;
-        (
-            Change::wait(job, rival),
-            format!("{job} was due together with a skipped job, and can lose the race next time."),
-        )
+        return None;
     };
     if outcome.is_lower_bound {
         message += " The end of a blocking hold is not known, so this value may be too low.";

@@ -15,6 +15,9 @@ use crate::contention::{BlockedTrigger, WaitOutcome};
 /// The clocks of two hosts are assumed to differ by less than this.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 
+/// Requests that arrive less than this apart could have been served in any order.
+const RACE: Duration = Duration::from_millis(500);
+
 /// A hold that took place, or that a blocked trigger needed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request<'a> {
@@ -49,6 +52,8 @@ pub(super) struct Outcome {
     pub skipped: usize,
     /// Whether the job waited behind a hold whose end is unknown.
     pub is_lower_bound: bool,
+    /// Whether the job competed for a slot with requests that arrived at the same time.
+    pub can_lose_race: bool,
 }
 
 pub(super) fn hold_times<'a>(holds: &[Usage<'a>]) -> HashMap<&'a str, HoldTimes> {
@@ -134,32 +139,72 @@ struct Grant {
     is_open: bool,
 }
 
+const NEVER: Grant = Grant { from: DateTime::<Utc>::MIN_UTC, to: DateTime::<Utc>::MIN_UTC, is_open: false };
+
 /// Returns the outcome for each job. `requests` are in order of arrival.
-pub(super) fn replay<'a>(requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a str, Outcome> {
-    let never = Grant { from: DateTime::<Utc>::MIN_UTC, to: DateTime::<Utc>::MIN_UTC, is_open: false };
-    let mut slots = vec![never; slots];
-    let mut jobs: BTreeMap<&str, (Grant, Outcome)> = BTreeMap::new();
-    for request in requests {
-        let mut command = (never, Outcome::default());
+pub(super) fn replay<'a>(mut requests: &[Request<'a>], slots: usize) -> BTreeMap<&'a str, Outcome> {
+    let mut lock = Lock { slots: vec![NEVER; slots], jobs: BTreeMap::new() };
+    while let Some(first) = requests.first() {
+        let (together, later) = requests.split_at(requests.partition_point(|it| it.arrival < first.arrival + RACE));
+        lock.serve_together(together);
+        requests = later;
+    }
+    lock.jobs.into_iter().map(|(job, (_, outcome))| (job, outcome)).collect()
+}
+
+struct Lock<'a> {
+    slots: Vec<Grant>,
+    jobs: BTreeMap<&'a str, (Grant, Outcome)>,
+}
+
+impl<'a> Lock<'a> {
+    fn first_free(&self) -> Grant {
+        self.slots.iter().copied().min_by_key(|slot| slot.to).unwrap_or(NEVER)
+    }
+
+    /// Serves requests that arrived together. If they compete for a slot, each gets the wait of being the last.
+    fn serve_together(&mut self, requests: &[Request<'a>]) {
+        let free_before = self.first_free().to;
+        let served: Vec<_> = requests.iter().filter_map(|request| Some((request, self.serve(request)?))).collect();
+        if served.len() < 2 || !served.iter().any(|(_, found_no_slot)| *found_no_slot) {
+            return;
+        }
+        // A job that always lost has no hold time, so it is assumed to take as long as the slowest of the others.
+        let slowest = served.iter().map(|(request, _)| request.duration).max().unwrap_or_default();
+        let duration = |request: &Request<'_>| if request.duration.is_zero() { slowest } else { request.duration };
+        let total: Duration = served.iter().map(|(request, _)| duration(request)).sum();
+        let free_after = self.first_free().to;
+        for (request, _) in served {
+            let Some((_, outcome)) = request.job.and_then(|job| self.jobs.get_mut(job)) else { continue };
+            let after_the_others = free_before.max(requests[0].arrival) + total.saturating_sub(duration(request));
+            outcome.longest_wait = outcome.longest_wait.max(elapsed(request.arrival, after_the_others.min(free_after)));
+            outcome.can_lose_race = true;
+        }
+    }
+
+    /// Returns whether the request had to wait for a slot, or `None` if it is skipped.
+    fn serve(&mut self, request: &Request<'a>) -> Option<bool> {
+        let first_free = self.first_free();
+        let mut command = (NEVER, Outcome::default());
         let (previous, outcome) = match request.job {
-            Some(job) => jobs.entry(job).or_insert(command),
+            Some(job) => self.jobs.entry(job).or_insert(command),
             None => &mut command,
         };
         if previous.from > request.arrival {
             outcome.skipped += 1;
-            continue;
+            return None;
         }
-        let first_free = slots.iter().copied().min_by_key(|slot| slot.to).unwrap_or(never);
+        let found_no_slot = first_free.to > previous.to.max(request.arrival);
         let awaited = if previous.to > first_free.to { *previous } else { first_free };
         let from = awaited.to.max(request.arrival);
         let is_lower_bound = awaited.is_open && awaited.to >= request.arrival;
         *previous = Grant { from, to: from + request.duration, is_open: request.is_open || is_lower_bound };
         // Take the slot that became free last, so that the others stay available to jobs that need not wait as long.
-        if let Some(slot) = slots.iter_mut().filter(|slot| slot.to <= from).max_by_key(|slot| slot.to) {
+        if let Some(slot) = self.slots.iter_mut().filter(|slot| slot.to <= from).max_by_key(|slot| slot.to) {
             *slot = *previous;
         }
         outcome.longest_wait = outcome.longest_wait.max(elapsed(request.arrival, from));
         outcome.is_lower_bound |= is_lower_bound;
+        Some(found_no_slot)
     }
-    jobs.into_iter().map(|(job, (_, outcome))| (job, outcome)).collect()
 }

@@ -37,10 +37,6 @@ impl Change {
         Self::Wait { job: job.to_owned(), wait_for: with_margin(needed + HANDOVER) }
     }
 
-    pub(super) fn interval(job: &str, needed: Duration) -> Self {
-        Self::Interval { job: job.to_owned(), every: with_margin(needed) }
-    }
-
     pub(crate) fn to_toml(&self) -> String {
         let text = |duration: &Duration| match duration.as_secs() {
             seconds if seconds >= DAY => format!("{}d", seconds / DAY),
@@ -77,7 +73,7 @@ pub(in crate::contention) fn reconcile(mut suggestions: Vec<&mut Suggestion>) {
 }
 
 /// Adds a fifth, because hold times vary, and rounds up.
-fn with_margin(needed: Duration) -> Duration {
+pub(super) fn with_margin(needed: Duration) -> Duration {
     let needed = needed + needed / 5;
     let seconds = needed.as_secs() + u64::from(needed.subsec_nanos() > 0);
     Duration::from_secs(

@@ -204,9 +204,77 @@ fn an_overloaded_lock_needs_slots() {
         let holder = history.ran(winner, start, start + 8.0);
         history.skipped(Run(loser, start), holder, "lock_held");
     }
-    let first = history.suggestions(40.0).remove(0);
-    assert_eq!(first.change, slots(2));
-    assert!(first.message.starts_with("Waiting cannot help, because the jobs need 160% "), "{}", first.message);
+    assert_eq!(history.changes(40.0), [slots(2)], "no job waits with two slots");
+    let message = history.suggestions(40.0).remove(0).message;
+    assert!(message.starts_with("Waiting alone cannot help, because the jobs need 160% "), "{message}");
+}
+
+#[test]
+fn no_wait_is_suggested_if_every_job_gets_a_slot() {
+    let mut history = History::default();
+    let mut jobs = ["a", "b", "c"];
+    for start in [0.0, 4.0, 8.0, 12.0] {
+        let holder = history.ran(jobs[0], start, start + 3.0);
+        history.hold("db#slot2", Run(jobs[1], start), start, Some(start + 3.0));
+        history.skipped(Run(jobs[2], start), holder, "lock_held");
+        jobs.rotate_left(1);
+    }
+    assert_eq!(history.changes(16.0), [slots(3)]);
+}
+
+#[test]
+fn any_of_the_jobs_that_are_due_together_can_be_last() {
+    let mut history = History::default();
+    let holder = history.ran("a", 0.0, 10.0);
+    history.skipped(Run("b", 0.0), holder, "lock_held");
+    history.skipped(Run("c", 0.0), holder, "lock_held");
+    history.ran("b", 100.0, 120.0);
+    history.ran("c", 200.0, 204.0);
+    assert_eq!(history.changes(300.0), [wait("b", 20), wait("c", 45), wait("a", 30)]);
+    for (suggestion, seconds) in history.suggestions(300.0).iter().zip([14, 30, 24]) {
+        assert!(suggestion.message.ends_with(&format!("up to {seconds}s.")), "{}", suggestion.message);
+    }
+}
+
+#[test]
+fn the_winner_of_every_race_waits_too() {
+    let mut history = History::default();
+    let holder = history.ran("a", 0.0, 10.0);
+    history.skipped(Run("b", 0.0), holder, "lock_held");
+    assert_eq!(history.changes(100.0), [wait("b", 15), wait("a", 15)]);
+}
+
+/// `x` is due every 2 seconds and takes 2.6. `y` waits for it every `period` seconds, from the second period, and takes 4.
+fn self_blocking_job_and_waiter(period: u32) -> History {
+    let mut history = History::default();
+    let (mut holder, mut free) = (Run("x", 0.0), 0.0);
+    for second in (0..=3 * period).step_by(2) {
+        let due = f64::from(second);
+        if due < free {
+            history.skipped(Run("x", due), holder, "lock_held");
+        } else {
+            (holder, free) = (history.ran("x", due, due + 2.6), due + 2.6);
+        }
+        if second > 0 && second % period == 0 {
+            history.blocked("db", Run("y", due), holder);
+            (holder, free) = (history.hold("db", Run("y", due), free, Some(free + 4.0)), free + 4.0);
+        }
+    }
+    history
+}
+
+#[test]
+fn the_capacity_check_uses_the_suggested_interval() {
+    let history = self_blocking_job_and_waiter(8);
+    assert_eq!(history.changes(40.0), [every("x", 4), slots(2)]);
+    let message = history.suggestions(40.0).remove(1).message;
+    assert!(message.contains("need 115% of the time that the lock has, even with"), "{message}");
+}
+
+#[test]
+fn a_job_with_a_longer_interval_also_waits_for_other_jobs() {
+    // x waits 4 seconds if it loses the race against y.
+    assert_eq!(self_blocking_job_and_waiter(40).changes(140.0), [every("x", 4), wait("x", 10)]);
 }
 
 #[test]
