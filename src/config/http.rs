@@ -48,6 +48,12 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, HttpKeys) {
         let remedy = "Remove it, or set `listen = \"unix:/run/cronlatch/http.sock\"`.";
         section.push(located.location.problem("This key applies only to a Unix socket.", remedy).cross_key());
     }
+    let unused_writers = writers.located().filter(|located| !located.value.is_empty());
+    let unused_writers = unused_writers.filter(|_| public_url.located().is_some() && !token_file.is_absent());
+    let unused_writers = unused_writers.map(|located| {
+        let message = "This key has no effect: with both `public_url` and `token_file`, every client needs a token.";
+        located.location.problem(message, "Remove it, and give these users a `write` token.")
+    });
     let settings = listen.value().map(|listen| HttpSettings {
         listen,
         token_file: token_file.value(),
@@ -65,7 +71,7 @@ pub fn read(section: &mut Section<'_>) -> (Option<HttpSettings>, HttpKeys) {
         };
         located.location.problem(message, "Set `token_file` in [http], unless the proxy authenticates its clients.")
     });
-    (settings, HttpKeys { token_file, public_url: public_url.value(), warning })
+    (settings, HttpKeys { token_file, public_url: public_url.value(), warning: warning.or(unused_writers) })
 }
 
 fn read_listen(value: &Value<'_>) -> Result<Listen, InvalidValue> {

@@ -1,7 +1,7 @@
 //! Authentication and authorization by bearer token, Unix peer credentials and the `Host` header.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::{AssertUnwindSafe, RefUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -23,9 +23,6 @@ use crate::daemon::JobSet;
 use crate::events;
 
 const TOKEN_FILE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Proxies add these to the requests that they forward.
-const FORWARDING_HEADERS: [&str; 4] = ["forwarded", "x-forwarded-for", "x-forwarded-proto", "x-real-ip"];
 
 /// The user name that the history records for clients that have no other name.
 pub const HTTP_USER: &str = "http";
@@ -96,17 +93,39 @@ impl Access {
         self.tokens.as_ref().map(TokenFile::tokens)
     }
 
-    /// Returns whether every client needs a token, which is the case on TCP with a token file.
+    /// Returns whether every client needs a token, which is the case with a token file on TCP or behind a proxy.
     pub fn needs_token(&self) -> bool {
-        self.tokens.is_some() && matches!(self.listen, Listen::Tcp(_))
+        self.tokens.is_some() && matches!(self.listen, Listen::Tcp(_)) || self.ignores_peer_credentials()
+    }
+
+    /// On a Unix socket, nothing distinguishes a request that a proxy forwards from one that the proxy's user makes.
+    pub(super) fn ignores_peer_credentials(&self) -> bool {
+        self.tokens.is_some() && matches!(self.listen, Listen::Unix(_)) && self.public_url().is_some()
+    }
+
+    /// Returns the peer that handlers see. Without its credentials, a local process is like a client on loopback.
+    pub(super) fn effective_peer(&self, peer: Peer) -> Peer {
+        if self.ignores_peer_credentials() { Peer::Tcp((Ipv4Addr::LOCALHOST, 0).into()) } else { peer }
+    }
+
+    /// Like [`missing_token`], but also explains why a user's own access does not count.
+    pub(super) fn token_required(&self) -> Problem {
+        if !self.ignores_peer_credentials() {
+            return missing_token();
+        }
+        Problem::unauthorized(
+            "This request requires a token. With both `public_url` and `token_file` in `[http]`, that applies to every \
+             user of the Unix socket, because a proxy may be forwarding the request. Send the header \
+             `Authorization: Bearer TOKEN`.",
+        )
     }
 
     fn scope(&self, headers: &HeaderMap, peer: Peer) -> Result<HttpScope, Problem> {
         self.check_host(headers)?;
-        let peer_scope = self.request_peer_scope(headers, peer);
+        let peer_scope = self.peer_scope(peer);
         match (&self.tokens, bearer_token(headers)) {
             (Some(file), Some(token)) => file.scope_of(token).or(peer_scope).ok_or_else(unknown_token),
-            (Some(_), None) => peer_scope.ok_or_else(missing_token),
+            (Some(_), None) => peer_scope.ok_or_else(|| self.token_required()),
             (None, _) => Ok(peer_scope.unwrap_or(HttpScope::Read)),
         }
     }
@@ -123,21 +142,11 @@ impl Access {
 
     /// Returns the scope that `peer` has without a token, if any.
     pub fn peer_scope(&self, peer: Peer) -> Option<HttpScope> {
-        match peer {
+        // A reload can set `public_url` while an event stream is open.
+        match self.effective_peer(peer) {
             Peer::Unix(uid) if self.writers.contains(&uid.as_raw()) => Some(HttpScope::Write),
             _ => None,
         }
-    }
-
-    /// Like [`Self::peer_scope`]. But if there is a token file, the clients of a proxy do not inherit the access of the
-    /// proxy's user.
-    pub(super) fn request_peer_scope(&self, headers: &HeaderMap, peer: Peer) -> Option<HttpScope> {
-        let host = host_header(headers);
-        let is_forwarded = || {
-            (self.is_proxy_host(host) && !host.eq_ignore_ascii_case("localhost"))
-                || (self.public_url().is_some() && FORWARDING_HEADERS.iter().any(|name| headers.contains_key(*name)))
-        };
-        self.peer_scope(peer).filter(|_| !(self.has_token_file() && is_forwarded()))
     }
 
     /// Returns whether `host` is what the proxy for `public_url` sends: the public name or, by default in nginx, the name

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::process::Signal;
+use serde_json::json;
 
 use self::nginx::Nginx;
 use crate::config::fixtures::{VALID_CONFIG, problems_of, warnings};
@@ -117,7 +118,11 @@ fn a_session_works_on_both_daemons_however_nginx_forwards_requests() {
 
         let headers = [PUBLIC_HOST, ("authorization", &bearer)];
         let api = door.connect().ask("GET", "/ops/cron/openapi.json", &headers, None);
-        assert_eq!(api.json()["servers"][0]["url"], "/ops/cron");
+        assert_eq!(api.json()["servers"], json!([{"url": format!("{ORIGIN}/ops/cron")}, {"url": "/ops/cron"}]));
+        for path in ["/ops/cron/api/v1/jobs/a%2Fb/trigger", "/ops/cron/locks/a/renew"] {
+            let refused = door.connect().ask("GET", path, &headers, None);
+            assert_eq!((refused.status, refused.header("allow")), (405, Some("POST,OPTIONS")), "{path}");
+        }
 
         let copied = browser.cookies();
         assert_eq!(post(&mut browser, "/ops/cron/sign-out", &[("form", &csrf_token)]).reply.status, 303);
@@ -183,10 +188,22 @@ fn with_a_token_file_clients_do_not_inherit_the_access_of_the_proxy_user() {
     let (folder, database) = (fleet.folder().display().to_string(), Database::sqlite_in(fleet.folder()));
     let http = |host: &str| format!("listen = 'unix:{folder}/{host}.sock'\npublic_url = '{ORIGIN}'\n{token_file}");
     let cluster = Cluster::start(fleet, database, http);
-    for path in ["/", "/metrics"] {
-        let status = |headers: &[(&str, &str)]| cluster.doors[0].connect().ask("GET", path, headers, None).status;
-        assert_eq!([status(&[]), status(&[PUBLIC_HOST]), status(&[("x-forwarded-for", "10.0.0.7")])], [200, 401, 401]);
-        assert_eq!(status(&[("host", "daemons")]), 401, "the name of an upstream");
+    let socket = cluster.fleet.folder().join("nginx.sock");
+    let config = format!(
+        "server {{ listen unix:{}; location / {{ proxy_pass http://{}; }} }}",
+        socket.display(),
+        cluster.addresses()[0]
+    );
+    let _nginx = Nginx::start(cluster.fleet.folder(), &config).expect("nginx starts");
+    let bearer = format!("Bearer {WRITE}");
+    for door in [&Endpoint::Unix(socket), &cluster.doors[0]] {
+        for (method, path) in [("GET", "/"), ("GET", "/metrics"), ("POST", "/api/v1/jobs/idle/pause")] {
+            assert!(door.ask(method, path, None).problem(401).contains("`public_url` and `token_file`"), "{path}");
+        }
+        Browser::new(door).read("/").has("name=\"token\"");
+        let with_token = |method, path| door.connect().ask(method, path, &[("authorization", &bearer)], None).json();
+        assert_eq!(with_token("POST", "/api/v1/jobs/idle/pause")["paused_by"], "http@127.0.0.1");
+        assert_eq!(with_token("GET", "/openapi.json")["security"], json!([{"token": []}]));
     }
 }
 
@@ -241,5 +258,9 @@ fn check_reports_an_invalid_url_and_one_without_a_token_file() {
     let warned = |listen: &str| warnings(&config(&format!("public_url = '{ORIGIN}'\n{listen}"))).concat();
     assert!(warned("listen = '127.0.0.1:8470'").contains("anyone who can open this URL can see"));
     assert!(warned("listen = 'unix:/run/a.sock'").contains("the access of the proxy's user"));
+    let (_folder, token_file) = tokens();
+    let writers = "listen = 'unix:/run/a.sock'\nwriters = ['root']";
+    assert!(warned(&format!("{writers}\n{token_file}")).contains("This key has no effect"));
+    assert!(!warned(writers).contains("This key has no effect"));
     assert!(!warned("").contains("public_url"));
 }

@@ -1,17 +1,18 @@
 //! Generates the OpenAPI document from the annotations on the handlers.
 
-use std::future::{Ready, ready};
+use std::sync::{Arc, LazyLock};
 
-use axum::body::Bytes;
+use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use utoipa::openapi::header::Header;
 use utoipa::openapi::path::{Operation, PathItem};
 use utoipa::openapi::schema::{Object, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{ContentBuilder, Ref, RefOr, Response as Described};
+use utoipa::openapi::{ContentBuilder, Ref, RefOr, Response as Described, Server};
 use utoipa::{Modify, OpenApi};
 
+use super::state::ApiState;
 use crate::http::problem::ProblemBody;
 
 /// `tests/http/openapi.rs` checks that this list matches the routes.
@@ -124,12 +125,17 @@ fn add_common_responses(operation: &mut Operation, is_job_api: bool) {
 #[utoipa::path(get, path = "/openapi.json", operation_id = "describe", tag = "health", responses(
     (status = 200, description = "This document.", body = serde_json::Value),
 ))]
-pub fn document(needs_token: bool) -> impl Fn() -> Ready<Response> + Clone + Send + Sync + 'static {
-    let mut document = Document::openapi();
-    if !needs_token {
+pub async fn document(State(api): State<Arc<ApiState>>) -> Response {
+    static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(Document::openapi);
+    let mut document = DOCUMENT.clone();
+    if !api.access.needs_token() {
         document.security.get_or_insert_default().push(SecurityRequirement::default());
     }
+    // A client that is generated from a saved file needs the absolute URL. The relative one also works without the proxy.
+    document.servers = api.access.public_url().map(|url| {
+        let relative = if url.prefix.is_empty() { "/" } else { &url.prefix };
+        vec![Server::new(url.to_string()), Server::new(relative)]
+    });
     // Serializing strings, numbers and collections cannot fail.
-    let text = Bytes::from(serde_json::to_vec(&document).unwrap_or_default());
-    move || ready(([(CONTENT_TYPE, "application/json")], text.clone()).into_response())
+    ([(CONTENT_TYPE, "application/json")], serde_json::to_vec(&document).unwrap_or_default()).into_response()
 }

@@ -16,7 +16,7 @@ pub fn limited_routes(api: &Arc<ApiState>) -> Router {
         .route("/locks/{resource}", post(locks::acquire).get(locks::get).delete(locks::release))
         .route("/locks/{resource}/renew", post(locks::renew))
         .merge(v1::routes(api))
-        .route("/openapi.json", get(openapi::document(api.access.needs_token())))
+        .route("/openapi.json", get(openapi::document))
         .route_layer(from_fn_with_state(api.access.clone(), require_access))
         .route("/readyz", get(monitoring::readyz))
         .with_state(api.clone())

@@ -7,20 +7,20 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
-use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
-use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use axum::http::header::{CONTENT_TYPE, LOCATION};
+use axum::http::{HeaderName, HeaderValue, Method};
+use axum::response::Response;
 use tower::ServiceExt;
 
-use crate::http::auth::Access;
+use crate::http::auth::{Access, Peer};
 use crate::http::prefix;
-use crate::http::problem::Problem;
 
 /// Tells nginx to pass each event on at once.
 const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+
+/// The last segments of the API's paths below a job.
+const JOB_ACTIONS: [&str; 3] = ["/trigger", "/pause", "/resume"];
 
 #[derive(Clone)]
 pub struct Mount {
@@ -30,6 +30,9 @@ pub struct Mount {
 
 impl Mount {
     pub async fn handle(self, mut request: Request) -> Result<Response, Infallible> {
+        if let Some(peer) = request.extensions_mut().get_mut::<Peer>() {
+            *peer = self.access.effective_peer(*peer);
+        }
         let mut response = match self.access.public_url() {
             None => self.router.oneshot(request).await?,
             Some(url) => {
@@ -38,12 +41,8 @@ impl Mount {
                 if let Ok(uri) = format!("{path}{query}").parse() {
                     *request.uri_mut() = uri;
                 }
-                let is_description = path == "/openapi.json" && request.method() == Method::GET;
                 let mut response = prefix::scope(url.prefix.clone(), self.router.oneshot(request)).await?;
                 prefix_location(&mut response, &url.prefix);
-                if is_description && !url.prefix.is_empty() && response.status() == StatusCode::OK {
-                    response = with_server(response, &url.prefix).await;
-                }
                 response
             }
         };
@@ -60,9 +59,9 @@ fn route_path(method: &Method, path: &str, prefix: &str) -> String {
     // nginx sends two slashes if `proxy_pass` ends with one and `location` does not.
     let path = path.strip_prefix('/').filter(|rest| rest.starts_with('/')).unwrap_or(path);
     // When nginx removes the prefix, it also decodes the `%2F` in a job's name.
-    for jobs in ["/jobs/", "/api/v1/jobs/"] {
+    for (jobs, actions) in [("/jobs/", &[][..]), ("/api/v1/jobs/", &JOB_ACTIONS[..])] {
         if let Some(rest) = path.strip_prefix(jobs) {
-            let action_at = rest.rfind('/').filter(|_| method == Method::POST);
+            let action_at = rest.rfind('/').filter(|at| method == Method::POST || actions.contains(&&rest[*at..]));
             let (name, action) = rest.split_at(action_at.unwrap_or(rest.len()));
             return format!("{jobs}{}{action}", name.replace('/', "%2F"));
         }
@@ -76,18 +75,6 @@ fn prefix_location(response: &mut Response, prefix: &str) {
     if let Some(prefixed) = path.and_then(|path| prefix::add(path, prefix).parse().ok()) {
         *location = prefixed;
     }
-}
-
-/// Adds the base URL to the OpenAPI document. Clients would otherwise resolve its paths against the root.
-async fn with_server(response: Response, prefix: &str) -> Response {
-    let (mut head, body) = response.into_parts();
-    let bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();
-    let Ok(mut document @ Value::Object(_)) = serde_json::from_slice(&bytes) else {
-        return Problem::internal().into_response();
-    };
-    document["servers"] = json!([{ "url": prefix }]);
-    head.headers.remove(CONTENT_LENGTH);
-    Response::from_parts(head, Body::from(document.to_string()))
 }
 
 #[cfg(test)]
@@ -104,6 +91,9 @@ mod tests {
             (Method::GET, "/crontab", "/crontab"),
             (Method::GET, "/jobs/a/b", "/jobs/a%2Fb"),
             (Method::POST, "/api/v1/jobs/a/b/pause", "/api/v1/jobs/a%2Fb/pause"),
+            (Method::GET, "/api/v1/jobs/a/b/trigger", "/api/v1/jobs/a%2Fb/trigger"),
+            (Method::GET, "/api/v1/jobs/trigger", "/api/v1/jobs/trigger"),
+            (Method::GET, "/jobs/a/pause", "/jobs/a%2Fpause"),
             (Method::POST, "/cron/locks/a%2Fb/renew", "/locks/a%2Fb/renew"),
         ] {
             assert_eq!(route_path(&method, requested, "/cron"), route);

@@ -75,13 +75,15 @@ impl Authenticator {
         // A browser reaches a Unix socket through a tunnel or the proxy. Any other host name could belong to a site that
         // uses DNS rebinding.
         let host = host_header(headers);
-        let is_known_host =
-            is_loopback_host(host) || (!self.access.has_token_file() && self.access.is_proxy_host(host));
-        let scope = self.access.request_peer_scope(headers, peer).filter(|_| is_known_host);
+        let is_known_host = is_loopback_host(host) || self.access.is_proxy_host(host);
+        let scope = self.access.peer_scope(peer).filter(|_| is_known_host);
         if let (Some(scope), Peer::Unix(uid)) = (scope, peer) {
             let key = self.sign_outs.cluster_key().unwrap_or_else(|| self.local_key.clone());
             let csrf_token = key.csrf_token(Uuid::nil());
             return Ok(viewer(scope, Identity::User(uid), key, Some(csrf_token)));
+        }
+        if self.access.ignores_peer_credentials() && !accepts_html(headers) {
+            return Err(AuthError::Rejected(self.access.token_required()));
         }
         if self.access.has_token_file() {
             return Err(AuthError::SignInRequired);
