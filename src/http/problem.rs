@@ -8,16 +8,18 @@ use utoipa::ToSchema;
 
 use crate::store::StoreError;
 
-/// Advice for a request that failed after it may have been committed.
-pub const OUTCOME_UNKNOWN: &str = "It may have taken effect, so retry with the same owner or `Idempotency-Key`.";
-
 /// An error response, sent as RFC 9457 problem details.
 #[derive(Debug)]
 pub struct Problem {
     status: StatusCode,
     detail: String,
     header: Option<(HeaderName, HeaderValue)>,
+    is_interrupted: bool,
 }
+
+/// A response extension for a request that was cut short, so that a change that it makes may have been committed.
+#[derive(Clone, Copy, Debug)]
+pub struct Interrupted;
 
 /// An error response in the format of RFC 9457.
 #[derive(Debug, Serialize, ToSchema)]
@@ -41,7 +43,7 @@ pub struct ProblemDetail(pub String);
 
 impl Problem {
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
-        Self { status, detail: detail.into(), header: None }
+        Self { status, detail: detail.into(), header: None, is_interrupted: false }
     }
 
     pub fn unprocessable(detail: impl Into<String>) -> Self {
@@ -79,14 +81,20 @@ impl Problem {
         let header = (RETRY_AFTER, HeaderValue::from_static("1"));
         Self { header: Some(header), ..Self::new(StatusCode::SERVICE_UNAVAILABLE, detail) }
     }
+
+    /// Sets whether the response is [`Interrupted`].
+    pub fn interrupted(self, is_interrupted: bool) -> Self {
+        Self { is_interrupted, ..self }
+    }
+
+    pub fn is_unavailable(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
 }
 
 impl From<StoreError> for Problem {
     fn from(error: StoreError) -> Self {
-        if error.may_have_committed() {
-            return Self::unavailable(format!("The request was interrupted. {OUTCOME_UNKNOWN} Cause: {error}"));
-        }
-        Self::unavailable(format!("The request failed: {error}"))
+        Self::unavailable(format!("The request failed: {error}")).interrupted(error.may_have_committed())
     }
 }
 
@@ -102,6 +110,9 @@ impl IntoResponse for Problem {
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let mut response = (self.status, [(CONTENT_TYPE, "application/problem+json")], body).into_response();
         response.extensions_mut().insert(ProblemDetail(self.detail));
+        if self.is_interrupted {
+            response.extensions_mut().insert(Interrupted);
+        }
         if let Some((name, value)) = self.header {
             response.headers_mut().insert(name, value);
         }

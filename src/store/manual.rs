@@ -153,7 +153,7 @@ pub struct StoredStart {
 #[async_trait]
 pub trait Submissions: Send + Sync {
     /// Stores `first` with `receipt`, and a copy of it for each ID and host in `others`, in one transaction. Returns
-    /// `false` and stores nothing if a request with the ID of `first` exists.
+    /// their scheduled time. If a request with the ID of `first` exists, stores nothing and returns `None`.
     ///
     /// A request with a receipt is not pruned within 24 hours, even by older daemons.
     async fn request_starts_once(
@@ -161,7 +161,7 @@ pub trait Submissions: Send + Sync {
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
         receipt: &str,
-    ) -> Result<bool, StoreError>;
+    ) -> Result<Option<DateTime<Utc>>, StoreError>;
 
     /// Returns a request, or `None` if it does not exist or has been pruned.
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError>;

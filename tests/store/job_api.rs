@@ -28,7 +28,7 @@ async fn submit(store: &SharedStore) -> bool {
         particulars: ManualDetails::default(),
     };
     let others = [(Uuid::now_v7(), HostName::new("web-2").ok())];
-    store.submissions().unwrap().request_starts_once(&first, &others, "{}").await.unwrap()
+    store.submissions().unwrap().request_starts_once(&first, &others, "{}").await.unwrap().is_some()
 }
 
 async fn concurrent_repetitions_store_one_set_of_requests(db: &TestDb) {

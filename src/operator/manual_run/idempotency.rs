@@ -1,9 +1,10 @@
 //! Stores a manual trigger at most once for each idempotency key.
 //!
 //! The ID of the first request is derived from the key, so the primary key of `requests` decides which of several
-//! attempts counts, on whichever hosts they arrive. That request carries a [`Receipt`], from which every attempt is
+//! attempts counts, on whichever hosts they arrive. That request carries a [`Receipt`], from which later attempts are
 //! answered. Nothing depends on request IDs being ordered by time.
 
+use chrono::{DateTime, Utc};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::{Builder, Uuid};
@@ -18,6 +19,17 @@ pub(crate) struct Submission {
     request: Uuid,
     /// Distinguishes a repetition from another call that reuses the key.
     fingerprint: Uuid,
+    has_key: bool,
+}
+
+/// The requests of a call that is known to be stored.
+#[derive(Debug)]
+pub(crate) struct Accepted {
+    /// The ID of the first request.
+    pub request: Uuid,
+    pub job: String,
+    pub at: DateTime<Utc>,
+    pub receipt: Receipt,
 }
 
 /// What a call stored. Its serialized form is in the database.
@@ -32,34 +44,39 @@ pub(crate) struct Receipt {
 impl Submission {
     /// `call` is a canonical description of what is requested. Without a key, the submission is unique.
     pub(crate) fn new(key: Option<&str>, call: &str) -> Self {
-        Self { request: key.map_or_else(Uuid::now_v7, hash), fingerprint: hash(call) }
+        Self { request: key.map_or_else(Uuid::now_v7, hash), fingerprint: hash(call), has_key: key.is_some() }
     }
 
-    /// Stores a trigger for each of `targets`, or for none of them if the key has been used. Returns whether it stored
-    /// them. Safe to repeat.
+    pub(crate) fn has_key(self) -> bool {
+        self.has_key
+    }
+
+    /// Stores a trigger for each of `targets`. If the key has been used, stores nothing and returns `None`. Safe to repeat.
     pub(crate) async fn store(
         self,
         store: &SharedStore,
         request: &RunRequest,
         targets: Vec<Option<HostName>>,
         warnings: Vec<String>,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<Accepted>, StoreError> {
         let ids = std::iter::once(self.request).chain(std::iter::repeat_with(Uuid::now_v7));
         let all: Vec<_> = ids.zip(targets).collect();
         let requests = all.iter().map(|(id, host)| (*id, host.as_ref().map(HostName::to_string))).collect();
-        let receipt = serde_json::json!(Receipt { fingerprint: self.fingerprint, requests, warnings }).to_string();
+        let receipt = Receipt { fingerprint: self.fingerprint, requests, warnings };
+        let text = serde_json::json!(receipt).to_string();
         let (Some(submissions), [(id, host), others @ ..]) = (store.submissions(), all.as_slice()) else {
             return Err(StoreError::Unusable("this store cannot record the request".to_owned()));
         };
-        submissions.request_starts_once(&request.record(*id, host.clone()), others, &receipt).await
+        let at = submissions.request_starts_once(&request.record(*id, host.clone()), others, &text).await?;
+        Ok(at.map(|at| Accepted { request: self.request, job: request.job.to_string(), at, receipt }))
     }
 
-    /// Returns the first request and the receipt of the call that used the key, if any. Cancel safe.
-    pub(crate) async fn receipt(self, store: &SharedStore) -> Result<Option<(StoredStart, Receipt)>, StoreError> {
+    /// Returns what the call that used the key has stored, if anything. Cancel safe.
+    pub(crate) async fn find(self, store: &SharedStore) -> Result<Option<Accepted>, StoreError> {
         let Some(stored) = stored_request(store, self.request).await? else { return Ok(None) };
         let receipt = serde_json::from_str(stored.receipt.as_deref().unwrap_or_default())
             .map_err(|error| StoreError::Malformed { operation: "decode a request", what: error.to_string() })?;
-        Ok(Some((stored, receipt)))
+        Ok(Some(Accepted { request: self.request, job: stored.start.job, at: stored.start.at, receipt }))
     }
 
     /// Returns whether the receipt is for the same call.

@@ -128,13 +128,13 @@ impl Submissions for PostgresStore {
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
         receipt: &str,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
         let copies = others.iter().map(|(id, host)| (*id, host.as_ref().map(HostName::as_str)));
         let (ids, hosts): (Vec<_>, Vec<_>) =
             std::iter::once((first.request, first.host.as_ref().map(HostName::as_str))).chain(copies).unzip();
         let query = self.query(sql::REQUEST_STARTS_ONCE).bind(ids).bind(first.job.as_str()).bind(hosts);
         let query = bind_details(query, first).bind(receipt);
-        Ok(!self.fetch_and_notify("request a run", query).await?.is_empty())
+        self.fetch_and_notify("request a run", query).await?.first().map(|row| column(row, "at")).transpose()
     }
 
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {

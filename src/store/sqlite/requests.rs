@@ -149,19 +149,19 @@ impl Submissions for SqliteStore {
         first: &ManualRequest,
         others: &[(Uuid, Option<HostName>)],
         receipt: &str,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
         let id = first.request.to_string();
         let mut transaction = self.begin("request a run").await?;
         if transaction.optional(sqlx::query(sql::STORED_START).bind(&id)).await?.is_some() {
-            return transaction.commit_and_return(false).await;
+            return transaction.commit_and_return(None).await;
         }
-        transaction.all(insert_request(first)).await?;
+        let at = column(rows::first(&transaction.all(insert_request(first)).await?)?, "at")?;
         transaction.all(sqlx::query(sql::SET_RECEIPT).bind(&id).bind(receipt)).await?;
         for (copy, host) in others {
             let host = host.as_ref().map(HostName::as_str);
             transaction.all(sqlx::query(sql::COPY_START).bind(&id).bind(copy.to_string()).bind(host)).await?;
         }
-        transaction.commit_and_return(true).await
+        transaction.commit_and_return(Some(at)).await
     }
 
     async fn stored_start(&self, request: Uuid) -> Result<Option<StoredStart>, StoreError> {

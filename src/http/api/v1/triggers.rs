@@ -16,12 +16,12 @@ use super::input::{Input, sentence};
 use super::lookup::{self, Segment};
 use crate::fleet::HostName;
 use crate::http::api::state::ApiState;
-use crate::http::problem::{OUTCOME_UNKNOWN, Problem};
+use crate::http::problem::Problem;
 use crate::job::instant::TimeDirection;
 use crate::job::{JobName, validate_parameters};
 use crate::operator::history::json::RunJson;
 use crate::operator::history::run_by_id;
-use crate::operator::manual_run::idempotency::{Submission, stored_request};
+use crate::operator::manual_run::idempotency::{Accepted, Submission, stored_request};
 use crate::operator::manual_run::{LocalJob, Repetition, RunRequest};
 use crate::operator::{Refusal, RefusalKind, timestamp};
 use crate::store::{JobRow, RunRow, StoredStart};
@@ -112,17 +112,18 @@ pub async fn trigger_job(
     let input = Input::body(request, &["parameters", "host", "at", "reason", "even_if_paused"]).await?;
     let name = lookup::job_name(name)?;
     let submission = Submission::new(key.as_deref(), &format!("trigger\n{name}\n{}", input.canonical()));
-    let attempt = submit_trigger(&api, caller, name, &input, submission).await;
-    respond(&api, caller, submission, attempt).await
+    let plan = plan_trigger(&api, caller, name, &input).await;
+    submit(&api, caller, submission, plan).await
 }
 
-async fn submit_trigger(
-    api: &ApiState,
-    caller: Caller,
-    job: JobName,
-    input: &Input,
-    submission: Submission,
-) -> Result<bool, Problem> {
+/// A validated call. Nothing has been stored yet.
+struct Plan {
+    request: RunRequest,
+    targets: Vec<Option<HostName>>,
+    warnings: Vec<String>,
+}
+
+async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Input) -> Result<Plan, Problem> {
     let row = lookup::registered_job(api, &job).await?;
     let (parameters, at) = (input.strings("parameters")?, input.time("at", api, TimeDirection::Future)?);
     if let Some(at) = at.filter(|at| *at <= row.now) {
@@ -148,7 +149,7 @@ async fn submit_trigger(
         RefusalKind::Senseless if request.host.is_some() && can_run => input.invalid("host", &refusal.text),
         _ => conflict(refusal),
     })?;
-    Ok(submission.store(&api.store, &request, targets, Vec::new()).await?)
+    Ok(Plan { request, targets, warnings: Vec::new() })
 }
 
 /// Rerun a finished run with the same scheduled time and parameters.
@@ -174,17 +175,11 @@ pub async fn rerun_run(
     let input = Input::body(request, &["reason", "even_if_paused"]).await?;
     let id = lookup::decode(id)?;
     let submission = Submission::new(key.as_deref(), &format!("rerun\n{id}\n{}", input.canonical()));
-    let attempt = submit_rerun(&api, caller, &id, &input, submission).await;
-    respond(&api, caller, submission, attempt).await
+    let plan = plan_rerun(&api, caller, &id, &input).await;
+    submit(&api, caller, submission, plan).await
 }
 
-async fn submit_rerun(
-    api: &ApiState,
-    caller: Caller,
-    id: &str,
-    input: &Input,
-    submission: Submission,
-) -> Result<bool, Problem> {
+async fn plan_rerun(api: &ApiState, caller: Caller, id: &str, input: &Input) -> Result<Plan, Problem> {
     let (reason, even_if_paused) = (input.reason()?, input.flag("even_if_paused")?);
     let original = lookup::run(api, id).await?;
     let repetition = Repetition::of_run(&api.store, &original).await?.map_err(conflict)?;
@@ -194,7 +189,7 @@ async fn submit_rerun(
     let request =
         RunRequest { job, host, reason, even_if_paused, at: None, particulars, by: caller.name(&api.host).await };
     let targets = find_targets(api, &request, &row).await?.map_err(conflict)?;
-    Ok(submission.store(&api.store, &request, targets, warnings).await?)
+    Ok(Plan { request, targets, warnings })
 }
 
 async fn find_targets(
@@ -211,32 +206,49 @@ fn conflict(refusal: Refusal) -> Problem {
     Problem::conflict(sentence(&refusal.text.replace("use `--even-if-paused`", "send `\"even_if_paused\": true`")))
 }
 
-/// Answers from the stored receipt. If there is one, a failure of `attempt` does not matter: since the first call, the
-/// job may have been paused or the requested time may have passed. `attempt` is true if this call stored the receipt.
-async fn respond(
+/// Stores the plan and answers from it, or from what an earlier call with the same key has stored.
+async fn submit(
     api: &ApiState,
     caller: Caller,
     submission: Submission,
-    attempt: Result<bool, Problem>,
+    plan: Result<Plan, Problem>,
 ) -> Result<Response, Problem> {
-    let unknown = || Problem::unavailable(format!("Cannot read the request from the database. {OUTCOME_UNKNOWN}"));
-    let Some((stored, receipt)) = submission.receipt(&api.store).await.map_err(|_| unknown())? else {
-        return Err(attempt.err().unwrap_or_else(unknown));
+    // A failure before the insert changes nothing, even if it interrupts a query.
+    let failure = match plan {
+        Ok(plan) => match submission.store(&api.store, &plan.request, plan.targets, plan.warnings).await {
+            Ok(Some(accepted)) => return respond(caller, accepted, false),
+            Ok(None) => Problem::unavailable("The request with this `Idempotency-Key` was just pruned. Try again."),
+            Err(error) if error.may_have_committed() => match submission.find(&api.store).await {
+                Ok(Some(accepted)) if submission.matches(&accepted.receipt) => return respond(caller, accepted, false),
+                _ => return Err(error.into()),
+            },
+            Err(error) => return Err(error.into()),
+        },
+        Err(problem) if problem.is_unavailable() || !submission.has_key() => return Err(problem.interrupted(false)),
+        // A repetition is not refused: since the first call, the job may have been paused or the time may have passed.
+        Err(problem) => problem,
     };
-    if !submission.matches(&receipt) {
+    let earlier = submission.find(&api.store).await.map_err(|error| Problem::from(error).interrupted(false))?;
+    let earlier = earlier.ok_or(failure)?;
+    if !submission.matches(&earlier.receipt) {
         return Err(Problem::unprocessable(
             "This `Idempotency-Key` was already used with another path or body. Repeat that call exactly, or use a new key.",
         ));
     }
+    respond(caller, earlier, true)
+}
+
+fn respond(caller: Caller, accepted: Accepted, is_replayed: bool) -> Result<Response, Problem> {
+    let Accepted { request, job, at, receipt } = accepted;
     let requested = |(id, host): (uuid::Uuid, _)| RequestedRun { request: id.to_string(), host };
     let body = Triggered {
-        request: stored.start.request.to_string(),
-        job: stored.start.job,
-        start_at: timestamp::json(stored.start.at),
+        request: request.to_string(),
+        job,
+        start_at: timestamp::json(at),
         requests: receipt.requests.into_iter().map(requested).collect(),
         warnings: receipt.warnings,
     };
-    let replayed = (!matches!(attempt, Ok(true))).then_some([("idempotent-replayed", "true")]);
+    let replayed = is_replayed.then_some([("idempotent-replayed", "true")]);
     let location = [(LOCATION, format!("../../requests/{}", body.request))];
     Ok((StatusCode::ACCEPTED, location, replayed, caller.json(&body)?).into_response())
 }

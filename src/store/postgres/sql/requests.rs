@@ -146,7 +146,7 @@ WITH first AS (
     SELECT o.id, kind, job, o.host, made_by, made_at, reason, even_if_paused, parameters, rerun_of, rerun_at, start_at
     FROM first CROSS JOIN unnest($1[2:], $3[2:]) AS o (id, host)
 )
-SELECT id FROM first";
+SELECT coalesce(start_at, made_at) AS at FROM first";
 
 pub const STORED_START: &str = "
 SELECT id, job, host, made_at, coalesce(start_at, made_at) AS at, made_by, reason, parameters, rerun_of, rerun_at,
