@@ -23,7 +23,7 @@ use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
 use crate::store::{RunFilter, RunRow, StartedBy};
-use crate::trigger::{RerunOf, RunState};
+use crate::trigger::RerunOf;
 
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -129,22 +129,14 @@ impl Runs {
             None => None,
         };
         let (job, host) = (job.cloned(), self.host.clone());
-        if self.is_ordered_by_scheduled_time() {
+        // Only the order by scheduled time has indexes for these filters. Scripts rely on the order of other listings.
+        if host.is_some() || until.is_some() {
             let (states, cursor) = (self.state.clone(), before.as_ref().map(Position::of_run));
             let filter = PageFilter { job, host, states, since, until, cursor, limit: self.limit };
             return Ok(db.query_checked(async |store| filter.read(store).await)?.entries);
         }
         let filter = RunFilter { job, since, before: before.map(|row| row.run), ..newest(self.limit) };
         db.query_checked(async |store| entries(store, &filter, &self.state).await)
-    }
-
-    /// Other listings of all jobs are in order of creation, so that a late retry or catch-up run appears at the top. That
-    /// order has no index for these filters.
-    fn is_ordered_by_scheduled_time(&self) -> bool {
-        self.host.is_some()
-            || self.until.is_some()
-            || self.job.is_some() && !self.state.is_empty()
-            || self.state.contains(&StateFilter::Run(RunState::Succeeded))
     }
 }
 
