@@ -121,7 +121,7 @@ async fn details_response(api: &ApiState, caller: Caller, row: &RunRow) -> Resul
 struct RunOutput {
     id: String,
     state: &'static str,
-    /// Standard output and standard error, as `cronlatch logs` prints them.
+    /// Standard output and standard error, without color sequences. Other control characters are escaped.
     output: String,
     /// Whether the run has ended and no more output is expected.
     finished: bool,
@@ -161,10 +161,24 @@ pub async fn show_output(
             0 => printable(row.output_tail.as_deref().unwrap_or_default()),
             _ => transcript.take_text(),
         };
-        let notes = missing_output(&row, &transcript);
+        let (output, notes) = (without_colors(&output), missing_output(&row, &transcript));
         caller.json(&RunOutput { id: row.run.to_string(), state: row.state.as_str(), output, finished, notes })
     };
     api.workers.listings.run(work).await
+}
+
+/// Removes the escaped sequences that set colors and text attributes, such as `\u{1b}[1;31m`.
+fn without_colors(escaped: &str) -> String {
+    const START: &str = "\\u{1b}[";
+    let mut parts = escaped.split(START);
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';' || c == ':').strip_prefix('m') {
+            Some(rest) => text += rest,
+            None => text.extend([START, part]),
+        }
+    }
+    text
 }
 
 /// Why a run is cancelled.
@@ -217,4 +231,14 @@ pub async fn cancel_run(
     let status = if outcome == CancelOutcome::Asked { StatusCode::ACCEPTED } else { StatusCode::OK };
     let row = run_by_id(&api.store, row.run).await?.unwrap_or(row);
     Ok((status, details_response(&api, caller, &row).await?).into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_color_sequences_are_dropped() {
+        assert_eq!(without_colors(r"a\u{1b}[1;38:5:9mmad\u{1b}[m\r\u{1b}[2Km\u{1b}["), r"amad\r\u{1b}[2Km\u{1b}[");
+    }
 }
