@@ -3,6 +3,7 @@
 mod blocked;
 pub(crate) mod chain;
 pub(crate) mod json;
+pub(crate) mod latest;
 pub(crate) mod page;
 
 use chrono::{DateTime, TimeDelta, Utc};

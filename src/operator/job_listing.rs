@@ -10,11 +10,12 @@ use chrono::{DateTime, Utc};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::history::json::RunJson;
+use super::history::json::{EntryJson, RunJson};
+use super::history::latest::{Latest, read_latest};
 use super::history::open_runs;
 use super::{millis, timestamp};
 use crate::job::{Accepts, Job, JobName, Parameter};
-use crate::store::{PausedJob, RunRow, SharedStore, StoreError};
+use crate::store::{PausedJob, SharedStore, StoreError};
 use crate::trigger::RunState;
 
 #[derive(Debug)]
@@ -25,8 +26,7 @@ pub(crate) struct ListedJob {
     /// The number of claimed and running runs.
     pub running: usize,
     pub waiting: usize,
-    /// The run with the latest scheduled time, without its output.
-    pub last_run: Option<RunRow>,
+    pub latest: Latest,
 }
 
 /// Returns the names of the jobs that a daemon has or that are in `local`, sorted. Cancel safe.
@@ -44,13 +44,13 @@ pub(crate) async fn read_jobs(
     store: &SharedStore,
     names: &[JobName],
     local: &[Arc<Job>],
+    now: DateTime<Utc>,
 ) -> Result<Vec<ListedJob>, StoreError> {
     let only = names.first().filter(|_| names.len() == 1);
     let (paused, open) = (store.paused_jobs().await?, open_runs(store, only).await?);
-    let newest = store.newest_of_each(names, 1).await?;
+    let mut latest = read_latest(store, names, now).await?;
     let definitions: BTreeMap<_, _> = local.iter().map(|job| (&job.name, job)).collect();
     let mut paused: HashMap<_, _> = paused.into_iter().map(|pause| (pause.job.clone(), pause)).collect();
-    let mut newest: HashMap<_, _> = newest.into_iter().map(|run| (run.job.clone(), run)).collect();
     let mut counts: HashMap<(&str, bool), usize> = HashMap::new();
     for run in &open {
         *counts.entry((&run.job, run.state == RunState::Waiting)).or_default() += 1;
@@ -61,7 +61,7 @@ pub(crate) async fn read_jobs(
         pause: paused.remove(name.as_str()),
         running: counts.get(&(name.as_str(), false)).copied().unwrap_or_default(),
         waiting: counts.get(&(name.as_str(), true)).copied().unwrap_or_default(),
-        last_run: newest.remove(name.as_str()),
+        latest: latest.remove(name.as_str()).unwrap_or_default(),
     };
     Ok(names.iter().map(listed).collect())
 }
@@ -100,7 +100,8 @@ impl ListedJob {
             paused_until: pause.and_then(|pause| pause.until).map(timestamp::json),
             paused_by: pause.and_then(|pause| pause.by.clone()),
             paused_reason: pause.and_then(|pause| pause.reason.clone()),
-            last_run: self.last_run.as_ref().map(RunJson::from),
+            last_run: self.latest.run.as_ref().map(RunJson::from),
+            last_trigger: self.latest.trigger.as_ref().map(EntryJson::from),
             configured: job.is_some(),
             next_at: self.next_at(now).map(timestamp::json),
             description: job.and_then(|job| job.description.clone()),
@@ -135,8 +136,10 @@ pub(crate) struct JobJson {
     paused_until: Option<String>,
     paused_by: Option<String>,
     paused_reason: Option<String>,
-    /// The run with the latest scheduled time, without its output.
+    /// The run with the latest scheduled time, without its output. A cancelled request for a future time does not count.
     last_run: Option<RunJson>,
+    /// The latest trigger that has ended: a run without its output, missed triggers or one that an upstream job blocks.
+    last_trigger: Option<EntryJson>,
     /// Whether this host's configuration has the job. If not, the fields of its definition and `next_at` are null.
     configured: bool,
     /// The next scheduled time after any pause.

@@ -12,7 +12,7 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually_some};
 
-on_both!(pages_neither_skip_nor_repeat_lines);
+on_both!(pages_neither_skip_nor_repeat_lines, jobs_report_their_last_trigger);
 
 /// The path of the job `a/b ü`.
 const JOB: &str = "jobs/a%2Fb%20%C3%BC";
@@ -227,13 +227,33 @@ fn a_key_runs_once_across_hosts() {
     assert_eq!(database.rows("requests").len(), 3);
 }
 
+#[test]
+fn a_trigger_is_answered_from_its_insert_and_a_failed_one_names_its_cause() {
+    let Fixture { door, database, fleet: _fleet } = Fixture::sqlite();
+    database.execute(
+        "CREATE TRIGGER unreadable AFTER UPDATE OF receipt ON requests BEGIN \
+         UPDATE requests SET receipt = 'x' WHERE id = new.id; END",
+    );
+    for headers in [&[][..], &[("idempotency-key", "k")]] {
+        let request = expect(202, &call(&door, "POST", "jobs/idle/trigger", headers, None));
+        let stored = get(&door, &format!("requests/{}", request["request"].as_str().unwrap()));
+        assert_eq!(request["start_at"], stored["start_at"]);
+    }
+    database.execute("ALTER TABLE requests RENAME TO hidden");
+    let detail = post(&door, "jobs/idle/trigger", json!({})).problem(503);
+    assert!(detail.contains("requests") && !detail.contains("taken effect") && !detail.contains("owner"), "{detail}");
+}
+
 /// Returns a time of day on a fixed date as an SQL literal.
 fn at(minute: u32) -> String {
     format!("'2100-01-01T00:{minute:02}:00.000Z'")
 }
 
 fn insert_run(stage: &Fixture, number: u32, job: &str, minute: u32, state: &str, host: &str) {
-    let at = at(minute);
+    insert_run_at(stage, number, job, &at(minute), state, host);
+}
+
+fn insert_run_at(stage: &Fixture, number: u32, job: &str, at: &str, state: &str, host: &str) {
     stage.database.execute(&format!(
         "INSERT INTO runs (id, job, scheduled_at, origin, trigger, state, host, created_at, finished_at, resource, \
          start_deadline_ms, start_by) VALUES ('ffff0000-0000-7000-8000-{number:012}', '{job}', {at}, '{number}', \
@@ -298,4 +318,47 @@ fn pages_neither_skip_nor_repeat_lines(stage: &Fixture) {
     assert_eq!((listed.len(), &listed), (3, &read_pages(stage, "host=a&until=2100-01-01T00:02:00Z", || ())));
     let older = [&arguments[..], &["--before", listed[0]["id"].as_str().unwrap()]].concat();
     assert_eq!(run_cli(&stage.fleet.config_path("web-1"), &older).objects(), listed[1..]);
+
+    // Without `--host` and `--until`, runs of one state are in order of creation, which is the reverse here.
+    insert_run(stage, 901, "late", 9, "succeeded", "d");
+    insert_run(stage, 902, "late", 8, "succeeded", "d");
+    let newest = run_cli(&stage.fleet.config_path("web-1"), &["runs", "--state", "succeeded", "-n", "1", "--json"]);
+    assert!(newest.objects()[0]["id"].as_str().unwrap().ends_with("902"));
+}
+
+fn jobs_report_their_last_trigger(stage: &Fixture) {
+    let day = |day: u32| format!("'2020-01-{day:02}T00:00:00.000Z'");
+    let (start, end) = (day(1), day(5));
+    // While no daemon has registered any definitions, no job counts as removed.
+    let mut script = "DELETE FROM job_definitions;".to_owned();
+    for job in ["often", "rare", "load", "mail", "gap"] {
+        script += &format!(
+            "INSERT INTO jobs (name, digest) VALUES ('{job}', 'd'); \
+             INSERT INTO job_progress (job, digest, caught_up_through, seen_at) VALUES ('{job}', 'd', {start}, {start});"
+        );
+    }
+    stage.database.execute(&format!(
+        "{script} INSERT INTO job_upstreams VALUES ('load', 'often', {start}), ('mail', 'rare', {start}); \
+         INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
+         VALUES ('gap', 'missed', 'outage', {start}, {end}, 5, {end})"
+    ));
+    // The blocked triggers of `load` fill the first search.
+    for (number, job) in (2..).zip(["rare", "often", "often", "often"]) {
+        insert_run_at(stage, number, job, &day(number), "failed", "a");
+    }
+    insert_run(stage, 9, "often", 0, "cancelled", "a");
+    let config = stage.fleet.config_path("web-1");
+    let jobs = get(&stage.door, "jobs");
+    let job = |name: &str| jobs.as_array().unwrap().iter().find(|job| job["name"] == name).unwrap();
+    assert_eq!(job("often")["last_run"]["state"], "failed");
+    for (name, state, time, date) in [
+        ("often", "failed", "scheduled_at", "2020-01-05"),
+        ("load", "skipped", "scheduled_at", "2020-01-05"),
+        ("mail", "skipped", "scheduled_at", "2020-01-02"),
+        ("gap", "missed", "scheduled_until", "2020-01-05"),
+    ] {
+        let last = &job(name)["last_trigger"];
+        assert!(last["state"] == state && last[time].as_str().unwrap().starts_with(date), "{name}: {last}");
+    }
+    assert!(run_cli(&config, &["jobs", "mail"]).stdout.contains("skipped ("));
 }

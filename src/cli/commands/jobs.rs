@@ -1,4 +1,4 @@
-//! `cronlatch jobs`: lists the jobs with their state, last run and next scheduled time.
+//! `cronlatch jobs`: lists the jobs with their state, last trigger and next scheduled time.
 
 use std::path::Path;
 
@@ -9,13 +9,14 @@ use crate::cli::lookup::unregistered_job;
 use crate::cli::table::{Column, Overflow, table, width};
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::job::JobName;
+use crate::operator::history::{Entry, range_state};
 use crate::operator::job_listing::{ListedJob, current_names, read_jobs};
 use crate::operator::time_zones::load_shared_rules;
 
 const COLUMNS: [Column<'static>; 5] = [
     ("JOB", Overflow::Wrap),
     ("STATE", Overflow::Keep),
-    ("LAST RUN", Overflow::Keep),
+    ("LAST TRIGGER", Overflow::Keep),
     ("NEXT", Overflow::Keep),
     ("SCHEDULE", Overflow::Wrap),
 ];
@@ -46,7 +47,8 @@ impl Jobs {
             return Err(unregistered_job(&db, job, path));
         }
         db.query(load_shared_rules)?;
-        let (jobs, now) = (db.query(async |store| read_jobs(store, &names, local).await)?, Utc::now());
+        let now = Utc::now();
+        let jobs = db.query(async |store| read_jobs(store, &names, local, now).await)?;
         if !db.config().problems.is_empty() && jobs.iter().any(|job| job.definition.is_none()) {
             print_notice(
                 "some definitions are missing; run `cronlatch check` to see the problems in this host's files",
@@ -63,14 +65,17 @@ impl Jobs {
 }
 
 fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
-    let last_run = job.last_run.as_ref().map(|run| {
-        let at = run.finished_at.or(run.started_at).unwrap_or(run.scheduled_at);
-        format!("{} ({})", run.state, timestamp::relative(at.min(now), now))
+    let last_trigger = job.latest.trigger.as_ref().map(|entry| {
+        let (state, at) = match entry {
+            Entry::Run(run) => (run.state.as_str(), run.finished_at.unwrap_or(run.scheduled_at)),
+            Entry::Range(range) => (range_state(range), range.to),
+        };
+        format!("{state} ({})", timestamp::relative(at.min(now), now))
     });
     vec![
         job.name.to_string(),
         job.state().to_owned(),
-        last_run.unwrap_or_default(),
+        last_trigger.unwrap_or_default(),
         job.next_at(now).map(timestamp::utc).unwrap_or_default(),
         job.definition.as_ref().map_or_else(|| "not configured on this host".to_owned(), |job| job.describe_schedule()),
     ]

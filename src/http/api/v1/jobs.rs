@@ -34,7 +34,7 @@ pub async fn list_jobs(
     let (store, local, now) = (api.store.clone(), api.metrics.local_jobs(), api.clock.now());
     let work = async move {
         let names = current_names(&store, &local).await?;
-        let jobs = read_jobs(&store, &names, &local).await?;
+        let jobs = read_jobs(&store, &names, &local, now).await?;
         caller.json(&jobs.iter().map(|job| job.to_json(now)).collect::<Vec<_>>())
     };
     api.workers.listings.run(work).await
@@ -140,6 +140,7 @@ pub async fn resume_job(
 
 async fn job_response(api: &ApiState, caller: Caller, name: JobName) -> Result<Response, Problem> {
     let local = api.metrics.local_job(&name);
-    let job = read_jobs(&api.store, &[name], local.as_slice()).await?.pop().ok_or_else(Problem::internal)?;
+    let job =
+        read_jobs(&api.store, &[name], local.as_slice(), api.clock.now()).await?.pop().ok_or_else(Problem::internal)?;
     caller.json(&job.to_json(api.clock.now()))
 }
