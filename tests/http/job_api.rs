@@ -329,9 +329,9 @@ fn pages_neither_skip_nor_repeat_lines(stage: &Fixture) {
 fn jobs_report_their_last_trigger(stage: &Fixture) {
     let day = |day: u32| format!("'2020-01-{day:02}T00:00:00.000Z'");
     let (start, end) = (day(1), day(5));
-    // While no daemon has registered any definitions, no job counts as removed.
-    let mut script = "DELETE FROM job_definitions;".to_owned();
-    for job in ["often", "rare", "load", "mail", "gap"] {
+    let mut script = String::new();
+    let names = ["often", "rare", "load", "mail", "gap"];
+    for job in names {
         script += &format!(
             "INSERT INTO jobs (name, digest) VALUES ('{job}', 'd'); \
              INSERT INTO job_progress (job, digest, caught_up_through, seen_at) VALUES ('{job}', 'd', {start}, {start});"
@@ -347,9 +347,13 @@ fn jobs_report_their_last_trigger(stage: &Fixture) {
         insert_run_at(stage, number, job, &day(number), "failed", "a");
     }
     insert_run(stage, 9, "often", 0, "cancelled", "a");
-    let config = stage.fleet.config_path("web-1");
-    let jobs = get(&stage.door, "jobs");
-    let job = |name: &str| jobs.as_array().unwrap().iter().find(|job| job["name"] == name).unwrap();
+    // The command lists the jobs in its own configuration, even if no daemon has them.
+    let config = stage.fleet.config_path("reader");
+    let define = |schedule: Schedule, name: &str| schedule.job(name, NEVER, "true", &[]);
+    let schedule = names.into_iter().fold(idle(&stage.fleet, &stage.database), define);
+    stage.fleet.configure("reader", &schedule.on("reader"));
+    let jobs = run_cli(&config, &["jobs", "--json"]).objects();
+    let job = |name: &str| jobs.iter().find(|job| job["name"] == name).unwrap();
     assert_eq!(job("often")["last_run"]["state"], "failed");
     for (name, state, time, date) in [
         ("often", "failed", "scheduled_at", "2020-01-05"),
@@ -359,6 +363,7 @@ fn jobs_report_their_last_trigger(stage: &Fixture) {
     ] {
         let last = &job(name)["last_trigger"];
         assert!(last["state"] == state && last[time].as_str().unwrap().starts_with(date), "{name}: {last}");
+        assert_eq!(&get(&stage.door, &format!("jobs/{name}"))["last_trigger"], last);
     }
     assert!(run_cli(&config, &["jobs", "mail"]).stdout.contains("skipped ("));
 }
