@@ -51,7 +51,7 @@ pub use offline::{HostLockGuard, HostLockOutcome, HostLocks, OfflineRuns, Offlin
 pub use output::LiveOutputs;
 pub(crate) use output::{
     RecordingsSnapshot, STDOUT_OMITTED, Style, StyledText, Styler, Transcript, is_whole_tail, missing_output,
-    unescape_tail,
+    take_plain_text, unescape_tail,
 };
 pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{

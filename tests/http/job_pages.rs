@@ -1,7 +1,13 @@
 //! What the overview, a job's page and a run's page say about jobs and their output.
 
+use std::os::unix::fs::symlink;
+use std::process::{Command, Stdio};
+
 use crate::http::browser::Browser;
-use crate::http::fixtures::Fixture;
+use crate::http::fixtures::{Fixture, idle};
+use crate::support::cli::run_cli;
+use crate::support::client::Endpoint;
+use crate::support::daemon::BINARY;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::schedule::{EVERY_SECOND, NEVER, Schedule};
@@ -96,6 +102,7 @@ fn only_a_job_that_will_run_counts_down() {
         ("over", "schedule ended"),
     ] {
         let page = browser.read(&format!("/jobs/{job}")).text;
+        assert_eq!(page.contains("Run now"), job != "off", "{job}");
         for next in [cell(&overview, job, "next").as_str(), between(&page, "<dt>Next runs</dt>", "</dd>")] {
             assert!(next.contains(text) && next.contains("data-far") == (job == "due"), "{job}: {next}");
         }
@@ -134,18 +141,22 @@ fn a_rerun_is_not_advised_while_it_is_in_progress() {
     browser.act("/jobs/a", "trigger", &[]);
     let run = format!("/runs/{}", stage.database.wait_for_run("a", "fails", |run| run.state == "failed").id);
     eventually("a rerun is advised", WAIT_TIMEOUT, || browser.read("/jobs/a").text.contains("cronlatch rerun"));
+    for path in ["/", "/jobs/a"] {
+        let page = browser.read(path);
+        page.has("<code>cronlatch rerun</code>").has(&format!("(run <a href=\"{run}\">")).lacks("`");
+    }
     browser.act(&run, "rerun", &[]);
     for path in ["/", "/jobs/a", run.as_str()] {
         eventually(format!("{path} shows the rerun"), WAIT_TIMEOUT, || {
             browser.read(path).text.contains("A rerun is in progress")
         });
-        browser.read(path).has("a failed").lacks("`cronlatch rerun`").lacks("/actions/rerun");
+        browser.read(path).has("a failed").lacks("cronlatch rerun").lacks("/actions/rerun");
     }
     std::fs::write(stage.fleet.folder().join("end"), "").unwrap();
 }
 
 #[test]
-fn output_is_coloured_on_its_page_and_escaped_in_its_download() {
+fn output_is_coloured_on_its_page_and_plain_in_its_download() {
     let print = r"printf '\033[1;31m<red>\033[0m\033]0;title\007 C:\\reports\n1%%\r100%%\n'";
     let stage = sqlite_with(|schedule| {
         (schedule.job("\"short/1\"", NEVER, print, &[]).job("tail", NEVER, print, &["store_output = false"])).job(
@@ -157,7 +168,7 @@ fn output_is_coloured_on_its_page_and_escaped_in_its_download() {
     });
     let mut browser = Browser::new(&stage.door);
     let coloured = "<span class=\"ansi-red ansi-bold\">&lt;red&gt;</span> C:\\reports\n100%\n</pre>";
-    let escaped = "\\u{1b}[1;31m<red>\\u{1b}[0m\\u{1b}]0;title\\u{7} C:\\reports\n1%\\r100%\n";
+    let escaped = "<red>\\u{1b}]0;title\\u{7} C:\\reports\n1%\\r100%\n";
     for (job, shown, file) in
         [("short/1", coloured, escaped), ("tail", coloured, escaped), ("bar", ">done\n</pre>", "working\\rdone\n")]
     {
@@ -200,4 +211,63 @@ fn a_download_is_refused_to_a_viewer_who_cannot_see_output() {
     let mut browser = Browser::new(&stage.door);
     browser.read(&format!("/runs/{}", run.id)).lacks("/output\"");
     assert_eq!(browser.read(&format!("/runs/{}/output", run.id)).lacks("hidden-4711").reply.status, 403);
+}
+
+#[test]
+fn no_page_shows_a_command_to_a_viewer_without_a_token() {
+    let stage = Fixture::tcp_with("", |schedule| {
+        let waits = ["lock = \"db\"", "overlap = \"wait\"", "wait_for = \"5m\""];
+        (schedule.table("broken", NEVER, &["command = [\"/nowhere/secret-4711\"]"]))
+            .job("skips", NEVER, "true", &["lock = \"db\""])
+            .job("waits", NEVER, "true", &waits)
+    });
+    let program = stage.fleet.folder().join("secret-4711");
+    symlink("/bin/sh", &program).unwrap();
+    let lock = |name: &str, script: &str| {
+        let mut command = Command::new(BINARY);
+        command.env("CRONLATCH_CONFIG", stage.fleet.config_path("web-1")).args(["lock", name, "--"]).arg(&program);
+        command.args(["-c", script]).stdin(Stdio::piped()).spawn().unwrap()
+    };
+    assert!(lock("brief", "true").wait().unwrap().success());
+    let mut holder = lock("db", "cat");
+    eventually("the lock is held", WAIT_TIMEOUT, || stage.database.lock("db").is_some());
+    let mut browser = Browser::new(&stage.door);
+    let mut paths = ["/", "/runs", "/timeline", "/timeline?since=5m"].map(String::from).to_vec();
+    for (job, state) in [("broken", "failed"), ("skips", "skipped"), ("waits", "waiting")] {
+        run_cli(&stage.fleet.config_path("web-1"), &["trigger", job]);
+        let run = stage.database.wait_for_run(job, state, |run| run.state == state);
+        paths.extend([format!("/jobs/{job}"), format!("/runs/{}", run.id)]);
+    }
+    let place = "position 1 of 1 in the queue for lock db";
+    eventually("the queue is shown", WAIT_TIMEOUT, || browser.read("/").text.contains(place));
+    browser.read(paths.last().unwrap()).has(place).has(": (hidden)").lacks("id=\"output\"");
+    for path in ["/", "/runs", "/jobs/broken", "/timeline?since=5m"] {
+        browser.read(path).has("cannot start the job");
+    }
+    for path in &paths {
+        assert_eq!(browser.read(path).lacks("secret-4711").reply.status, 200, "{path}");
+    }
+    // Waiting closes the command's input, which ends it.
+    assert!(holder.wait().unwrap().success());
+}
+
+#[test]
+fn the_timeline_and_messages_use_the_configured_time_zone() {
+    let mut fleet = Fleet::new();
+    let (database, socket) = (Database::sqlite_in(fleet.folder()), fleet.folder().join("http.sock"));
+    let config = idle(&fleet, &database).on("web-1").replacen("[daemon]\n", "[daemon]\ntimezone = \"Asia/Tokyo\"\n", 1);
+    fleet.start(&["web-1"], |_| format!("{config}\n[http]\nlisten = \"unix:{}\"\n", socket.display()));
+    fleet["web-1"].wait_for_event("http.listening", |_| true);
+    let mut browser = Browser::new(&Endpoint::Unix(socket));
+    browser.act("/jobs/idle", "trigger", &[]);
+    let run = database.wait_for_run("idle", "has ended", |run| run.state == "succeeded");
+    eventually("the outcome has a local time", WAIT_TIMEOUT, || {
+        browser.read(&format!("/runs/{}", run.id)).text.contains(" +09:00 and succeeded")
+    });
+    let local = run.claimed_at.unwrap() + chrono::TimeDelta::hours(9);
+    browser.read("/timeline").has("From (Asia/Tokyo)").has(&local.format(">%-d %b %H:%M:%S<").to_string());
+    let page = browser.read("/timeline?since=2020-01-01T00:00:00Z&until=2020-01-01+10:00");
+    page.has("value=\"2020-01-01T09:00:00+09:00\"").has("2020-01-01 09:00:00 +09:00 to 10:00:00 +09:00");
+    let page = browser.act("/jobs/idle", "pause", &[("until", "2090-06-01T12:00:00Z")]);
+    page.has("until 2090-06-01 21:00:00 +09:00 (");
 }

@@ -164,6 +164,7 @@ fn slots_share_a_lane_and_failures_are_marked(stage: &Fixture) {
     assert_eq!(lane.class_of(&["job2 on web-1\n", "timed out", "blocked report once"]), Some("host-0"), "{lane:#?}");
     assert_eq!(lane.class_of(&["2 short holds", "1 failed"]), Some("host-0"), "{lane:#?}");
     assert_eq!(lane.titles.iter().filter(|(class, _)| class == "mark").count(), 3, "{lane:#?}");
+    assert_eq!(between(&html, "<svg class=\"marks\"", ">").len(), 2, "icons are in a row below their slot");
     let legend = between(&html, "<ul class=\"legend\">", "</ul>")[0];
     assert!(["run failed", "run timed out", "run lost"].iter().all(|name| legend.contains(name)), "{legend}");
     let in_table = between(&html, "<strong class=\"failures\">", "<");

@@ -30,6 +30,7 @@ use crate::http::auth::{Peer, request_peer};
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::run::{StyledText, Styler, Transcript};
+use crate::store::queues::Waiting;
 use crate::trigger::{RunId, RunState};
 
 /// How often to check for new output.
@@ -82,6 +83,13 @@ impl Topic {
         let runs = situation.open.iter().chain(&snapshot.blocked).chain(&snapshot.jobs.outcomes);
         for run in runs.filter(|run| is_covered(&run.job, Some(run.run))) {
             (run.run, run.state, &run.host, run.started_at).hash(&mut hasher);
+        }
+        for waiter in &snapshot.waiters {
+            if let Waiting::Run { run, job, .. } = &waiter.who
+                && is_covered(job, Some(*run))
+            {
+                (run, waiter.position, snapshot.waiters.len()).hash(&mut hasher);
+            }
         }
         for paused in situation.paused.iter().filter(|paused| is_covered(&paused.job, None)) {
             (&paused.job, paused.from, paused.until, &paused.reason).hash(&mut hasher);

@@ -16,7 +16,7 @@ use crate::store::{Attempt, HostTzdata, MissedRow, RunRow, SharedStore, StoreErr
 ///
 /// Runs and ranges are left out for removed jobs, and for the per-host triggers of a host that has no daemon because it
 /// was stopped or forgotten. They stay in the database and count again when that host returns.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct HealthInputs {
     /// The database's time.
     pub read_at: DateTime<Utc>,

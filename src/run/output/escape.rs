@@ -45,6 +45,31 @@ pub(crate) fn unescape_tail(tail: &str) -> String {
     tail.split_inclusive('\n').map(unescape).collect()
 }
 
+/// Takes the text from unescaped `output`, without its colour sequences and with other control characters escaped. If
+/// more output follows, an end that it could turn into a colour sequence or CRLF is left in `output`.
+pub(crate) fn take_plain_text(output: &mut String, has_more: bool) -> String {
+    const MAX_SEQUENCE: usize = 128;
+    let (mut plain, mut rest) = (String::with_capacity(output.len()), output.as_str());
+    while let Some(at) = rest.find('\x1b') {
+        let after = after_colour_sequence(&rest[at..]);
+        plain += &rest[..at + usize::from(after.is_none())];
+        rest = after.unwrap_or(&rest[at + 1..]);
+    }
+    plain += rest;
+    let open = plain.rfind('\x1b').filter(|at| plain.len() - at < MAX_SEQUENCE).unwrap_or(plain.len());
+    let end = if has_more { plain[..open].trim_end_matches('\r').len() } else { plain.len() };
+    *output = plain.split_off(end);
+    plain.split('\n').map(|line| escape_line(line.as_bytes())).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the text after a leading SGR sequence. This includes the character set reset that `tput sgr0` puts before
+/// one, and the erasure that GCC and grep put after one.
+fn after_colour_sequence(text: &str) -> Option<&str> {
+    let arguments = text.strip_prefix("\x1b(B").unwrap_or(text).strip_prefix("\x1b[")?;
+    let rest = arguments.trim_start_matches(|c| matches!(c, '0'..='9' | ';' | ':')).strip_prefix('m')?;
+    Some(rest.strip_prefix("\x1b[K").unwrap_or(rest))
+}
+
 /// Matches control characters except tab, the separators at which some viewers break lines, and direction overrides.
 pub(super) fn needs_escaping(c: char) -> bool {
     (c.is_control() && c != '\t')
@@ -60,6 +85,18 @@ mod tests {
         for line in ["\x1b[31mred\x1b]0;t\x07", "1% a\r50% b\rdone", "a\r\x1b[Kb", "\x1b[1mC:\\reports 50%", r"a\r\n"] {
             assert_eq!(unescape_tail(&escape_line(line.as_bytes())), line);
         }
+    }
+
+    #[test]
+    fn plain_text_has_no_colours_wherever_the_output_is_split() {
+        let output = "\x1b[38;5;208mé\x1b[m\r\n1\r\x1b[1m2\x1b[2J \\u{1b}[1m\x1b";
+        for at in (0..=output.len()).filter(|at| output.is_char_boundary(*at)) {
+            let mut pending = output[..at].to_owned();
+            let first = take_plain_text(&mut pending, true);
+            pending += &output[at..];
+            assert_eq!(first + &take_plain_text(&mut pending, false), "é\n1\\r2\\u{1b}[2J \\u{1b}[1m\\u{1b}", "{at}");
+        }
+        assert_eq!(take_plain_text(&mut "\x1b[01;31m\x1b[Ka\x1b(B\x1b[m".to_owned(), false), "a");
     }
 
     #[test]

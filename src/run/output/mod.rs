@@ -32,7 +32,7 @@ use std::sync::Arc;
 use super::Assignment;
 use crate::events::RunLabel;
 use crate::lock::FencingToken;
-pub(crate) use escape::unescape_tail;
+pub(crate) use escape::{take_plain_text, unescape_tail};
 pub(super) use file_writer::{FileOutput, FileWriter, WriterSnapshot, finish_writing};
 pub(super) use pump::Pump;
 pub(super) use reader::ReaderSnapshot;

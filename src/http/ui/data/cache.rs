@@ -9,14 +9,17 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::snapshot::SnapshotState;
+use crate::operator::redaction::Visibility;
 use crate::store::StoreError;
 
 /// When this is reached, the whole cache is cleared.
 const MAX_ENTRIES: usize = 64;
 
-/// Runs each distinct query at most once per snapshot, however many viewers request it.
+/// Runs each distinct query at most once per snapshot, however many viewers request it. Viewers with different
+/// [`Visibility`] never share a result.
 pub struct QueryCache<K, V> {
-    entries: Mutex<HashMap<K, Cached<V>>>,
+    entries: Mutex<HashMap<(Visibility, K), Cached<V>>>,
     /// How long a page waits for its query before it uses the previous result.
     query_timeout: Duration,
     /// A result stays valid for this multiple of its query's duration, even if there is a newer snapshot.
@@ -47,14 +50,16 @@ impl<K, V> fmt::Debug for QueryCache<K, V> {
 }
 
 impl<K: Eq + Hash, V> QueryCache<K, V> {
-    /// Returns the result for snapshot `version`, running `query` if necessary. Falls back to an older result if the
-    /// query fails or `version` is `None` (an outage). Returns `None` if there is no result at all.
+    /// Returns the result for the `latest` snapshot, running `query` if necessary, which must apply the snapshot's
+    /// visibility. Falls back to an older result if the query fails or during an outage. Returns `None` if there is no
+    /// result at all.
     pub async fn get_or_load(
         &self,
-        version: Option<u64>,
+        latest: &SnapshotState,
         key: K,
         query: impl Future<Output = Result<V, StoreError>>,
     ) -> Option<Arc<V>> {
+        let (version, key) = (latest.version(), (latest.visibility, key));
         let lookup = async {
             // The lock is held during the query because the HTTP server has few database connections.
             let mut entries = self.entries.lock().await;

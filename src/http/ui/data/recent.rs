@@ -41,8 +41,8 @@ impl RecentRuns {
         snapshot.jobs.dependencies.iter().for_each(|(job, after)| upstream.entry(job).or_default().push(after));
         let wanted = ancestors(&upstream, names.iter().map(JobName::as_str).collect());
         let wanted: Vec<_> = wanted.into_iter().filter_map(|name| JobName::new(name).ok()).collect();
-        let query = ui.store.newest_of_each(&wanted, RECENT_RUNS);
-        let runs = ui.data.recent_runs.get_or_load(latest.version(), wanted.clone(), query).await;
+        let query = async { Ok(latest.visibility.apply(ui.store.newest_of_each(&wanted, RECENT_RUNS).await?)) };
+        let runs = ui.data.recent_runs.get_or_load(latest, wanted.clone(), query).await;
         let mut last = last_recorded(snapshot, runs.as_deref().map_or(&[][..], Vec::as_slice), &wanted);
         let until = Instant::now() + LOOKUP_TIME;
         for name in names {
@@ -53,7 +53,7 @@ impl RecentRuns {
             // Without any trigger of its own, the job may have been blocked before the upstream job's latest one.
             if (is_suspect || (own.is_none() && !sources.is_empty())) && Instant::now() < until {
                 let query = RunListQuery { job: Some(name.clone()), state: None, before: None, limit: 1 };
-                let found = load_runs(ui, latest.version(), &query).await;
+                let found = load_runs(ui, latest, &query).await;
                 if let Some(entry @ Entry::Range(range)) = found.as_ref().and_then(|found| found.first())
                     && failed_upstream(range).is_some()
                 {
@@ -81,8 +81,9 @@ impl RecentRuns {
 }
 
 /// Returns `None` if the database is unreachable and nothing is cached.
-pub async fn load_runs(ui: &UiState, version: Option<u64>, query: &RunListQuery) -> Option<Arc<Vec<Entry>>> {
-    ui.data.run_lists.get_or_load(version, query.clone(), query.load(&ui.store)).await
+pub async fn load_runs(ui: &UiState, latest: &SnapshotState, query: &RunListQuery) -> Option<Arc<Vec<Entry>>> {
+    let load = async { Ok(latest.visibility.apply(query.load(&ui.store).await?)) };
+    ui.data.run_lists.get_or_load(latest, query.clone(), load).await
 }
 
 /// Returns `jobs` and all jobs that they depend on.

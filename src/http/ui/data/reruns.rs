@@ -8,7 +8,7 @@ use crate::trigger::{Origin, RerunOf, RunId};
 /// Each active manual run takes one query.
 const MAX_LOOKUPS: usize = 20;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct PendingRerun {
     job: String,
     of: RerunOf,

@@ -7,6 +7,7 @@ use crate::http::ui::fields::Fields;
 use crate::job::JobName;
 use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{Found, find, newest};
+use crate::operator::redaction::Visibility;
 use crate::operator::run_details::RunContext;
 use crate::operator::why::{Evidence, Finding, JobContext};
 use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
@@ -58,19 +59,26 @@ pub struct RunDetails {
     pub findings: Vec<Finding>,
 }
 
-pub async fn look_up_run(store: &SharedStore, id: &str, plan: &JobSet) -> Result<RunLookup, StoreError> {
+pub async fn look_up_run(
+    store: &SharedStore,
+    id: &str,
+    plan: &JobSet,
+    visibility: Visibility,
+) -> Result<RunLookup, StoreError> {
     let row = match find(store, id).await? {
         Found::None => return Ok(RunLookup::None),
-        Found::One(row) => *row,
+        Found::One(row) => visibility.apply(*row),
         Found::Many(rows) => {
-            return Ok(RunLookup::Many(rows.into_iter().map(|row| Entry::Run(Box::new(row))).collect()));
+            return Ok(RunLookup::Many(
+                visibility.apply(rows).into_iter().map(|row| Entry::Run(Box::new(row))).collect(),
+            ));
         }
     };
-    let context = RunContext::read(store, &row).await?;
+    let context = visibility.apply(RunContext::read(store, &row).await?);
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
     if let Ok(name) = JobName::new(row.job.as_str()) {
         let at = row.scheduled_at;
-        let mut all = store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?;
+        let mut all = visibility.apply(store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?);
         all.retain(|other| other.row.target == row.target && other.row.origin == row.origin);
         attempts = all.iter().map(|other| Entry::Run(Box::new(other.row.clone()))).collect();
         let standing = JobContext::gather(store, &name).await?;

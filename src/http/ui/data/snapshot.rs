@@ -2,8 +2,8 @@
 
 use std::convert::Infallible;
 use std::panic::RefUnwindSafe;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
@@ -13,10 +13,13 @@ use tokio::time::{Instant, timeout};
 
 use super::reruns::{PendingRerun, withdraw_advice};
 use crate::clock::DatabaseClock;
+use crate::http::ui::viewer::Viewer;
 use crate::operator::ClusterStatus;
 use crate::operator::health::{self, HealthInputs, Problem};
 use crate::operator::held_locks::HeldLock;
 use crate::operator::history::newest;
+use crate::operator::redaction::{Visibility, redact_health};
+use crate::store::queues::Waiter;
 use crate::store::{LockRow, RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
@@ -55,6 +58,10 @@ pub struct Snapshot {
     /// The cluster's problems, most severe first.
     pub problems: Vec<Problem>,
     pub reruns: Vec<PendingRerun>,
+    /// The queues of all locks. Empty unless a run is waiting.
+    pub waiters: Vec<Waiter>,
+    /// The copy for viewers who may not see commands, once one has needed it.
+    redacted: OnceLock<Arc<Self>>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,6 +78,8 @@ pub struct SnapshotState {
     pub snapshot: Option<Arc<Snapshot>>,
     /// Set if the last refresh failed.
     pub outage: Option<Outage>,
+    /// What `snapshot` and the results of further queries for the same page may contain.
+    pub visibility: Visibility,
     /// When the last refresh started.
     started: Option<Instant>,
 }
@@ -101,7 +110,7 @@ impl Drop for Subscription {
 impl SnapshotPoller {
     /// Returns a snapshot that is at most [`MAX_AGE`] old, or the previous one if the database does not respond in
     /// time.
-    pub async fn fresh(&self) -> SnapshotState {
+    async fn fresh(&self) -> SnapshotState {
         let mut latest = self.latest.subscribe();
         let oldest_allowed = Instant::now().checked_sub(MAX_AGE).max(*self.invalidated_at.lock());
         let is_fresh = |latest: &SnapshotState| latest.started.is_some() && latest.started >= oldest_allowed;
@@ -112,12 +121,19 @@ impl SnapshotPoller {
         latest.borrow().clone()
     }
 
-    /// Like [`Self::fresh`], but includes an action that the viewer has just performed, possibly on another daemon.
-    pub async fn fresh_after(&self, has_acted: bool) -> SnapshotState {
-        if has_acted {
+    /// Returns what the viewer may see of a fresh snapshot. It includes an action that the viewer has just performed,
+    /// possibly on another daemon.
+    pub async fn fresh_for(&self, viewer: &Viewer) -> SnapshotState {
+        if viewer.flash.is_some() {
             self.invalidate();
         }
-        self.fresh().await
+        let latest = self.fresh().await;
+        if viewer.sees_output {
+            return latest;
+        }
+        let snapshot =
+            latest.snapshot.as_ref().map(|full| full.redacted.get_or_init(|| Arc::new(full.redact())).clone());
+        SnapshotState { snapshot, visibility: Visibility::Redacted, ..latest }
     }
 
     pub fn invalidate(&self) {
@@ -201,7 +217,32 @@ impl Snapshot {
         let mut problems = health::problems(&situation, &jobs, at);
         let reruns = PendingRerun::read(store, &situation, &problems).await?;
         withdraw_advice(&mut problems, &reruns);
-        Ok(Self { at, version, situation, locks, blocked, jobs, problems, reruns })
+        let is_any_waiting = situation.open.iter().any(|run| run.state == RunState::Waiting);
+        let waiters = match store.queues().filter(|_| is_any_waiting) {
+            Some(queues) => queues.waiters().await?,
+            None => Vec::new(),
+        };
+        Ok(Self { at, version, situation, locks, blocked, jobs, problems, reruns, waiters, redacted: OnceLock::new() })
+    }
+
+    fn redact(&self) -> Self {
+        let (mut situation, mut jobs) = (self.situation.clone(), HealthInputs::clone(&self.jobs));
+        situation.open = Visibility::Redacted.apply(situation.open);
+        redact_health(&mut jobs);
+        let mut problems = health::problems(&situation, &jobs, self.at);
+        withdraw_advice(&mut problems, &self.reruns);
+        Self {
+            at: self.at,
+            version: self.version,
+            situation,
+            locks: Visibility::Redacted.apply(self.locks.clone()),
+            blocked: Visibility::Redacted.apply(self.blocked.clone()),
+            jobs: Arc::new(jobs),
+            problems,
+            reruns: self.reruns.clone(),
+            waiters: Visibility::Redacted.apply(self.waiters.clone()),
+            redacted: OnceLock::new(),
+        }
     }
 }
 

@@ -6,13 +6,14 @@ use chrono::{DateTime, Utc};
 use chrono_tz::Tz;
 use maud::{Markup, html};
 
-use crate::http::ui::data::snapshot::SnapshotState;
+use crate::http::ui::data::snapshot::{Snapshot, SnapshotState};
 use crate::http::ui::paths::{job_path, run_path};
 use crate::job::tzdata;
 use crate::operator::run_details::explain_state;
 use crate::operator::timestamp::{json, utc};
+use crate::operator::why::queue_finding;
 use crate::store::{PausedJob, RunRow};
-use crate::trigger::{RunId, RunState};
+use crate::trigger::{RunId, RunState, SkipReason};
 
 /// Shows a time relative to `now`, with the absolute time as a tooltip. The script keeps it current.
 pub fn relative_time(at: DateTime<Utc>, now: DateTime<Utc>) -> Markup {
@@ -78,6 +79,16 @@ pub fn run_reason(row: &RunRow, now: DateTime<Utc>) -> Markup {
         }
         @if row.attempt > 1 { " (attempt " (row.attempt) ")" }
     }
+}
+
+/// Names the lock that a run waits for, with the run's position if it has joined the queue.
+pub fn queue_place(snapshot: &Snapshot, run: &RunRow) -> Option<String> {
+    if run.state != RunState::Waiting {
+        return None;
+    }
+    let awaits_lock = run.reason.as_deref().and_then(SkipReason::from_column).is_some();
+    let place = queue_finding(&snapshot.waiters, run.run).map(|finding| finding.sentence);
+    place.or_else(|| awaits_lock.then(|| format!("It is waiting for lock {}.", run.resource)))
 }
 
 pub fn state_link(run: &RunRow) -> Markup {

@@ -5,5 +5,6 @@ pub mod duration_chart;
 pub mod forms;
 pub mod layout;
 pub mod output;
+pub mod prose;
 pub mod run_table;
 pub mod triggers;

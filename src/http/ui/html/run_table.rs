@@ -5,6 +5,7 @@ use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use super::components::{job_link, relative_and_absolute_time, run_reason, state_link};
+use super::prose::with_local_times;
 use crate::operator::history::{Entry, describe_range, failed_upstream, range_state};
 use crate::operator::run_details::run_duration;
 use crate::store::{MissedRow, RunRow};
@@ -72,7 +73,7 @@ fn range_row(range: &MissedRow, job_column: JobColumn, zone: Tz, now: DateTime<U
                 @if let Some(upstream) = failed_upstream(range) {
                     "upstream job " (job_link(upstream)) " did not succeed"
                 } @else {
-                    (describe_range(range))
+                    (with_local_times(&describe_range(range), zone))
                 }
             }
         }

@@ -1,5 +1,5 @@
-//! Sends a run's output as a file. Control characters are escaped as in `cronlatch logs`, because the file may be
-//! printed on a terminal.
+//! Sends a run's output as a file. Colour sequences are dropped. Other control characters are escaped, because the
+//! file may be printed on a terminal.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::operator::history::{Found, find};
 use crate::operator::run_details::printable;
-use crate::run::{Transcript, missing_output};
+use crate::run::{Transcript, missing_output, take_plain_text, unescape_tail};
 use crate::store::RunRow;
 
 const HEADERS: [(HeaderName, &str); 4] = [
@@ -48,7 +48,7 @@ pub async fn download_output(
         Found::None => return Err(super::run::unknown_run(&id)),
     };
     let disposition = format!("attachment; filename=\"{}-{}.txt\"", file_stem(&row.job), row.run.short());
-    let download = Download { ui, row, transcript: Transcript::default() };
+    let download = Download { ui, row, transcript: Transcript::unescaped(), pending: String::new() };
     // The first read decides the status. A later failure aborts the response, so a partial file never looks complete.
     let (first, rest) = download.next().await.map_err(Problem::unavailable)?;
     let headers = (HEADERS, [(CONTENT_DISPOSITION, disposition)]);
@@ -69,34 +69,36 @@ struct Download {
     ui: Arc<UiState>,
     row: RunRow,
     transcript: Transcript,
+    /// Unescaped output that has been read but not sent.
+    pending: String,
 }
 
 impl Download {
     /// Returns the next part of the file, and the rest if there is more.
     async fn next(mut self) -> Result<(String, Option<Self>), &'static str> {
-        let mut text = String::new();
-        while text.len() < PART_SIZE {
+        while self.pending.len() < PART_SIZE {
             let read = timeout(OUTPUT_TIMEOUT, self.transcript.read(&self.ui.store, self.row.run)).await;
             let has_more = read.ok().and_then(Result::ok).ok_or(UNREACHABLE)?;
-            text += &self.transcript.take_text();
+            self.pending += &self.transcript.take_text();
             if !has_more {
-                return Ok((self.end(text), None));
+                return Ok((self.end(), None));
             }
         }
-        Ok((text, Some(self)))
+        Ok((take_plain_text(&mut self.pending, true), Some(self)))
     }
 
     /// Completes the last part: with the tail if nothing is stored, and a line for each way in which the file falls short.
-    fn end(mut self, mut text: String) -> String {
+    fn end(mut self) -> String {
         if self.row.state.is_final() {
             self.transcript.finish();
         }
-        text += &self.transcript.take_text();
+        self.pending += &self.transcript.take_text();
         let row =
             RunRow { output_tail: self.ui.data.outputs.last_lines(self.row.run).or(self.row.output_tail), ..self.row };
         if self.transcript.position() == 0 {
-            text += &printable(row.output_tail.as_deref().unwrap_or_default());
+            self.pending += &unescape_tail(&printable(row.output_tail.as_deref().unwrap_or_default()));
         }
+        let mut text = take_plain_text(&mut self.pending, false);
         let mut notes = missing_output(&row, &self.transcript);
         notes.extend((!row.state.is_final()).then(|| "the run has not finished".to_owned()));
         for note in notes {

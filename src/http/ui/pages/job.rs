@@ -18,6 +18,7 @@ use crate::http::problem::Problem;
 use crate::http::ui::data::jobs::{JobIndex, JobSummary};
 use crate::http::ui::data::recent::{RecentRuns, load_runs};
 use crate::http::ui::data::runs::{RUNS_PER_PAGE, RunListQuery};
+use crate::http::ui::data::snapshot::SnapshotState;
 use crate::http::ui::fields::Fields;
 use crate::http::ui::html::components::{
     absolute_time, outage_banner, pause_details, relative_and_absolute_time, state_link,
@@ -25,6 +26,7 @@ use crate::http::ui::html::components::{
 use crate::http::ui::html::duration_chart::{duration_chart, duration_of};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, severity_name};
+use crate::http::ui::html::prose::prose;
 use crate::http::ui::html::run_table::JobColumn;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::live::Topic;
@@ -49,12 +51,12 @@ pub async fn job_page(
 ) -> Result<Response, Problem> {
     let Path(name) = name.map_err(|error| Problem::not_found(error.body_text()))?;
     let name = JobName::new(name).map_err(|error| Problem::not_found(error.to_string()))?;
-    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
     let index = JobIndex::new(&plan, snapshot);
     let query = RunListQuery { job: Some(name.clone()), ..RunListQuery::from_fields(&Fields::from_query(&uri)) };
     let path = job_path(name.as_str());
-    let found = load_runs(&ui, latest.version(), &query).await;
+    let found = load_runs(&ui, &latest, &query).await;
     if snapshot.is_some() && !index.contains(&name) && found.as_ref().is_some_and(|found| found.is_empty()) {
         return Err(Problem::not_found(index.not_found(&name)));
     }
@@ -63,18 +65,20 @@ pub async fn job_page(
     // If the database did not answer, further queries would only delay the page.
     let (recent, timed) = if found.is_some() {
         let recent = RecentRuns::load(&ui, &latest, std::slice::from_ref(&name)).await;
-        (recent, timed_runs(&ui, latest.version(), &name).await)
+        (recent, timed_runs(&ui, &latest, &name).await)
     } else {
         (RecentRuns::default(), None)
     };
-    Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
+    Ok(Page::new(&ui, &viewer, NavSection::Other, name.as_str()).zone(zone).live(Topic::Job(name.clone()).stream_url(snapshot)).render(html! {
         (outage_banner(&latest, now))
         .columns {
             section #job .part.side data-part aria-label="Job details" {
                 @if let Some(description) = summary.job.and_then(|job| job.description.as_ref()) { p { (description) } }
                 (job_status(&summary, &recent, zone, now))
                 .acts {
-                    (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
+                    @if summary.job.is_none_or(|job| job.enabled) {
+                        (forms::trigger(&viewer, name.as_str(), summary.job.map(AsRef::as_ref), summary.paused.is_some(), &path))
+                    }
                     @if summary.paused.is_some() { (forms::resume(&viewer, name.as_str(), &path)) }
                     @else { (forms::pause(&viewer, name.as_str(), &path)) }
                 }
@@ -102,12 +106,12 @@ pub async fn job_page(
 }
 
 /// Returns recent runs that have a duration, newest first, whichever part of the history the page lists.
-async fn timed_runs(ui: &UiState, version: Option<u64>, job: &JobName) -> Option<Vec<RunRow>> {
+async fn timed_runs(ui: &UiState, latest: &SnapshotState, job: &JobName) -> Option<Vec<RunRow>> {
     let mut runs = Vec::new();
     for state in [None, Some(RunState::Succeeded), Some(RunState::Failed)] {
         let name = state.map(|state| state.as_str().to_owned());
         let query = RunListQuery { job: Some(job.clone()), state: name, before: None, limit: RUNS_PER_PAGE };
-        let found = load_runs(ui, version, &query).await?;
+        let found = load_runs(ui, latest, &query).await?;
         runs.extend(found.iter().filter_map(|entry| match entry {
             Entry::Run(run) if duration_of(run).is_some() => Some(RunRow::clone(run)),
             _ => None,
@@ -133,7 +137,9 @@ fn job_status(summary: &JobSummary<'_>, recent: &RecentRuns, zone: Tz, now: Date
         @if !summary.problems.is_empty() {
             ul.findings aria-label="Problems" {
                 @for finding in summary.problems.iter().map(|problem| &problem.finding) {
-                    li data-severity=(severity_name(finding.severity)) { strong { (finding.short) } " " span.soft { (finding.text) } }
+                    li data-severity=(severity_name(finding.severity)) {
+                        p { strong { (finding.short) } " " span.soft { (prose(&finding.text, finding.run, zone)) } }
+                    }
                 }
             }
         }

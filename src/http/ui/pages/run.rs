@@ -16,11 +16,12 @@ use crate::http::ui::data::output::read_stored_output;
 use crate::http::ui::data::runs::{RunDetails, RunLookup, look_up_run};
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::components::{
-    job_link, outage_banner, relative_and_absolute_time, run_link, run_reason, state_badge,
+    job_link, outage_banner, queue_place, relative_and_absolute_time, run_link, run_reason, state_badge,
 };
 use crate::http::ui::html::forms;
 use crate::http::ui::html::layout::{NavSection, Page, redirect};
 use crate::http::ui::html::output::output_markup;
+use crate::http::ui::html::prose::prose;
 use crate::http::ui::html::run_table::{JobColumn, run_table};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::{link, run_path};
@@ -42,9 +43,10 @@ pub async fn run_page(
     id: Result<Path<String>, PathRejection>,
 ) -> Result<Response, Problem> {
     let Ok(Path(id)) = id else { return Err(Problem::unknown_path()) };
-    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan, snapshot) = (ui.clock.now(), ui.data.plan(), latest.snapshot.as_deref());
-    let lookup = ui.data.runs.get_or_load(latest.version(), id.clone(), look_up_run(&ui.store, &id, &plan)).await;
+    let query = look_up_run(&ui.store, &id, &plan, latest.visibility);
+    let lookup = ui.data.runs.get_or_load(&latest, id.clone(), query).await;
     let Some(lookup) = lookup else {
         return Ok(Page::new(&ui, &viewer, NavSection::Runs, "Database unreachable").render(html! {
             (outage_banner(&latest, now))
@@ -65,24 +67,26 @@ pub async fn run_page(
     };
     let row = &details.row;
     let title = format!("{} {}", row.job, row.state);
-    let job = JobName::new(row.job.as_str()).ok();
-    let zone = job.as_ref().and_then(|job| plan.find(job)).map_or(ui.timezone, |job| job.schedule.zone());
+    let name = JobName::new(row.job.as_str()).ok();
+    let job = name.as_ref().and_then(|name| plan.find(name));
+    let is_enabled = job.is_none_or(|job| job.enabled);
+    let zone = job.map_or(ui.timezone, |job| job.schedule.zone());
     let shown =
         if viewer.sees_output { Some(ShownOutput::load(&ui, row, latest.outage.is_none()).await) } else { None };
     let stored = if shown.as_ref().is_some_and(|shown| shown.may_grow) { "&stored=1" } else { "" };
     let page =
         Page::new(&ui, &viewer, NavSection::Runs, &title).live(Topic::Run(row.run).stream_url(snapshot) + stored);
-    Ok(page.severity(severity(row.state)).render(html! {
+    Ok(page.zone(zone).severity(severity(row.state)).render(html! {
         (outage_banner(&latest, now))
         #run .columns data-part {
             div {
-                (output(row, shown.as_ref()))
-                (trigger_outcome(details))
+                @if row.state != RunState::Waiting { (output(row, shown.as_ref())) }
+                (trigger_outcome(details, zone))
                 (attempts(details, zone, now))
             }
             section.part aria-label="Run details" {
-                .acts { (action(&viewer, details, snapshot)) }
-                (detail_list(&viewer, details, zone, now))
+                .acts { (action(&viewer, details, snapshot, is_enabled)) }
+                (detail_list(details, snapshot, zone, now))
             }
         }
     }))
@@ -93,7 +97,12 @@ pub fn unknown_run(id: &str) -> Problem {
 }
 
 /// Offers to cancel an unfinished run and to rerun a finished one, or says why a rerun has to wait.
-fn action(viewer: &Viewer, RunDetails { row, attempts, .. }: &RunDetails, snapshot: Option<&Snapshot>) -> Markup {
+fn action(
+    viewer: &Viewer,
+    RunDetails { row, attempts, .. }: &RunDetails,
+    snapshot: Option<&Snapshot>,
+    is_enabled: bool,
+) -> Markup {
     let path = run_path(row.run);
     let retry = attempts.iter().find(|attempt| matches!(attempt, Entry::Run(run) if !run.state.is_final()));
     let rerun = snapshot.and_then(|snapshot| snapshot.reruns.iter().find(|rerun| rerun.repeats(row.run)));
@@ -110,7 +119,7 @@ fn action(viewer: &Viewer, RunDetails { row, attempts, .. }: &RunDetails, snapsh
                     None => "A rerun has been requested.",
                 }
             }
-        } @else {
+        } @else if is_enabled {
             (forms::rerun(viewer, row, &path))
             @if is_paused && viewer.can_write() { p.soft { "Job " (job_link(&row.job)) " is paused. Resume it before a rerun." } }
         }
@@ -188,14 +197,18 @@ fn output(row: &RunRow, shown: Option<&ShownOutput>) -> Markup {
     }
 }
 
-fn trigger_outcome(details: &RunDetails) -> Markup {
+fn trigger_outcome(details: &RunDetails, zone: Tz) -> Markup {
     // Remove this run's own ID from the sentences.
     let own_id = format!("; run {}", details.row.run);
     html! {
         @if !details.findings.is_empty() {
             section #why .part aria-labelledby="why-title" {
                 h2 #why-title { "Trigger outcome" }
-                ul.plain { @for finding in &details.findings { li data-kind=(finding.kind) { (finding.sentence.replace(&own_id, "")) } } }
+                ul.plain {
+                    @for finding in &details.findings {
+                        li data-kind=(finding.kind) { p { (prose(&finding.sentence.replace(&own_id, ""), None, zone)) } }
+                    }
+                }
             }
         }
     }
@@ -213,19 +226,24 @@ fn attempts(details: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
 }
 
 /// Lists the same fields as `cronlatch runs show`.
-fn detail_list(viewer: &Viewer, RunDetails { row, context, .. }: &RunDetails, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn detail_list(
+    RunDetails { row, context, .. }: &RunDetails,
+    snapshot: Option<&Snapshot>,
+    zone: Tz,
+    now: DateTime<Utc>,
+) -> Markup {
     let at = |time: Option<DateTime<Utc>>| time.map(|time| relative_and_absolute_time(time, zone, now));
     let text = |text: Option<String>| text.map(|text| html! { (text) });
     let started_by = context.started_by.as_ref();
     let rerun_of = started_by.and_then(|started_by| started_by.particulars.rerun_of);
-    let parameter_text =
-        started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty() && viewer.sees_output);
+    let parameter_text = started_by.map(parameters).filter(|parameter_text| !parameter_text.is_empty());
     let why = html! { (run_reason(row, now)) };
     let held = context.held.as_ref().filter(|_| row.blocked_by.is_none()).map(describe_holder);
     let fields = [
         ("Job", Some(job_link(&row.job))),
         ("State", Some(state_badge(row.state))),
         ("Reason", Some(why).filter(|why| !why.0.is_empty())),
+        ("Queue", text(snapshot.and_then(|snapshot| queue_place(snapshot, row)))),
         ("Scheduled", at(Some(row.scheduled_at))),
         ("Trigger", text(Some(row.kind.to_string()))),
         ("Requested by", text(started_by.map(StartedBy::describe))),

@@ -29,9 +29,9 @@ const PATH: &str = "/runs";
 
 pub async fn runs_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
     let query = RunListQuery::from_fields(&Fields::from_query(&uri));
-    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, snapshot) = (ui.clock.now(), latest.snapshot.as_deref());
-    let found = load_runs(&ui, latest.version(), &query).await;
+    let found = load_runs(&ui, &latest, &query).await;
     let plan = ui.data.plan();
     let index = JobIndex::new(&plan, snapshot);
     let is_empty = found.as_ref().is_some_and(|found| found.is_empty());

@@ -10,6 +10,7 @@ use super::query::TimelineRequest;
 use super::span::Span;
 use super::tracks::{Failure, LockTracks, Track, lock_tracks};
 use crate::contention::BlockedTrigger;
+use crate::operator::redaction::Visibility;
 use crate::store::{LockCount, SharedStore, StoreError, TimelineQuery};
 
 /// Holds shorter than 1/500 of the span are too thin to tell apart, so the database counts them in 200 buckets.
@@ -52,7 +53,12 @@ pub struct SlotModel {
 }
 
 impl TimelineModel {
-    pub async fn load(store: &SharedStore, request: TimelineRequest, now: DateTime<Utc>) -> Result<Self, StoreError> {
+    pub async fn load(
+        store: &SharedStore,
+        request: TimelineRequest,
+        now: DateTime<Utc>,
+        visibility: Visibility,
+    ) -> Result<Self, StoreError> {
         let span = request.span;
         let query = TimelineQuery {
             within: span.from..span.to,
@@ -61,7 +67,7 @@ impl TimelineModel {
             brief: span.length() / SHORT_HOLD_DIVISOR,
             part: span.length() / BUCKETS,
         };
-        let (timeline, fleet) = (store.timeline(&query).await?, store.known_hosts().await?);
+        let (timeline, fleet) = (visibility.apply(store.timeline(&query).await?), store.known_hosts().await?);
         let known_names = match &request.lock {
             Some(lock) if timeline.locks.is_empty() => store.lock_names(lock).await?,
             _ => Vec::new(),

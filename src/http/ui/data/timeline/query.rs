@@ -29,6 +29,8 @@ pub struct TimelineParams {
 #[derive(Clone, Debug)]
 pub struct TimelineRequest {
     pub span: Span,
+    /// The zone in which times are entered and shown.
+    pub zone: Tz,
     /// Whether the span ends now and therefore advances with time.
     pub is_live: bool,
     /// The length of a live span as entered, or `None` if the span starts at a fixed time.
@@ -59,7 +61,7 @@ impl TimelineParams {
         let lock = Some(split_slot(&self.lock).0).filter(|lock| !lock.is_empty()).map(Resource::new).transpose();
         let lock = lock.map_err(|error| format!("Invalid lock name. {error}"))?;
         let locks = self.locks.parse().unwrap_or(DEFAULT_LOCKS).clamp(1, MAX_LOCKS);
-        Ok(TimelineRequest { span, is_live: until.is_none(), length, lock, locks })
+        Ok(TimelineRequest { span, zone, is_live: until.is_none(), length, lock, locks })
     }
 }
 

@@ -1,8 +1,12 @@
 //! Time ranges: positions on the chart, axis ticks, panning and zooming.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
+use chrono::{DateTime, FixedOffset, SubsecRound, TimeDelta, Utc};
+use chrono_tz::Tz;
+
+use crate::job::tzdata::local_time;
 
 /// The width of the chart. Positions are in hundredths of a percent.
 pub const CHART_WIDTH: u32 = 10_000;
@@ -99,21 +103,27 @@ impl Span {
         Self { from: self.from.trunc_subsecs(0), to: self.to.trunc_subsecs(0) }
     }
 
-    /// Returns evenly spaced axis ticks at round times.
-    pub fn ticks(&self) -> Vec<Tick> {
+    /// Returns axis ticks at round times in `zone`. They are evenly spaced, except across a change of its offset.
+    pub fn ticks(&self, zone: Tz) -> Vec<Tick> {
         let (from, to) = (self.from.timestamp(), self.to.timestamp());
         let step = STEPS.into_iter().find(|step| to - from <= MAX_TICKS * step).unwrap_or(STEPS[STEPS.len() - 1]);
-        let first = from - (from - MONDAY).rem_euclid(step);
-        let times = (0..=MAX_TICKS).filter_map(|count| DateTime::from_timestamp(first + count * step, 0));
-        let tick = |at: DateTime<Utc>| {
-            let is_day = step < DAY && at.timestamp() % DAY == 0;
-            Tick { at, x: self.position(at), label: label(at, step, is_day), is_day }
+        let series =
+            |first: i64| (0..=MAX_TICKS + 1).filter_map(move |count| DateTime::from_timestamp(first + count * step, 0));
+        let offset = |at: DateTime<Utc>| i64::from(local_time(at, zone).offset().local_minus_utc());
+        let round_times = |with_offset: i64| {
+            series(from - (from + with_offset - MONDAY).rem_euclid(step)).filter(move |at| offset(*at) == with_offset)
         };
-        times.filter(|at| (self.from..self.to).contains(at)).map(tick).collect()
+        let offsets: BTreeSet<_> = series(from).map(offset).collect();
+        let times: BTreeSet<_> = offsets.into_iter().flat_map(round_times).collect();
+        let tick = |at: DateTime<Utc>| {
+            let is_day = step < DAY && (at.timestamp() + offset(at)) % DAY == 0;
+            Tick { at, x: self.position(at), label: label(local_time(at, zone), step, is_day), is_day }
+        };
+        times.into_iter().filter(|at| (self.from..self.to).contains(at)).map(tick).collect()
     }
 }
 
-fn label(at: DateTime<Utc>, step: i64, is_day: bool) -> String {
+fn label(at: DateTime<FixedOffset>, step: i64, is_day: bool) -> String {
     let format = match step {
         _ if is_day => "%a %-d %b",
         WEEK.. => "%-d %b",
@@ -139,7 +149,7 @@ mod tests {
     }
 
     fn labels(span: Span) -> Vec<String> {
-        span.ticks().into_iter().map(|tick| tick.label).collect()
+        span.ticks(Tz::UTC).into_iter().map(|tick| tick.label).collect()
     }
 
     #[test]
@@ -153,7 +163,20 @@ mod tests {
         let week = span("2026-12-02T20:10:00Z", "2026-12-09T20:10:00Z");
         assert_eq!(labels(week).first().map(String::as_str), Some("Thu 3"));
         let quarter = span("2026-10-01T00:00:00Z", "2026-12-30T00:00:00Z");
-        assert!(quarter.ticks().iter().all(|tick| tick.at.format("%a").to_string() == "Mon"), "{:?}", quarter.ticks());
+        assert!(
+            quarter.ticks(Tz::UTC).iter().all(|tick| tick.at.format("%a").to_string() == "Mon"),
+            "{:?}",
+            quarter.ticks(Tz::UTC)
+        );
+    }
+
+    #[test]
+    fn ticks_are_round_in_the_zone_on_both_sides_of_a_clock_change() {
+        let labels = |span: Span, zone| Vec::from_iter(span.ticks(zone).into_iter().map(|tick| tick.label));
+        let night = span("2024-10-26T18:30:00Z", "2024-10-27T12:00:00Z");
+        assert_eq!(labels(night, Tz::Europe__Berlin), ["21:00", "Sun 27 Oct", "03:00", "06:00", "09:00", "12:00"]);
+        let first = &night.ticks(Tz::Asia__Kolkata)[0];
+        assert_eq!((first.at, first.label.as_str()), (night.from, "Sun 27 Oct"));
     }
 
     #[test]
@@ -178,7 +201,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_span_has_a_few_evenly_spaced_ticks(span in any_span()) {
-            let ticks = span.ticks();
+            let ticks = span.ticks(Tz::UTC);
             prop_assert!((2..=8).contains(&ticks.len()), "{ticks:?}");
             let steps: Vec<_> = ticks.windows(2).map(|two| two[1].at - two[0].at).collect();
             prop_assert!(steps.windows(2).all(|two| two[0] == two[1]), "{ticks:?}");

@@ -8,7 +8,8 @@ use crate::clock::counted;
 use crate::http::ui::data::jobs::{JOBS_PER_PAGE, JobFilter, JobIndex, JobStatus, JobSummary};
 use crate::http::ui::data::recent::RecentRuns;
 use crate::http::ui::data::snapshot::SnapshotState;
-use crate::http::ui::html::components::{job_link, relative_time, state_link};
+use crate::http::ui::html::components::{job_link, relative_time, state_link, zoned};
+use crate::http::ui::html::prose::with_local_times;
 use crate::http::ui::html::triggers::{last_trigger, next_trigger};
 use crate::http::ui::paths::{link, run_path, with_query};
 use crate::http::ui::state::UiState;
@@ -16,7 +17,6 @@ use crate::job::JobName;
 use crate::operator::health::Kind;
 use crate::operator::history::Entry;
 use crate::operator::run_details::{explain_state, run_duration};
-use crate::operator::timestamp::utc;
 use crate::store::RunRow;
 use crate::trigger::RunState;
 
@@ -112,32 +112,32 @@ fn row(
                 @if let Some(run) = earlier { " " small.soft.below { "before: " (state_link(run)) } }
                 @for problem in summary.problems.iter().filter(|problem| !is_shown(problem.kind)) {
                     @let state = match problem.kind { Kind::Overdue | Kind::Failed => problem.kind.as_str(), _ => "missed" };
-                    " " span.state data-state=(state) title=(problem.finding.text) { (problem.kind.as_str().replace('_', " ")) }
+                    " " span.state data-state=(state) title=(with_local_times(&problem.finding.text, zone)) { (problem.kind.as_str().replace('_', " ")) }
                 }
             }
             td.next { (next_trigger(summary, summary.zone(zone), now)) }
-            td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default())) }
+            td.recent { (run_strip(strip.map(Vec::as_slice).unwrap_or_default(), zone)) }
         }
     }
 }
 
 /// Shows recent runs with the newest on the right. The links are left out of the tab order because there are many and
 /// the job page has them too.
-fn run_strip(runs: &[&RunRow]) -> Markup {
+fn run_strip(runs: &[&RunRow], zone: Tz) -> Markup {
     html! {
         ol.strip {
             @for run in runs.iter().rev() {
-                @let description = describe(run);
+                @let description = describe(run, zone);
                 li { a data-state=(run.state) href=(run_path(run.run)) title=(description) aria-label=(description) tabindex="-1" {} }
             }
         }
     }
 }
 
-fn describe(run: &RunRow) -> String {
+fn describe(run: &RunRow, zone: Tz) -> String {
     let took = run_duration(run).map(|took| format!(" after {took}")).unwrap_or_default();
     let why = explain_state(run, run.scheduled_at).map(|why| format!(": {why}")).unwrap_or_default();
-    format!("{}, {}{took}{why}", utc(run.scheduled_at), run.state)
+    format!("{}, {}{took}{why}", zoned(run.scheduled_at, zone), run.state)
 }
 
 fn pagination(filter: &JobFilter, total: usize) -> Markup {

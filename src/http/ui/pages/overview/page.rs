@@ -25,7 +25,7 @@ use crate::http::ui::viewer::Viewer;
 use crate::operator::health::Severity;
 
 pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Extension<Viewer>, uri: Uri) -> Response {
-    let latest = ui.data.poller.fresh_after(viewer.flash.is_some()).await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let (now, plan) = (ui.clock.now(), ui.data.plan());
     let fields = Fields::from_query(&uri);
     let filter = JobFilter::from_fields(&fields);
@@ -52,7 +52,7 @@ pub async fn overview_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
         .render(html! {
             (outage_banner(&latest, now))
             p #summary .summary data-part { (view.summary(index.len())) }
-            (problems_section(&findings, fields.get("problems") == Some("all")))
+            (problems_section(&findings, fields.get("problems") == Some("all"), ui.timezone))
             nav.jump aria-label="Sections" {
                 a href="#running" { "Running" } a href="#waiting" { "Waiting" } a href="#hosts" { "Hosts" } a href="#locks" { "Held locks" }
             }

@@ -3,7 +3,9 @@
 use maud::{Markup, html};
 
 use super::view::Overview;
-use crate::http::ui::html::components::{elapsed_time, folded_list, job_link, relative_time, run_reason, state_link};
+use crate::http::ui::html::components::{
+    elapsed_time, folded_list, job_link, queue_place, relative_time, run_reason, state_link,
+};
 use crate::http::ui::html::forms;
 use crate::http::ui::html::output::{output_markup, preview};
 use crate::http::ui::paths::{link, with_query};
@@ -82,6 +84,7 @@ fn waiting_item(view: &Overview<'_>, run: &RunRow) -> Markup {
                     @if let Some(until) = run.wait_until { ", times out " (relative_time(until, view.now)) }
                 }
             }
+            @if let Some(place) = queue_place(view.snapshot, run) { p.soft { (place) } }
         }
     }
 }

@@ -1,11 +1,13 @@
 //! The state that all sections of the overview share, and the summary and problem list derived from it.
 
 use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use crate::clock::counted;
 use crate::http::ui::data::snapshot::Snapshot;
 use crate::http::ui::html::layout::severity_name;
+use crate::http::ui::html::prose::prose;
 use crate::http::ui::paths::{job_path, run_path, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
@@ -51,17 +53,17 @@ impl Overview<'_> {
     }
 }
 
-pub fn problems_section(findings: &[Finding], shows_all: bool) -> Markup {
+pub fn problems_section(findings: &[Finding], shows_all: bool, zone: Tz) -> Markup {
     let listed = if shows_all { findings } else { &findings[..findings.len().min(MAX_PROBLEMS)] };
     let (shown, folded) = listed.split_at(listed.len().min(SHOWN_PROBLEMS));
     let is_short = folded.is_empty() && shown.iter().all(|it| it.short.len() + it.text.len() <= SHORT_TEXT);
     html! {
         section #wrong data-part class=[is_short.then_some("short")] aria-label=[(!findings.is_empty()).then_some("Problems")] {
             @if !findings.is_empty() {
-                ul.findings { @for finding in shown { (item(finding)) } }
+                ul.findings { @for finding in shown { (item(finding, zone)) } }
                 details #more-problems .fold open[shows_all] {
                     summary { @if folded.is_empty() { "Full text" } @else { "All " (findings.len()) " problems" } }
-                    @if !folded.is_empty() { ul.findings { @for finding in folded { (item(finding)) } } }
+                    @if !folded.is_empty() { ul.findings { @for finding in folded { (item(finding, zone)) } } }
                     @if listed.len() < findings.len() {
                         p { a href=(with_query("/", &[("problems", Some("all"))])) { "Show the other " (findings.len() - listed.len()) } }
                     }
@@ -71,14 +73,14 @@ pub fn problems_section(findings: &[Finding], shows_all: bool) -> Markup {
     }
 }
 
-fn item(finding: &Finding) -> Markup {
+fn item(finding: &Finding, zone: Tz) -> Markup {
     let path = finding.run.map(run_path).or_else(|| finding.job.as_deref().map(job_path));
     html! {
         li data-severity=(severity_name(finding.severity)) {
             p {
                 strong { @if let Some(path) = path { a href=(path) { (finding.short) } } @else { (finding.short) } }
                 " "
-                span.soft { (finding.text) }
+                span.soft { (prose(&finding.text, finding.run, zone)) }
             }
         }
     }

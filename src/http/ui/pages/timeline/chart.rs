@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use super::summary::{HoldSummary, describe_blocked, format_range, percentage};
@@ -26,9 +27,6 @@ const BAR_HEIGHT: u32 = 20;
 
 /// Text that starts beyond this position could leave the chart.
 const RIGHT_MARGIN: u32 = 9_400;
-
-/// An icon before this position would cover the name of its lane.
-const LEFT_MARGIN: u32 = 100;
 
 pub fn timeline_chart(model: &TimelineModel) -> Markup {
     let (from, to) = (model.request.span.from.timestamp_millis(), model.request.span.to.timestamp_millis());
@@ -51,7 +49,7 @@ fn percent(position: u32) -> String {
 }
 
 fn axis(model: &TimelineModel) -> Markup {
-    let ticks = model.request.span.ticks();
+    let ticks = model.request.span.ticks(model.request.zone);
     html! {
         svg.axis aria-hidden="true" width="100%" height="20" {
             @for tick in &ticks {
@@ -82,10 +80,15 @@ fn lane(model: &TimelineModel, lock: &LockModel) -> Markup {
                 @if lock.has_slots() { p.slot { span { "slot " (slot.number) " of " (name) } (held(slot)) } }
                 svg.bars aria-hidden="true" width="100%" height=(BAR_HEIGHT + 4) {
                     @for shape in &slot.layout.bars { (bar(model, lock, slot, shape)) }
-                    @for shape in &slot.layout.marks { (mark(model, lock, slot, shape)) }
+                }
+                // Icons have their own row, because they are wider than a short bar.
+                @if !slot.layout.marks.is_empty() {
+                    svg.marks aria-hidden="true" width="100%" height="20" {
+                        @for shape in &slot.layout.marks { (mark(model, lock, slot, shape)) }
+                    }
                 }
             }
-            @for job in &lock.blocked_rows { (blocked_row(lock, job)) }
+            @for job in &lock.blocked_rows { (blocked_row(lock, job, model.request.zone)) }
         }
     }
 }
@@ -105,11 +108,9 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
     let summary = HoldSummary::for_bar(bar, lock, slot, model.request.span);
     let (class, fill) = paint(model.palette.style(summary.holds.host.as_deref()));
     let (x, width) = (percent(bar.extent.x), percent(bar.extent.width));
-    // Indent the label to leave space for the takeover icon.
-    let (indent, fraction) = match &bar.content {
-        BarContent::Hold(index) if slot.track.lane.holds[*index].taken_from.is_some() => (22, 1.0),
-        BarContent::Group(group) if group.count > 1 => (7, group.utilization()),
-        _ => (7, 1.0),
+    let fraction = match &bar.content {
+        BarContent::Group(group) if group.count > 1 => group.utilization(),
+        _ => 1.0,
     };
     let bar_height = f64::from(BAR_HEIGHT) * (0.2 + 0.8 * fraction);
     let top = 2.0 + (f64::from(BAR_HEIGHT) - bar_height) / 2.0;
@@ -117,7 +118,7 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
     linked(
         summary.holds.run.as_deref(),
         &class,
-        &summary.tooltip_lines(),
+        &summary.tooltip_lines(model.request.zone),
         html! {
             @if summary.has_failed {
                 rect.failed fill="url(#failed)" x=(x) width=(width) y=(y) height=(height) rx="2" {}
@@ -125,27 +126,27 @@ fn bar(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, bar: &Bar) -> 
             } @else {
                 rect fill=(fill) x=(x) width=(width) y=(y) height=(height) rx="2" {}
             }
-            @if fraction >= 1.0 { (bar_label(&summary, bar.extent, indent)) }
+            @if fraction >= 1.0 { (bar_label(&summary, bar.extent)) }
         },
     )
 }
 
 /// Labels a bar with as much of the host and job as fits. Text that is wider than estimated is clipped by the bar.
-fn bar_label(summary: &HoldSummary, extent: Extent, indent: u32) -> Markup {
+fn bar_label(summary: &HoldSummary, extent: Extent) -> Markup {
     let capacity = |chars: u32| usize::try_from(extent.width * chars / CHART_WIDTH).unwrap_or_default();
     let full_label = [summary.holds.host.as_deref(), summary.holds.what.as_deref()]
         .into_iter()
         .flatten()
         .collect::<Vec<_>>()
         .join(" · ");
-    let fits = |text: &str, chars| text.chars().count() + usize::from(indent > 7) * 2 < capacity(chars);
+    let fits = |text: &str, chars| text.chars().count() < capacity(chars);
     let text = [full_label.as_str(), summary.holds.host.as_deref().unwrap_or_default()]
         .into_iter()
         .find(|text| fits(text, WIDE_CHARS));
     html! {
         @if let Some(text) = text.filter(|text| !text.is_empty()) {
             svg.wide[!fits(text, NARROW_CHARS)] x=(percent(extent.x)) width=(percent(extent.width)) height=(BAR_HEIGHT + 4) {
-                text x=(indent) y="16" { (text) }
+                text x="7" y="16" { (text) }
             }
         }
     }
@@ -164,21 +165,25 @@ fn linked(run: Option<&str>, class: &str, title: &[String], shape: Markup) -> Ma
 
 fn mark(model: &TimelineModel, lock: &LockModel, slot: &SlotModel, mark: &Mark) -> Markup {
     let summary = HoldSummary::for_hold(mark.hold, lock, slot, model.request.span);
-    let mut lines = summary.tooltip_lines();
+    let mut lines = summary.tooltip_lines(model.request.zone);
     if mark.count > 1 {
         lines.insert(0, format!("{} {}, most recently:", mark_name(mark.kind), times(mark.count)));
     }
     let failures = slot.track.failures_of(mark.hold);
     let run = failures.iter().rfind(|failure| mark.kind == MarkKind::Failure(failure.kind)).map(|failure| &failure.run);
-    // Draw a takeover to the right of its position and an end to the left, because they often coincide.
-    let shift = if mark.kind == MarkKind::TookOver || mark.x < LEFT_MARGIN { 10 } else { -8 };
+    // Draw a takeover to the right of its position and the end that allows it to the left, because they often coincide.
+    let shift = match mark.kind {
+        MarkKind::TookOver => 8,
+        MarkKind::Expired | MarkKind::ForceReleased | MarkKind::Failure(FailureKind::Lost) => -8,
+        MarkKind::Failure(FailureKind::Failed | FailureKind::TimedOut) => 0,
+    };
     let shape = html! {
         (icon(mark.kind))
         @if mark.count > 1 && mark.x <= RIGHT_MARGIN { text.count x="9" y="4" { "×" (mark.count) } }
     };
     html! {
         svg x=(percent(mark.x)) overflow="visible" {
-            g transform=(format!("translate({shift} 12)")) { (linked(run.map(String::as_str), "mark", &lines, shape)) }
+            g transform=(format!("translate({shift} 8)")) { (linked(run.map(String::as_str), "mark", &lines, shape)) }
         }
     }
 }
@@ -208,7 +213,7 @@ fn icon(kind: MarkKind) -> Markup {
     }
 }
 
-fn blocked_row(lock: &LockModel, job: &BlockedRow) -> Markup {
+fn blocked_row(lock: &LockModel, job: &BlockedRow, zone: Tz) -> Markup {
     let jobs = match job.jobs.as_slice() {
         [one] => one.clone(),
         several => counted(several.len(), "other job"),
@@ -219,16 +224,16 @@ fn blocked_row(lock: &LockModel, job: &BlockedRow) -> Markup {
             span { strong { (job.count) } " blocked" }
         }
         svg.held-off aria-hidden="true" width="100%" height="12" {
-            @for shape in &job.segments { (segment(lock, shape)) }
+            @for shape in &job.segments { (segment(lock, shape, zone)) }
         }
     }
 }
 
-fn segment(lock: &LockModel, segment: &BlockedSegment) -> Markup {
+fn segment(lock: &LockModel, segment: &BlockedSegment, zone: Tz) -> Markup {
     let triggers = || segment.triggers.iter().map(|index| &lock.blocked[*index]);
     let (Some(first), Some(last)) = (triggers().next(), triggers().next_back()) else { return html! {} };
     let mut lines = describe_blocked(triggers());
-    lines.push(format_range(first.at, last.at));
+    lines.push(format_range(first.at, last.at, zone));
     lines.push(format!("by {}", last.by.describe()));
     let (x, width) = (percent(segment.extent.x), percent(segment.extent.width));
     let run = Some(first.run.as_str()).filter(|_| segment.triggers.len() == 1);

@@ -7,6 +7,8 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use chrono::{DateTime, SecondsFormat};
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use super::chart::timeline_chart;
@@ -18,15 +20,15 @@ use crate::http::ui::data::jobs::with_suggestion;
 use crate::http::ui::data::timeline::model::TimelineModel;
 use crate::http::ui::data::timeline::query::{TIMELINE_PATH, TimelineParams};
 use crate::http::ui::fields::Fields;
-use crate::http::ui::html::components::outage_banner;
+use crate::http::ui::html::components::{outage_banner, zoned};
 use crate::http::ui::html::layout::{NavSection, Page};
 use crate::http::ui::live::Topic;
 use crate::http::ui::paths::link;
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
+use crate::job::tzdata::local_time;
 use crate::lock::Resource;
-use crate::operator::timestamp::utc;
 
 const TITLE: &str = "Lock timeline";
 
@@ -41,21 +43,22 @@ pub async fn timeline_page(State(ui): State<Arc<UiState>>, Extension(viewer): Ex
     let request = match params.parse(ui.timezone, now) {
         Ok(request) => request,
         Err(message) => {
-            let content = html! { p.note.refused role="alert" { (message) } (filter_form(&params, &plan)) };
+            let content =
+                html! { p.note.refused role="alert" { (message) } (filter_form(&params, &plan, ui.timezone)) };
             return (StatusCode::UNPROCESSABLE_ENTITY, page.render(content)).into_response();
         }
     };
-    let latest = ui.data.poller.fresh().await;
+    let latest = ui.data.poller.fresh_for(&viewer).await;
     let snapshot = latest.snapshot.as_deref();
     let page = if request.is_live { page.live(Topic::All.stream_url(snapshot)) } else { page };
     let model = ui
         .data
         .timelines
-        .get_or_load(latest.version(), params.clone(), TimelineModel::load(&ui.store, request, now))
+        .get_or_load(&latest, params.clone(), TimelineModel::load(&ui.store, request, now, latest.visibility))
         .await;
     page.render(html! {
         (outage_banner(&latest, now))
-        (filter_form(&params, &plan))
+        (filter_form(&params, &plan, ui.timezone))
         @match model.as_deref() {
             Some(model) => (content(model, &plan)),
             None => section.part {
@@ -118,7 +121,7 @@ fn navigation(model: &TimelineModel) -> Markup {
         @if let Some(lock) = &request.lock {
             p { "Showing only " strong { (lock) } " · " a href=(request.lock_url(None, now)) { "Show all locks" } }
         }
-        p.soft { (format_range(span.from, span.to)) }
+        p.soft { (format_range(span.from, span.to, request.zone)) }
     }
 }
 
@@ -127,7 +130,7 @@ fn truncation_notes(model: &TimelineModel) -> Markup {
     html! {
         @if let Some(cut_off) = model.cut_off {
             p.soft {
-                "This time range has too many runs. Data before " (utc(cut_off)) " is incomplete. "
+                "This time range has too many runs. Data before " (zoned(cut_off, model.request.zone)) " is incomplete. "
                 "Choose a shorter range to see all of it."
             }
         }
@@ -140,11 +143,17 @@ fn truncation_notes(model: &TimelineModel) -> Markup {
     }
 }
 
-fn filter_form(params: &TimelineParams, plan: &JobSet) -> Markup {
+/// Converts a timestamp, as the links and the script put it in the URL, to `zone`. Other input is left as it is.
+fn in_zone(input: &str, zone: Tz) -> String {
+    let convert = |at: DateTime<_>| local_time(at.to_utc(), zone).to_rfc3339_opts(SecondsFormat::AutoSi, true);
+    DateTime::parse_from_rfc3339(input).map_or_else(|_| input.to_owned(), convert)
+}
+
+fn filter_form(params: &TimelineParams, plan: &JobSet, zone: Tz) -> Markup {
     const MAX_SUGGESTIONS: usize = 200;
     let fields = [
-        ("since", "From", &params.since, "24h, yesterday 08:00", "periods"),
-        ("until", "To", &params.until, "now", "periods"),
+        ("since", "From", &in_zone(&params.since, zone), "24h, yesterday 08:00", "periods"),
+        ("until", "To", &in_zone(&params.until, zone), "now", "periods"),
         ("lock", "Lock", &params.lock, "all", "lock-names"),
     ];
     let mut locks: Vec<_> = plan.jobs().map(|job| job.resource.as_str()).collect();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use chrono_tz::Tz;
 
 use crate::clock::{counted, human};
 use crate::contention::{BlockedTrigger, HoldOutcome, LaneHold, format_holder, summarize_outcomes, times};
@@ -11,7 +12,7 @@ use crate::http::ui::data::timeline::layout::{Bar, BarContent, HoldGroup};
 use crate::http::ui::data::timeline::model::{LockModel, SlotModel};
 use crate::http::ui::data::timeline::span::Span;
 use crate::http::ui::data::timeline::tracks::{Failure, FailureKind};
-use crate::operator::timestamp::utc;
+use crate::http::ui::html::components::zoned;
 use crate::operator::why::describe_reason;
 
 /// A description of one hold or one group of holds.
@@ -64,26 +65,26 @@ impl HoldSummary {
         }
     }
 
-    pub fn tooltip_lines(&self) -> Vec<String> {
+    pub fn tooltip_lines(&self, zone: Tz) -> Vec<String> {
         let HoldGroup { count, host, what, from, to, held, .. } = &self.holds;
         let who = match (what, host) {
             (None, None) if *count > 1 => "several jobs on several hosts".to_owned(),
             (what, host) => format_holder(what.as_deref(), host.as_deref()),
         };
         let when = if self.is_open {
-            format!("since {}, {} so far", utc(*from), human(*held))
+            format!("since {}, {} so far", zoned(*from, zone), human(*held))
         } else {
-            format!("{}, {}", format_range(*from, *to), human((*to - *from).to_std().unwrap_or_default()))
+            format!("{}, {}", format_range(*from, *to, zone), human((*to - *from).to_std().unwrap_or_default()))
         };
         [who, when].into_iter().chain(self.failures.clone()).chain(self.events.iter().cloned()).collect()
     }
 }
 
 /// Formats a time range and omits the second date if it equals the first.
-pub fn format_range(from: DateTime<Utc>, to: DateTime<Utc>) -> String {
-    let same_day = from.date_naive() == to.date_naive();
-    let until = if same_day { to.format("%H:%M:%SZ").to_string() } else { utc(to) };
-    format!("{} to {until}", utc(from))
+pub fn format_range(from: DateTime<Utc>, to: DateTime<Utc>, zone: Tz) -> String {
+    let (from, to) = (zoned(from, zone), zoned(to, zone));
+    let until = to.split_once(' ').filter(|(date, _)| from.starts_with(date)).map_or(to.as_str(), |(_, time)| time);
+    format!("{from} to {until}")
 }
 
 pub fn percentage(part: Duration, total: Duration) -> String {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use chrono_tz::Tz;
 use maud::{Markup, html};
 
 use super::summary::{HoldSummary, count_failures, describe_blocked_by_others, format_range, percentage};
@@ -12,6 +13,7 @@ use crate::http::ui::data::timeline::layout::BarContent;
 use crate::http::ui::data::timeline::model::{LockModel, SlotModel, TimelineModel};
 use crate::http::ui::data::timeline::span::Span;
 use crate::http::ui::paths::link;
+use crate::job::tzdata::local_time;
 
 /// The rows per slot, and per lock without blocked triggers or marks. There is no limit if one lock is selected.
 const MAX_ROWS: usize = 6;
@@ -20,12 +22,18 @@ const MAX_QUIET_ROWS: usize = 2;
 /// The newest failures of a merged bar that get their own rows.
 const MAX_FAILURES_PER_GROUP: usize = 10;
 
-const COLUMNS: [&str; 5] = ["From (UTC)", "Duration", "Host", "Holder", "Events"];
+/// The columns after the first, which is the start time.
+const COLUMNS: [&str; 4] = ["Duration", "Host", "Holder", "Events"];
 
 pub fn holds_table(model: &TimelineModel) -> Markup {
     html! {
         table.rows .holds {
-            thead { tr { @for name in COLUMNS { th scope="col" { (name) } } } }
+            thead {
+                tr {
+                    th scope="col" { "From (" (model.request.zone.name()) ")" }
+                    @for name in COLUMNS { th scope="col" { (name) } }
+                }
+            }
             @for lock in &model.locks { (lock_rows(model, lock)) }
         }
     }
@@ -49,7 +57,7 @@ fn lock_rows(model: &TimelineModel, lock: &LockModel) -> Markup {
     html! {
         tbody {
             tr.lock {
-                th colspan=(COLUMNS.len()) scope="rowgroup" {
+                th colspan=(COLUMNS.len() + 1) scope="rowgroup" {
                     a href=(path) { (name) } " "
                     span.soft {
                         "held " (times(count.held))
@@ -61,13 +69,13 @@ fn lock_rows(model: &TimelineModel, lock: &LockModel) -> Markup {
             }
             @for (slot, (summaries, _)) in &slots {
                 @if lock.has_slots() {
-                    tr.slot { td colspan=(COLUMNS.len()) { "Slot " (slot.number) " of " (name) " " span.soft { "held " (share(slot)) } } }
+                    tr.slot { td colspan=(COLUMNS.len() + 1) { "Slot " (slot.number) " of " (name) " " span.soft { "held " (share(slot)) } } }
                 }
-                @for summary in summaries { (hold_row(summary)) }
+                @for summary in summaries { (hold_row(summary, model.request.zone)) }
             }
-            @for text in describe_blocked_by_others(lock) { tr { td colspan=(COLUMNS.len()) { (text) } } }
+            @for text in describe_blocked_by_others(lock) { tr { td colspan=(COLUMNS.len() + 1) { (text) } } }
             @if omitted > 0 {
-                tr { td colspan=(COLUMNS.len()) { a href=(path) { "and " (omitted) " more" } } }
+                tr { td colspan=(COLUMNS.len() + 1) { a href=(path) { "and " (omitted) " more" } } }
             }
         }
     }
@@ -104,14 +112,14 @@ fn weight(SlotModel { track, .. }: &SlotModel, index: usize, width: u32) -> Weig
     (hold.held_off.len(), hold.is_notable() || track.failures.contains_key(&index), width)
 }
 
-fn hold_row(HoldSummary { holds, is_open, failures, events, .. }: &HoldSummary) -> Markup {
-    let when = if *is_open { "still held".to_owned() } else { format_range(holds.from, holds.to) };
+fn hold_row(HoldSummary { holds, is_open, failures, events, .. }: &HoldSummary, zone: Tz) -> Markup {
+    let when = if *is_open { "still held".to_owned() } else { format_range(holds.from, holds.to, zone) };
     let what = holds.what.as_deref().unwrap_or("several");
     html! {
         tr {
-            td.at { time datetime=(holds.from.to_rfc3339()) title=(when) { (holds.from.format("%-d %b %H:%M:%S")) } }
+            td.at { time datetime=(holds.from.to_rfc3339()) title=(when) { (local_time(holds.from, zone).format("%-d %b %H:%M:%S")) } }
             td.took { (human(holds.held)) @if *is_open { " so far" } }
-            td { (holds.host.as_deref().unwrap_or(if holds.count == 1 { "over HTTP" } else { "several" })) }
+            td.host { (holds.host.as_deref().unwrap_or(if holds.count == 1 { "over HTTP" } else { "several" })) }
             td { @if let Some(run) = &holds.run { a href=(link(&format!("/runs/{run}"))) { (what) } } @else { (what) } }
             td.why {
                 @if let Some(failures) = failures { strong.failures { (failures) } @if !events.is_empty() { "; " } }
