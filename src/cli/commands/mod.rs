@@ -96,7 +96,7 @@ enum Command {
     Env(env::Env),
     /// Show hosts, running and waiting jobs, and problems
     Status(status::Status),
-    /// List the jobs with their state, last trigger and next scheduled time
+    /// List the jobs with their state, last trigger and next time
     Jobs(jobs::Jobs),
     /// Show the run history, newest first
     Runs(runs::Runs),
