@@ -24,6 +24,7 @@ mod final_output;
 mod forced_release;
 mod job_pings;
 pub mod jobs;
+mod just_reloaded;
 mod leaks;
 mod lease;
 mod left_behind;

@@ -7,7 +7,7 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, wait_for_beat};
-use crate::support::cli::run_cli;
+use crate::support::cli::{command, run_cli};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 use crate::support::postgres::Cluster;
@@ -72,12 +72,14 @@ fn a_trigger_that_waits_for_a_slot_follows_a_reload() {
     let before = before.job("manual", NEVER, "echo old-manual >> ran", &[]);
     let after = after.job("manual", NEVER, "echo new-manual >> ran", &[]);
     reload(&fleet, &with_one_slot(&before, "a"));
-    let mut manual = crate::support::cli::command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
+    let mut manual = command(&fleet.config_path("a"), &["trigger", "manual"]).spawn().unwrap();
+    let is_requested = || database.rows("requests").iter().any(|request| request["job"] == "manual");
+    eventually("the manual trigger is requested", WAIT_TIMEOUT, is_requested);
     eventually("the triggers are due", WAIT_TIMEOUT, || Utc::now() > at + TimeDelta::seconds(1));
     reload(&fleet, &with_one_slot(&after, "a"));
     finish_first_runs(&fleet);
     database.wait_for_run("manual", "succeeds", |run| run.state == "succeeded");
-    manual.wait().unwrap();
+    assert!(manual.wait().unwrap().success());
     assert_eq!(what_ran(&mut fleet, &database), ["new-command", "new-manual", "unchanged"]);
 }
 

@@ -12,6 +12,7 @@ use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, timestamp};
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, checked_add, parse};
+use crate::operator::job_lookup::JobLookup;
 use crate::operator::{parse_reason, pause};
 use crate::store::{PauseRequest, Paused, Resumed};
 
@@ -134,9 +135,10 @@ fn paused_jobs(db: &Database) -> Result<Vec<JobName>, Failure> {
 impl Jobs {
     /// Returns the named jobs after checking all of them, so that a typo cannot leave the work half done.
     fn validated(&self, db: &Database, path: &Path) -> Result<Vec<JobName>, Failure> {
-        for job in &self.names {
-            if db.query_checked(async |store| store.job(job).await)?.is_none() {
-                return Err(unregistered_job(db, job, path));
+        for name in &self.names {
+            let is_local = db.config().job(name).is_some();
+            if db.query_checked(async |store| JobLookup { store, name, is_local }.registered().await)?.is_none() {
+                return Err(unregistered_job(db, name, path));
             }
         }
         Ok(self.names.clone())

@@ -68,8 +68,8 @@ impl Registrar {
                 let work = self.ctx.handover.begin_work().await;
                 JobSet::follow_cluster_rules(&mut new);
                 events::set_metric_jobs(new.names());
-                events::daemon_reloaded(new.len(), &new.digest);
                 let old = self.jobs.replace(&new);
+                events::daemon_reloaded(new.len(), &new.digest);
                 on_applied();
                 // The receiver lives as long as this future.
                 applied.send((new, old, BootInstant::now(), work)).ok();

@@ -20,6 +20,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::history::json::RunJson;
+use crate::operator::job_lookup::JobLookup;
 use crate::operator::manual_run::{LocalJob, RunRequest};
 use crate::operator::{parse_reason, restored};
 use crate::run::is_whole_tail;
@@ -90,11 +91,12 @@ impl Trigger {
 
     /// Records the request and reports its progress.
     pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
-        let Some(row) = db.query_checked(async |store| store.job(&self.job).await)? else {
-            return Err(unregistered_job(db, &self.job, path));
-        };
+        let (name, local_job) = (&self.job, db.config().job(&self.job));
+        let row = db.query_checked(async |store| {
+            JobLookup { store, name, is_local: local_job.is_some() }.loaded_on(self.host.as_ref()).await
+        })?;
+        let row = row.ok_or_else(|| unregistered_job(db, name, path))?;
         let at = self.start_time(db, row.now)?;
-        let local_job = db.config().job(&self.job);
         let file = path.display().to_string();
         let in_file = local_job.map(|job| LocalJob { job, file: &file });
         let recorded = db.query(async |store| self.start(at).submit(store, &row, in_file).await)??;

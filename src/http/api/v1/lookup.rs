@@ -4,12 +4,14 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 
 use super::input::sentence;
+use crate::fleet::HostName;
 use crate::http::api::state::ApiState;
 use crate::http::problem::Problem;
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::operator::did_you_mean;
 use crate::operator::history::{Found, find, newest_run};
+use crate::operator::job_lookup::JobLookup;
 use crate::store::{JobRow, RunRow};
 
 pub(super) type Segment = Result<Path<String>, PathRejection>;
@@ -24,7 +26,20 @@ pub(super) fn job_name(segment: Segment) -> Result<JobName, Problem> {
 
 /// Reads a job that a daemon has registered.
 pub(super) async fn registered_job(api: &ApiState, name: &JobName) -> Result<JobRow, Problem> {
-    match api.store.job(name).await? {
+    require_row(api, name, job_lookup(api, name).registered().await?).await
+}
+
+/// Reads a job that is to run on `host`, or on any host.
+pub(super) async fn job_to_run(api: &ApiState, name: &JobName, host: Option<&HostName>) -> Result<JobRow, Problem> {
+    require_row(api, name, job_lookup(api, name).loaded_on(host).await?).await
+}
+
+fn job_lookup<'a>(api: &'a ApiState, name: &'a JobName) -> JobLookup<'a> {
+    JobLookup { store: &api.store, name, is_local: api.metrics.local_job(name).is_some() }
+}
+
+async fn require_row(api: &ApiState, name: &JobName, row: Option<JobRow>) -> Result<JobRow, Problem> {
+    match row {
         Some(row) => Ok(row),
         None => Err(unknown_job(api, name).await),
     }

@@ -124,7 +124,9 @@ struct Plan {
 }
 
 async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Input) -> Result<Plan, Problem> {
-    let row = lookup::registered_job(api, &job).await?;
+    // An unknown job is reported before an invalid host.
+    let host = input.host();
+    let row = lookup::job_to_run(api, &job, host.as_ref().ok().and_then(Option::as_ref)).await?;
     let (parameters, at) = (input.strings("parameters")?, input.time("at", api, TimeDirection::Future)?);
     if let Some(at) = at.filter(|at| *at <= row.now) {
         return Err(input.invalid("at", &format!("{} is in the past; omit it to run now", timestamp::utc(at))));
@@ -136,7 +138,7 @@ async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Inpu
     }
     let request = RunRequest {
         job,
-        host: input.host()?,
+        host: host?,
         reason: input.reason()?,
         even_if_paused: input.flag("even_if_paused")?,
         at,
@@ -185,7 +187,7 @@ async fn plan_rerun(api: &ApiState, caller: Caller, id: &str, input: &Input) -> 
     let repetition = Repetition::of_run(&api.store, &original).await?.map_err(conflict)?;
     let warnings = repetition.warnings(&api.store).await?;
     let Repetition { job, host, particulars, .. } = repetition;
-    let row = lookup::registered_job(api, &job).await?;
+    let row = lookup::job_to_run(api, &job, host.as_ref()).await?;
     let request =
         RunRequest { job, host, reason, even_if_paused, at: None, particulars, by: caller.name(&api.host).await };
     let targets = find_targets(api, &request, &row).await?.map_err(conflict)?;
