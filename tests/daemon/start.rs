@@ -89,14 +89,17 @@ fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["catch_up = \"none\""]);
     fleet.configure("a", &schedule.on("a"));
     assert_eq!(crate::daemon::commands::cronlatch(&fleet.config_path("a"), &["migrate"]).code, 0);
-    // Several round trips separate registering the job from starting to schedule. The delay widens that gap.
+    // Several round trips separate registering the job from starting to schedule. The delay widens that gap to more
+    // than the second between two triggers, and well below the five seconds after which a trigger is left to catch-up.
     let proxy = Proxy::to_port(Cluster::shared().port());
-    proxy.set(Mode::Delay(Duration::from_millis(100)));
+    proxy.set(Mode::Delay(Duration::from_millis(60)));
     let schedule = schedule.url(proxy.url(database.url()));
     fleet.start(&["a"], |host| schedule.on(host));
     let known = || database.rows("job_progress").iter().find_map(|row| parse_timestamp(&row["caught_up_through"]));
     eventually("the job is registered", WAIT_TIMEOUT, || known().is_some());
     let first = known().unwrap().trunc_subsecs(0) + TimeDelta::seconds(1);
+    let started = parse_timestamp(&fleet["a"].wait_for_event("daemon.started", |_| true)["timestamp"]).unwrap();
+    assert!(first < started, "the trigger at {first} was not due during the startup, which ended at {started}");
     database.wait_for_run("tick", &format!("at {first}"), |run| run.scheduled_at == first);
 }
 
