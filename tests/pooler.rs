@@ -46,7 +46,8 @@ fn host_at(location: Location) -> SharedStore {
 }
 
 fn claim(host: &HostName, instance: InstanceId, number: u32) -> Claim {
-    let job = JobName::new(format!("job-{}", number % 5)).unwrap();
+    // Triggers of one job would be skipped while a slower host still runs an earlier one.
+    let job = JobName::new(format!("job-{number}")).unwrap();
     let at = Utc::now() - TimeDelta::minutes(5) + TimeDelta::seconds(i64::from(number));
     let at = at - TimeDelta::nanoseconds(i64::from(at.timestamp_subsec_nanos()));
     Claim {
