@@ -93,7 +93,7 @@ pub(super) fn unregistered_job(db: &Database, job: &JobName, path: &Path) -> Fai
     // A daemon that starts while the database is behind does not register its jobs.
     let behind = || restored::behind_with_fix(&db.query(async |store| store.counter().await).ok()?);
     let (job, path) = (job.as_str(), path.display());
-    Failure::usage(match is_configured {
+    let message = match is_configured {
         true => match behind() {
             Some(behind) => format!("job {job:?} is in {path} but not in the database: {behind}"),
             None => format!("job {job:?} is in {path}, but no daemon has loaded it yet; start or reload a daemon"),
@@ -102,5 +102,9 @@ pub(super) fn unregistered_job(db: &Database, job: &JobName, path: &Path) -> Fai
             let suggestion = suggest_job(db, job);
             format!("no job {job:?}: it is not in {path}, and no daemon has ever loaded it{suggestion}")
         }
-    })
+    };
+    // A file with a problem may define the job, and makes the daemon refuse a reload. Only a daemon needs jobs.
+    let is_invalid = db.config().problems.iter().any(|problem| problem.wrong != "No jobs are defined.");
+    let hint = "\nThis host's files have problems, which prevent a reload. Run `cronlatch check`.";
+    Failure::usage(if is_invalid { message + hint } else { message })
 }

@@ -1,17 +1,18 @@
 //! Reads a job's row for an action, allowing for a reload that is still in progress.
 //!
 //! `systemctl reload` returns before the daemon has registered its new jobs in the database. If the local
-//! configuration has a job that the database lacks, these functions therefore wait briefly for a running daemon.
+//! configuration has a job that the database lacks, these functions therefore wait briefly for the running daemons.
+//! After that they return the row as it is, and the caller decides whether to refuse.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::fleet::HostName;
-use crate::job::JobName;
+use crate::fleet::{HostName, HostRow};
+use crate::job::{Job, JobName, RunOn};
 use crate::store::{JobRow, SharedStore, StoreError};
 
-/// Longer than `[daemon] watch` usually takes to reload, and shorter than the timeout of an HTTP request.
+/// Covers a reload started by `[daemon] watch`, and stays below the timeout of an HTTP request.
 const RELOAD_WAIT: Duration = Duration::from_secs(5);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -19,39 +20,45 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct JobLookup<'a> {
     pub store: &'a SharedStore,
     pub name: &'a JobName,
-    /// Whether the local configuration has the job. Otherwise no reload is expected.
-    pub is_local: bool,
+    /// The job in the local configuration. Without it, the lookup does not wait.
+    pub local: Option<&'a Job>,
 }
 
 impl JobLookup<'_> {
     /// Returns the row once a daemon has registered the job. Cancel safe.
     pub(crate) async fn registered(&self) -> Result<Option<JobRow>, StoreError> {
-        self.wait(None, |_| true).await
+        self.wait_while(|_, row, live| row.is_none() && !live.is_empty()).await
     }
 
-    /// Returns the row once a live daemon has the job, on `host` if one is given. If none loads it in time, the caller
-    /// receives the row as it is and explains the refusal. Cancel safe.
+    /// Returns the row once an eligible host has the job, or all of them if it runs on every host. With `host`, only
+    /// that one counts. Cancel safe.
     pub(crate) async fn loaded_on(&self, host: Option<&HostName>) -> Result<Option<JobRow>, StoreError> {
-        self.wait(host, |row| row.hosts.iter().any(|known| host.is_none_or(|host| *host == known.host))).await
+        self.wait_while(|job, row, live| {
+            let is_eligible = |daemon: &&HostRow| {
+                job.enabled
+                    && !daemon.draining
+                    && host.is_none_or(|host| *host == daemon.name)
+                    && job.placement.admits(&daemon.name, &daemon.labels)
+            };
+            let has_job = |daemon: &&HostRow| row.is_some_and(|row| row.hosts.iter().any(|it| it.host == daemon.name));
+            let (loaded, missing): (Vec<_>, Vec<_>) = live.iter().filter(is_eligible).partition(has_job);
+            !missing.is_empty() && (loaded.is_empty() || job.placement.run_on == RunOn::Every)
+        })
+        .await
     }
 
-    async fn wait(
+    async fn wait_while(
         &self,
-        host: Option<&HostName>,
-        is_ready: impl Fn(&JobRow) -> bool,
+        is_pending: impl Fn(&Job, Option<&JobRow>, &[HostRow]) -> bool,
     ) -> Result<Option<JobRow>, StoreError> {
         let deadline = Instant::now() + RELOAD_WAIT;
         loop {
-            let is_last = !self.is_local || Instant::now() >= deadline;
+            let local = self.local.filter(|_| Instant::now() < deadline);
             let row = self.store.job(self.name).await?;
-            if is_last || row.as_ref().is_some_and(&is_ready) || !self.has_daemon(host).await? {
-                return Ok(row);
+            match local {
+                Some(job) if is_pending(job, row.as_ref(), &self.store.hosts().await?) => sleep(POLL_INTERVAL).await,
+                _ => return Ok(row),
             }
-            sleep(POLL_INTERVAL).await;
         }
-    }
-
-    async fn has_daemon(&self, host: Option<&HostName>) -> Result<bool, StoreError> {
-        Ok(self.store.hosts().await?.iter().any(|live| host.is_none_or(|host| *host == live.name)))
     }
 }

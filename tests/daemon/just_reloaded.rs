@@ -17,7 +17,8 @@ fn commands_and_requests_wait_until_the_daemon_has_registered_the_job() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let socket = fleet.folder().join("http.sock");
-    let base = Schedule::new(&fleet, &database).job("idle", NEVER, "true", &[]);
+    // The hosts must stay alive while their heartbeats are blocked.
+    let base = Schedule::new(&fleet, &database).timing(60_000, 10_000, 500).job("idle", NEVER, "true", &[]);
     let with = |jobs: &[&str]| {
         let schedule = jobs.iter().fold(base.clone(), |all, job| all.job(job, NEVER, "true", &[]));
         format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on("a"), socket.display())
@@ -38,13 +39,13 @@ fn commands_and_requests_wait_until_the_daemon_has_registered_the_job() {
 
     let writers = database.hold_writers();
     reload(&["new", "restored", "spread", "paused", "posted", "paused-by-api"]);
-    let (config, door) = (&fleet.config_path("a"), &Endpoint::Unix(socket.clone()));
+    let (config, endpoint) = (&fleet.config_path("a"), &Endpoint::Unix(socket.clone()));
     let commands: [&[&str]; 4] =
         [&["trigger", "new"], &["trigger", "restored"], &["trigger", "spread", "--host", "a"], &["pause", "paused"]];
     let paths = ["/api/v1/jobs/posted/trigger", "/api/v1/jobs/paused-by-api/pause"];
     thread::scope(|scope| {
         let commands = commands.map(|arguments| scope.spawn(move || run_cli(config, arguments)));
-        let requests = paths.map(|path| scope.spawn(move || door.ask("POST", path, None)));
+        let requests = paths.map(|path| scope.spawn(move || endpoint.ask("POST", path, None)));
         let all_wait = || commands.iter().all(|it| !it.is_finished()) && requests.iter().all(|it| !it.is_finished());
         stays("nothing is refused while the daemon cannot write", Duration::from_secs(1), all_wait);
         drop(writers);
@@ -56,5 +57,33 @@ fn commands_and_requests_wait_until_the_daemon_has_registered_the_job() {
     for job in ["new", "restored", "spread", "posted"] {
         let run = database.wait_for_run(job, "succeeds", |run| run.state == "succeeded");
         assert_eq!(run.host.as_deref(), Some("a"));
+    }
+}
+
+#[test]
+fn a_job_for_every_host_also_runs_on_the_host_that_reloads_last() {
+    let mut fleet = Fleet::new();
+    let database = Database::postgres();
+    let base = Schedule::new(&fleet, &database).job("idle", NEVER, "true", &[]);
+    fleet.start(&["a", "b"], |host| base.on(host));
+    fleet.wait_until_up();
+    let schedule = base.job("everywhere", NEVER, "true", &["run_on = \"every\""]);
+    let reload = |host: &str| {
+        fleet.configure(host, &schedule.on(host));
+        fleet[host].signal(Signal::HUP);
+    };
+    reload("a");
+    let is_registered = || database.rows("job_definitions").iter().any(|row| row["job"] == "everywhere");
+    eventually("the first host has registered the job", WAIT_TIMEOUT, is_registered);
+    let config = &fleet.config_path("a");
+    thread::scope(|scope| {
+        let command = scope.spawn(|| run_cli(config, &["trigger", "everywhere"]));
+        stays("the command waits for the other host", Duration::from_secs(1), || database.rows("requests").is_empty());
+        reload("b");
+        let answer = command.join().unwrap();
+        assert_eq!(answer.code, 0, "{answer:?}");
+    });
+    for host in ["a", "b"] {
+        database.wait_for_run("everywhere", host, |run| run.state == "succeeded" && run.host.as_deref() == Some(host));
     }
 }

@@ -66,7 +66,7 @@ fn a_manual_trigger_runs_once_and_is_waited_for_on_sqlite() {
 }
 
 #[test]
-fn a_trigger_that_no_host_can_run_is_refused_immediately() {
+fn a_trigger_that_no_host_can_run_is_refused_with_the_reason() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let schedule = Schedule::new(&fleet, &database).job("report", NEVER, "true", &[]);
@@ -97,6 +97,8 @@ fn a_trigger_that_no_host_can_run_is_refused_immediately() {
     fleet["b"].signal(Signal::TERM);
     assert!(fleet["b"].wait_exit(WAIT_TIMEOUT).success());
     refused(&["trigger", "report"], 69, &["no daemon is running"]);
+    fleet.configure("ours", &ours.job("broken", "not a schedule", "true", &[]).on("ours"));
+    refused(&["trigger", "new"], 64, &["\"new\"", "prevent a reload", "cronlatch check"]);
     assert!(database.rows("requests").is_empty());
 }
 

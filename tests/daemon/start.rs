@@ -97,9 +97,10 @@ fn a_slow_starting_daemon_claims_the_triggers_due_during_startup() {
     fleet.start(&["a"], |host| schedule.on(host));
     let known = || database.rows("job_progress").iter().find_map(|row| parse_timestamp(&row["caught_up_through"]));
     eventually("the job is registered", WAIT_TIMEOUT, || known().is_some());
-    let first = known().unwrap().trunc_subsecs(0) + TimeDelta::seconds(1);
+    let registered = known().unwrap();
+    let first = registered.trunc_subsecs(0) + TimeDelta::seconds(1);
     let started = parse_timestamp(&fleet["a"].wait_for_event("daemon.started", |_| true)["timestamp"]).unwrap();
-    assert!(first < started, "the trigger at {first} was not due during the startup, which ended at {started}");
+    assert!(started - registered > TimeDelta::seconds(1), "increase the delay: {registered} to {started}");
     database.wait_for_run("tick", &format!("at {first}"), |run| run.scheduled_at == first);
 }
 

@@ -136,8 +136,8 @@ impl Jobs {
     /// Returns the named jobs after checking all of them, so that a typo cannot leave the work half done.
     fn validated(&self, db: &Database, path: &Path) -> Result<Vec<JobName>, Failure> {
         for name in &self.names {
-            let is_local = db.config().job(name).is_some();
-            if db.query_checked(async |store| JobLookup { store, name, is_local }.registered().await)?.is_none() {
+            let local = db.config().job(name);
+            if db.query_checked(async |store| JobLookup { store, name, local }.registered().await)?.is_none() {
                 return Err(unregistered_job(db, name, path));
             }
         }

@@ -93,7 +93,7 @@ impl Trigger {
     pub(super) fn request(&self, db: &Database, path: &Path) -> Result<(), Failure> {
         let (name, local_job) = (&self.job, db.config().job(&self.job));
         let row = db.query_checked(async |store| {
-            JobLookup { store, name, is_local: local_job.is_some() }.loaded_on(self.host.as_ref()).await
+            JobLookup { store, name, local: local_job }.loaded_on(self.host.as_ref()).await
         })?;
         let row = row.ok_or_else(|| unregistered_job(db, name, path))?;
         let at = self.start_time(db, row.now)?;

@@ -26,16 +26,16 @@ pub(super) fn job_name(segment: Segment) -> Result<JobName, Problem> {
 
 /// Reads a job that a daemon has registered.
 pub(super) async fn registered_job(api: &ApiState, name: &JobName) -> Result<JobRow, Problem> {
-    require_row(api, name, job_lookup(api, name).registered().await?).await
+    let local = api.metrics.local_job(name);
+    let row = JobLookup { store: &api.store, name, local: local.as_deref() }.registered().await?;
+    require_row(api, name, row).await
 }
 
 /// Reads a job that is to run on `host`, or on any host.
 pub(super) async fn job_to_run(api: &ApiState, name: &JobName, host: Option<&HostName>) -> Result<JobRow, Problem> {
-    require_row(api, name, job_lookup(api, name).loaded_on(host).await?).await
-}
-
-fn job_lookup<'a>(api: &'a ApiState, name: &'a JobName) -> JobLookup<'a> {
-    JobLookup { store: &api.store, name, is_local: api.metrics.local_job(name).is_some() }
+    let local = api.metrics.local_job(name);
+    let row = JobLookup { store: &api.store, name, local: local.as_deref() }.loaded_on(host).await?;
+    require_row(api, name, row).await
 }
 
 async fn require_row(api: &ApiState, name: &JobName, row: Option<JobRow>) -> Result<JobRow, Problem> {
