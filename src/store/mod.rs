@@ -35,6 +35,7 @@
 //! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
 //! [`Restores`] detects and repairs such a loss afterwards.
 
+mod batch;
 mod catch_up;
 mod checkup;
 mod claims;

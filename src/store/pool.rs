@@ -5,11 +5,12 @@
 //! each use halves the throughput of short statements.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use sqlx::{Database, Postgres};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout_at};
 
@@ -30,7 +31,7 @@ pub(super) struct Connections<C: Connection> {
     options: C::Target,
     /// Most recently used last.
     idle: Mutex<Vec<Idle<C>>>,
-    permits: Semaphore,
+    permits: Arc<Semaphore>,
     timeout: Duration,
 }
 
@@ -50,21 +51,23 @@ impl<C: Connection> fmt::Debug for Connections<C> {
 
 /// A connection checked out for one operation.
 ///
-/// Dropping it without [`Call::done`] closes the connection, so that the next call cannot receive a stale response.
-pub(super) struct Call<'a, C: Connection> {
-    pool: &'a Connections<C>,
+/// Once it has been used, dropping it without [`Call::done`] closes the connection, so that the next call cannot receive
+/// a stale response.
+pub(super) struct Call<C: Connection> {
+    pool: Arc<Connections<C>>,
     connection: Option<C>,
     server: usize,
     operation: &'static str,
     deadline: Instant,
     timeout: Duration,
-    _permit: SemaphorePermit<'a>,
+    is_used: bool,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl<C: Connection> Connections<C> {
-    pub(super) fn new(options: C::Target, size: u32, timeout: Duration) -> Self {
+    pub(super) fn new(options: C::Target, size: u32, timeout: Duration) -> Arc<Self> {
         let size = usize::try_from(size.max(1)).unwrap_or(1);
-        Self { options, idle: Mutex::default(), permits: Semaphore::new(size), timeout }
+        Arc::new(Self { options, idle: Mutex::default(), permits: Arc::new(Semaphore::new(size)), timeout })
     }
 
     pub(super) fn options(&self) -> &C::Target {
@@ -77,19 +80,19 @@ impl<C: Connection> Connections<C> {
     }
 
     /// Starts a call: waits for a free slot, then reuses an idle connection or opens one.
-    pub(super) async fn call(&self, operation: &'static str) -> Result<Call<'_, C>, StoreError> {
+    pub(super) async fn call(self: &Arc<Self>, operation: &'static str) -> Result<Call<C>, StoreError> {
         self.call_within(operation, self.timeout).await
     }
 
     /// Like [`Self::call`], with a specific timeout.
     pub(super) async fn call_within(
-        &self,
+        self: &Arc<Self>,
         operation: &'static str,
         timeout: Duration,
-    ) -> Result<Call<'_, C>, StoreError> {
+    ) -> Result<Call<C>, StoreError> {
         let deadline = Instant::now() + timeout;
         let pool_timeout = || Box::new(sqlx::Error::PoolTimedOut);
-        let permit = timeout_at(deadline, self.permits.acquire())
+        let permit = timeout_at(deadline, self.permits.clone().acquire_owned())
             .await
             .map_err(|_| count_failure(StoreError::Busy { operation, source: pool_timeout() }))?
             .expect("the semaphore is never closed");
@@ -103,7 +106,8 @@ impl<C: Connection> Connections<C> {
                 C::open(&self.options, deadline).await.map_err(|source| count_failure(not_sent(operation, source)))?
             }
         };
-        Ok(Call { pool: self, connection: Some(connection), server, operation, deadline, timeout, _permit: permit })
+        let (pool, connection) = (self.clone(), Some(connection));
+        Ok(Call { pool, connection, server, operation, deadline, timeout, is_used: false, _permit: permit })
     }
 
     /// Takes the most recently used connection if it is still open. If not, the older ones are discarded with it.
@@ -128,12 +132,13 @@ impl<C: Connection> Connections<C> {
     }
 }
 
-impl<C: Connection> Call<'_, C> {
+impl<C: Connection> Call<C> {
     /// Runs one statement within the call's deadline. The call must not be used for another after an error.
     pub(super) async fn run<'c, T, F>(&'c mut self, statement: impl FnOnce(&'c mut C) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, sqlx::Error>> + 'c,
     {
+        self.is_used = true;
         let connection = self.connection.as_mut().expect("a failed call is never reused");
         match timeout_at(self.deadline, statement(connection)).await {
             // The new primary may lack what this statement did, and the check for lost commits may have run already.
@@ -158,9 +163,7 @@ impl<C: Connection> Call<'_, C> {
 
     /// Ends the call and returns the connection to the pool.
     pub(super) fn done(mut self) {
-        if let Some(connection) = self.connection.take() {
-            self.pool.idle.lock().push(Idle { connection, server: self.server, since: Instant::now() });
-        }
+        self.is_used = false;
     }
 
     /// Ends a call whose only statement failed. The connection is reused if the database was merely busy. If it broke,
@@ -174,6 +177,14 @@ impl<C: Connection> Call<'_, C> {
             _ => {}
         }
         error
+    }
+}
+
+impl<C: Connection> Drop for Call<C> {
+    fn drop(&mut self) {
+        if let Some(connection) = self.connection.take().filter(|_| !self.is_used) {
+            self.pool.idle.lock().push(Idle { connection, server: self.server, since: Instant::now() });
+        }
     }
 }
 

@@ -62,7 +62,8 @@ mod renewer;
 mod renewing;
 
 mod adopting;
-mod batched_claims;
+mod batch_equivalence;
+mod batches;
 mod cancelling;
 mod cancelling_requests;
 mod catching_up;

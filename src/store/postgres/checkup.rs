@@ -90,7 +90,7 @@ impl PostgresStore {
     }
 }
 
-async fn session(call: &mut Call<'_, PgConnection>) -> Result<i32, StoreError> {
+async fn session(call: &mut Call<PgConnection>) -> Result<i32, StoreError> {
     let row = call.run(|connection| connection.fetch_one(sql::SESSION)).await?;
     column(&row, "session")
 }

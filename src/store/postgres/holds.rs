@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 
+use super::batches::Batched;
 use super::decode::acquired;
 use super::{PostgresStore, Statement, Timing, sql};
 use crate::lock::{FencingToken, Owner, Resource};
@@ -14,7 +15,10 @@ use crate::store::{Acquire, Acquired, CommandHolder, Holds, Locks, Released, Sto
 impl Holds for PostgresStore {
     async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let query = |timing| self.hold_query(sql::HOLD, acquire, holding, timing);
-        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        let (row, sent) = match self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await? {
+            Batched::Settled(row, sent) => (row, sent),
+            Batched::Alone(call) => self.acquire_in_time(call, acquire.expected_now, query).await?,
+        };
         acquired(&row, sent)
     }
 
@@ -29,13 +33,17 @@ impl Holds for PostgresStore {
         owner: &Owner,
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError> {
+        let request = (resource.clone(), owner.clone(), token);
+        let Batched::Alone(call) = self.batched(&self.batches.releases, request).await? else {
+            return Ok(Released::Released);
+        };
         let query = self
             .query(sql::RELEASE_HOLD)
             .bind(resource.as_str())
             .bind(owner.reveal())
             .bind(owner.public().as_str())
             .bind(token.map(FencingToken::get));
-        if column(&self.release_and_notify("release a lock", query).await?, "released")? {
+        if column(&self.release_and_notify(call, query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.

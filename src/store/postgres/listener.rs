@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::endpoint::Session;
-use super::{Endpoint, PostgresStore, Statement, sql};
+use super::{Endpoint, PostgresStore, Statement, run_first, sql};
 use crate::fleet::InstanceId;
 use crate::store::pool::{Call, classify, server_changed};
 use crate::store::{Listener, Notified, PendingRequests, StoreError, rows};
@@ -123,26 +123,34 @@ impl PostgresStore {
     /// Runs a statement that may release a lock, then wakes the waiters if its column `has_waiters` is true.
     pub(super) async fn release_and_notify(
         &self,
-        operation: &'static str,
+        call: Call<PgConnection>,
         query: Statement<'_>,
     ) -> Result<PgRow, StoreError> {
-        let (call, rows) = self.run_first(self.work.call(operation).await?, query).await?;
-        let row = rows.into_iter().next().ok_or_else(rows::missing)?;
-        if !rows::column::<bool>(&row, "has_waiters")? {
-            call.done();
-        } else if let Err(error) = self.run_last(call, self.query(sql::NOTIFY).bind(RELEASED)).await {
+        let (call, rows) = self.run_first(call, query).await?;
+        notify_waiters(self.begin.as_deref(), call, &rows).await;
+        rows.into_iter().next().ok_or_else(rows::missing)
+    }
+
+    /// Makes the daemons poll the database.
+    pub(super) async fn notify(&self, mut call: Call<PgConnection>, kind: Notified) -> Result<(), StoreError> {
+        self.run(&mut call, self.query(sql::NOTIFY).bind(payload_of(kind))).await?;
+        call.done();
+        Ok(())
+    }
+}
+
+/// Ends a call, after waking the waiters for locks if one of its `rows` has a column `has_waiters` that is true.
+pub(super) async fn notify_waiters(begin: Option<&str>, call: Call<PgConnection>, rows: &[PgRow]) {
+    if !rows.iter().any(|row| row.try_get("has_waiters").unwrap_or(false)) {
+        return call.done();
+    }
+    match run_first(begin, call, sqlx::query(sql::NOTIFY).persistent(begin.is_none()).bind(RELEASED)).await {
+        Ok((call, _)) => call.done(),
+        Err(error) => {
             tracing::debug!(
                 "Cannot notify the waiters of a lock, so they will find it free at their next poll: {error}"
             );
         }
-        Ok(row)
-    }
-
-    /// Makes the daemons poll the database.
-    pub(super) async fn notify(&self, mut call: Call<'_, PgConnection>, kind: Notified) -> Result<(), StoreError> {
-        self.run(&mut call, self.query(sql::NOTIFY).bind(payload_of(kind))).await?;
-        call.done();
-        Ok(())
     }
 }
 

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use sqlx::postgres::PgRow;
+use sqlx::postgres::{PgConnection, PgRow};
 
 use super::decode::acquired;
 use super::{PostgresStore, Statement, Timing, sql};
 use crate::clock::{BootInstant, Expected};
 use crate::lock::{FencingToken, Owner, Resource};
+use crate::store::pool::Call;
 use crate::store::rows::{self, Row, between, column};
 use crate::store::{
     Acquire, Acquired, Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing, LockRow, Locks, Loss, Released,
@@ -27,7 +28,8 @@ impl Locks for PostgresStore {
                 .bind(timing.expected_now)
                 .bind(timing.give_up_at)
         };
-        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        let call = self.work.call("acquire a lock").await?;
+        let (row, sent) = self.acquire_in_time(call, acquire.expected_now, query).await?;
         acquired(&row, sent)
     }
 
@@ -63,7 +65,7 @@ impl Locks for PostgresStore {
     ) -> Result<Released, StoreError> {
         let query =
             self.query(sql::RELEASE).bind(resource.as_str()).bind(owner.reveal()).bind(token.map(FencingToken::get));
-        if column(&self.release_and_notify("release a lock", query).await?, "released")? {
+        if column(&self.release_and_notify(self.work.call("release a lock").await?, query).await?, "released")? {
             return Ok(Released::Released);
         }
         // The holder is reported for information only, so it can be read in a separate transaction.
@@ -129,11 +131,11 @@ impl PostgresStore {
     /// Returns the result and when its request was sent.
     pub(super) async fn acquire_in_time<'q>(
         &'q self,
+        call: Call<PgConnection>,
         expected_now: Option<Expected>,
         query: impl Fn(Timing) -> Statement<'q> + Send,
     ) -> Result<(PgRow, BootInstant), StoreError> {
         const OPERATION: &str = "acquire a lock";
-        let call = self.work.call(OPERATION).await?;
         let timing = Timing::new(expected_now, &call);
         let (call, rows) = self.run_first(call, query(timing)).await?;
         let row = rows.into_iter().next().ok_or_else(rows::missing)?;

@@ -9,6 +9,7 @@
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
 //! (per job, per lock, per host, per schedule, for registration and for the first migration) are transaction-scoped.
 
+mod batches;
 mod checkup;
 mod claims;
 mod decode;
@@ -44,6 +45,7 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt;
 
 pub(super) use self::endpoint::Endpoint;
+use super::batch::Queues;
 use super::pool::{Call, Connections};
 use super::{Location, OpenOptions, PostgresOptions, StoreError, rows};
 use crate::clock::{BootInstant, Expected};
@@ -75,14 +77,16 @@ impl Drop for WakeOnDrop<'_> {
 
 #[derive(Debug)]
 pub(super) struct PostgresStore {
-    work: Connections<PgConnection>,
-    heartbeat: Connections<PgConnection>,
+    work: Arc<Connections<PgConnection>>,
+    heartbeat: Arc<Connections<PgConnection>>,
     /// The database time at the last renewal, from which the next renewal computes its deadline.
     heartbeat_clock: Mutex<Option<Expected>>,
-    claims: claims::ClaimQueue,
+    batches: Queues<PgRow>,
     /// Bypasses the pooler if `database.direct_url` is set.
-    direct: Connections<PgConnection>,
+    direct: Arc<Connections<PgConnection>>,
     pooler: bool,
+    /// Behind a pooler, the statement that begins each transaction.
+    begin: Option<String>,
     /// The schema that holds the tables, if it is not left to the role's `search_path`.
     schema: Option<SchemaName>,
     listens: bool,
@@ -132,9 +136,10 @@ impl PostgresStore {
             work: Connections::new(endpoint.clone(), work_connections, options.call_timeout),
             heartbeat: Connections::new(endpoint, 1, options.heartbeat_timeout),
             heartbeat_clock: Mutex::default(),
-            claims: claims::ClaimQueue::default(),
+            batches: Queues::new(options.call_timeout),
             direct: Connections::new(direct, 1, schema::MIGRATION_TIMEOUT),
             pooler: *pooler,
+            begin: pooler.then(|| sql::begin(postgres.schema.as_ref())),
             schema: postgres.schema.clone(),
             listens,
             listener_pool: Mutex::default(),
@@ -149,7 +154,7 @@ impl PostgresStore {
     }
 
     /// Builds a statement that is prepared by name, except behind a pooler.
-    fn query(&self, sql: &'static str) -> Statement<'_> {
+    fn query(&self, sql: &'static str) -> Statement<'static> {
         sqlx::query(sql).persistent(!self.pooler)
     }
 
@@ -178,24 +183,19 @@ impl PostgresStore {
     }
 
     /// Runs the last statement of a call and returns the connection to the pool.
-    async fn run_last(&self, call: Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+    async fn run_last(&self, call: Call<PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
         let (call, rows) = self.run_first(call, query).await?;
         call.done();
         Ok(rows)
     }
 
     /// Runs a statement and keeps the call open. On failure, ends the call.
-    async fn run_first<'a>(
+    async fn run_first(
         &self,
-        mut call: Call<'a, PgConnection>,
+        call: Call<PgConnection>,
         query: Statement<'_>,
-    ) -> Result<(Call<'a, PgConnection>, Vec<PgRow>), StoreError> {
-        match self.run(&mut call, query).await {
-            Ok(rows) => Ok((call, rows)),
-            // The connection is in an aborted transaction and cannot be reused.
-            Err(error) if self.pooler => Err(error),
-            Err(error) => Err(call.failed(error)),
-        }
+    ) -> Result<(Call<PgConnection>, Vec<PgRow>), StoreError> {
+        run_first(self.begin.as_deref(), call, query).await
     }
 
     /// Like `fetch_map`, for large results: decodes each row as it arrives instead of buffering them all.
@@ -225,17 +225,35 @@ impl PostgresStore {
         }
     }
 
-    /// Runs one statement of a call. Behind a pooler it gets its own transaction, because the driver prepares and
-    /// executes in two steps that could otherwise reach different sessions.
-    async fn run(&self, call: &mut Call<'_, PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
-        if !self.pooler {
-            return call.run(|connection| query.fetch_all(connection)).await;
-        }
-        let begin = AssertSqlSafe(sql::begin(self.schema.as_ref()));
-        call.run(|connection| connection.execute(begin)).await?;
-        let rows = call.run(|connection| query.fetch_all(connection)).await?;
-        call.run(|connection| connection.execute(sql::COMMIT)).await?;
-        Ok(rows)
+    async fn run(&self, call: &mut Call<PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+        run(self.begin.as_deref(), call, query).await
+    }
+}
+
+/// Runs one statement of a call. Behind a pooler it gets its own transaction, which starts with `begin`, because the
+/// driver prepares and executes in two steps that could otherwise reach different sessions.
+async fn run(
+    begin: Option<&str>,
+    call: &mut Call<PgConnection>,
+    query: Statement<'_>,
+) -> Result<Vec<PgRow>, StoreError> {
+    let Some(begin) = begin else { return call.run(|connection| query.fetch_all(connection)).await };
+    call.run(|connection| connection.execute(AssertSqlSafe(begin))).await?;
+    let rows = call.run(|connection| query.fetch_all(connection)).await?;
+    call.run(|connection| connection.execute(sql::COMMIT)).await?;
+    Ok(rows)
+}
+
+async fn run_first(
+    begin: Option<&str>,
+    mut call: Call<PgConnection>,
+    query: Statement<'_>,
+) -> Result<(Call<PgConnection>, Vec<PgRow>), StoreError> {
+    match run(begin, &mut call, query).await {
+        Ok(rows) => Ok((call, rows)),
+        // The connection is in an aborted transaction and cannot be reused.
+        Err(error) if begin.is_some() => Err(error),
+        Err(error) => Err(call.failed(error)),
     }
 }
 
@@ -250,7 +268,7 @@ struct Timing {
 
 impl Timing {
     /// Must be called immediately before the request is sent.
-    fn new(expected: Option<Expected>, call: &Call<'_, PgConnection>) -> Self {
+    fn new(expected: Option<Expected>, call: &Call<PgConnection>) -> Self {
         let sent = BootInstant::now();
         let expected_now = expected.map(|expected| expected.at(sent));
         let left = call.deadline().saturating_duration_since(Instant::now());
@@ -258,7 +276,7 @@ impl Timing {
     }
 
     /// Recomputes the deadline from the time that the database reported, for a second attempt.
-    fn corrected(mut self, read_at: DateTime<Utc>, call: &Call<'_, PgConnection>) -> Self {
+    fn corrected(mut self, read_at: DateTime<Utc>, call: &Call<PgConnection>) -> Self {
         self.sent = BootInstant::now();
         self.give_up_at = Some(read_at + call.deadline().saturating_duration_since(Instant::now()));
         self

@@ -30,7 +30,8 @@ impl LockQueues for PostgresStore {
                 .bind(turn.waits)
                 .bind(saturating_i32(turn.slots + NEAR_THE_FRONT))
         };
-        let (row, sent) = self.acquire_in_time(acquire.expected_now, query).await?;
+        let call = self.work.call("acquire a lock").await?;
+        let (row, sent) = self.acquire_in_time(call, acquire.expected_now, query).await?;
         let is_reserved = row.text("lock_outcome")? == "queued";
         Ok(HeldInTurn {
             acquired: (!is_reserved).then(|| acquired(&row, sent)).transpose()?,
@@ -41,7 +42,7 @@ impl LockQueues for PostgresStore {
 
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = self.query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter);
-        self.release_and_notify("leave a lock's queue", query).await.map(drop)
+        self.release_and_notify(self.work.call("leave a lock's queue").await?, query).await.map(drop)
     }
 
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {

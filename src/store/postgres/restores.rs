@@ -66,7 +66,7 @@ impl Restores for PostgresStore {
 
 /// The transaction that recovers from a restore. Dropping it early closes the connection.
 struct RestoreTransaction<'a> {
-    call: Call<'a, PgConnection>,
+    call: Call<PgConnection>,
     restore: &'a Restore<'a>,
 }
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
-use super::claims::{SlotClaim, saturating_i32};
+use super::batches::Batched;
+use super::claims::saturating_i32;
 use super::decode::{downstream_runs, lock_at_end, retried, taken, turn};
 use super::encoding::{Text, with_fallback};
 use super::{PostgresStore, Statement, Timing, sql};
@@ -15,6 +16,7 @@ use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
+use crate::store::batch::is_plain_finish;
 use crate::store::history::HistoryIndex;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::results::downstream_json;
@@ -45,7 +47,7 @@ impl Runs for PostgresStore {
 
     async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let _wake = self.wake_on_drop();
-        self.claim_batched(&SlotClaim { claim: claim.clone(), slots }).await
+        self.send_claim(claim, slots).await
     }
 
     async fn unclaimed(&self, triggers: &[Trigger]) -> Result<Vec<Trigger>, StoreError> {
@@ -80,11 +82,20 @@ impl Runs for PostgresStore {
     ) -> Result<Finished, StoreError> {
         let _wake = self.wake_on_drop();
         let row = with_fallback(|text| async move {
+            let queue = &self.batches.finishes;
+            let call = if matches!(text, Text::Unchanged) && is_plain_finish(result, followers) {
+                match self.batched(queue, (key.clone(), result.clone())).await? {
+                    Batched::Settled(row, _) => return Ok(row),
+                    Batched::Alone(call) => call,
+                }
+            } else {
+                self.work.call(queue.operation).await?
+            };
             let query = self
                 .result_query(sql::FINISH, key, result, text)
                 .bind(*RunId::generate().as_uuid())
                 .bind(downstream_json(result, followers, |lock| text.encode(lock)));
-            self.release_and_notify("record a run's result", query).await
+            self.release_and_notify(call, query).await
         })
         .await?;
         let lock = lock_at_end(&row)?;
@@ -116,7 +127,7 @@ impl Runs for PostgresStore {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
             let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason));
-            column(&self.release_and_notify("requeue a run", query).await?, "given")
+            column(&self.release_and_notify(self.work.call("requeue a run").await?, query).await?, "given")
         })
         .await
     }

@@ -59,6 +59,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 13, min_reader: 2, sql: include_str!("../../../migrations/postgres/0013_lock_queues.sql") },
     Migration { version: 14, min_reader: 2, sql: include_str!("../../../migrations/postgres/0014_job_api.sql") },
     Migration { version: 15, min_reader: 2, sql: include_str!("../../../migrations/postgres/0015_sign_outs.sql") },
+    Migration { version: 16, min_reader: 2, sql: include_str!("../../../migrations/postgres/0016_batches.sql") },
 ];
 
 #[async_trait]

@@ -12,7 +12,7 @@ use crate::store::rows::{column, millis, missing};
 use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
 use crate::trigger::{RunId, SkipReason, Trigger};
 
-impl Transaction<'_> {
+impl Transaction {
     /// Records the outcome of a claim that was not granted its lock. `held` is `None` if the lock is passing to an
     /// earlier waiter, which happens only to a claim that may wait.
     pub(super) async fn record_blocked(

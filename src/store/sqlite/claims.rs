@@ -16,7 +16,7 @@ use crate::store::rows::{self, Row, between, column, millis};
 use crate::store::{Acquire, Acquired, BlockedOutcome, Claim, Claimant, Claimed, Grant, StoreError, Taken, WhenHeld};
 use crate::trigger::{Origin, RunId, RunState, SkipReason, Trigger, TriggerKind};
 
-impl Transaction<'_> {
+impl Transaction {
     pub(super) async fn claim(&mut self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
         let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
         let lookup = sqlx::query(sql::CLAIM_JOB)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Datelike, TimeDelta, Utc};
 
-use crate::lock::FencingToken;
+use crate::lock::{FencingToken, Ttl};
 use crate::trigger::MissedReason;
 
 /// Formats a time so that text order equals time order. Truncates to milliseconds and clamps to the years 0 to 9999.
@@ -18,6 +18,11 @@ pub(super) fn timestamp(at: DateTime<Utc>) -> String {
 
 pub(super) fn saturating_add(at: DateTime<Utc>, by: Duration) -> DateTime<Utc> {
     TimeDelta::from_std(by).ok().and_then(|by| at.checked_add_signed(by)).unwrap_or(DateTime::<Utc>::MAX_UTC)
+}
+
+/// Returns the modifier with which `strftime` adds a TTL.
+pub(super) fn ttl_modifier(ttl: Ttl) -> String {
+    format!("+{}.{:03} seconds", ttl.get().as_secs(), ttl.get().subsec_millis())
 }
 
 pub(super) fn raw_token(token: Option<FencingToken>) -> Option<i64> {

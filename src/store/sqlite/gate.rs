@@ -7,11 +7,11 @@
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{OnceLock, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::{io, thread};
 
 use rustix::fs::{FlockOperation, OFlags, flock};
-use tokio::sync::{Mutex, MutexGuard, oneshot};
+use tokio::sync::{Mutex, OwnedMutexGuard, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::access;
@@ -26,7 +26,7 @@ pub(super) struct Gate {
     database: PathBuf,
     path: PathBuf,
     /// Queues the writers of this process.
-    queue: Mutex<()>,
+    queue: Arc<Mutex<()>>,
     /// The thread that blocks in `flock`. Started by the first writer that must wait for another process.
     waiter: OnceLock<mpsc::Sender<LockRequest>>,
 }
@@ -36,10 +36,10 @@ type LockRequest = (File, oneshot::Sender<io::Result<FileLock>>);
 
 /// Permission to write. Dropping it admits the next writer.
 #[derive(Debug)]
-pub(super) struct WritePermit<'a> {
+pub(super) struct WritePermit {
     /// Declared first so that it is released first. Otherwise the next writer in this process would block on it.
     _lock: FileLock,
-    _queue: MutexGuard<'a, ()>,
+    _queue: OwnedMutexGuard<()>,
 }
 
 #[derive(Debug)]
@@ -48,21 +48,17 @@ struct FileLock(File);
 impl Gate {
     pub(super) fn new(database: &Path) -> Self {
         let path = access::companion(database, SUFFIX);
-        Self { database: database.to_owned(), path, queue: Mutex::new(()), waiter: OnceLock::new() }
+        Self { database: database.to_owned(), path, queue: Arc::default(), waiter: OnceLock::new() }
     }
 
     /// Waits for permission to write, until `deadline` at the latest.
-    pub(super) async fn acquire(
-        &self,
-        operation: &'static str,
-        deadline: Instant,
-    ) -> Result<WritePermit<'_>, StoreError> {
+    pub(super) async fn acquire(&self, operation: &'static str, deadline: Instant) -> Result<WritePermit, StoreError> {
         let busy = |by: String| StoreError::Busy {
             operation,
             source: Box::new(io::Error::new(io::ErrorKind::TimedOut, by).into()),
         };
         let failed = |error: io::Error| StoreError::NotSent { operation, source: Box::new(error.into()) };
-        let queue = timeout_at(deadline, self.queue.lock())
+        let queue = timeout_at(deadline, self.queue.clone().lock_owned())
             .await
             .map_err(|_| busy("too many writes are queued in this process".to_owned()))?;
         let gate = self.open_or_create().map_err(|error| failed(self.explain(&error)))?;

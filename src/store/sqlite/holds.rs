@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 
 use super::encoding::{raw_token, timestamp};
+use super::locks::free_grant;
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::lock::{FencingToken, Owner, Resource};
@@ -14,6 +15,9 @@ use crate::store::{Acquire, Acquired, CommandHolder, Holds, Released, StoreError
 #[async_trait]
 impl Holds for SqliteStore {
     async fn hold(&self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
+        if let Some((row, sent)) = self.batched(&self.batches.holds, (acquire.clone(), holding.clone())).await? {
+            return free_grant(&row, sent).map(Acquired::Granted);
+        }
         let (mut transaction, restore_blocker) = self.begin_acquiring(acquire).await?;
         let outcome = match restore_blocker {
             Some(holder) => Acquired::Held(holder),
@@ -32,6 +36,9 @@ impl Holds for SqliteStore {
         owner: &Owner,
         token: Option<FencingToken>,
     ) -> Result<Released, StoreError> {
+        if self.batched(&self.batches.releases, (resource.clone(), owner.clone(), token)).await?.is_some() {
+            return Ok(Released::Released);
+        }
         let mut transaction = self.begin("release a lock").await?;
         let query =
             |sql: &'static str| sqlx::query(sql).bind(resource.as_str()).bind(owner.reveal()).bind(raw_token(token));
@@ -67,7 +74,7 @@ impl Holds for SqliteStore {
     }
 }
 
-impl Transaction<'_> {
+impl Transaction {
     /// Grants a lock to a command and records the hold.
     pub(super) async fn hold(&mut self, acquire: &Acquire, holding: &CommandHolder) -> Result<Acquired, StoreError> {
         let outcome = self.grant(acquire).await?;

@@ -162,7 +162,7 @@ impl Drains for SqliteStore {
     }
 }
 
-impl Transaction<'_> {
+impl Transaction {
     pub(super) async fn is_drained(&mut self, host: &HostName) -> Result<bool, StoreError> {
         column(&self.one(sqlx::query(sql::IS_DRAINED).bind(host.as_str())).await?, "is_drained")
     }

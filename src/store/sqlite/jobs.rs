@@ -133,7 +133,7 @@ impl Jobs for SqliteStore {
     }
 }
 
-impl Transaction<'_> {
+impl Transaction {
     /// Closes the waiting runs of a paused job and returns their number.
     async fn close_waiting(&mut self, job: &JobName, now: DateTime<Utc>) -> Result<u64, StoreError> {
         let rows = self.all(sqlx::query(sql::CLOSE_WAITING).bind(job.as_str()).bind(timestamp(now))).await?;

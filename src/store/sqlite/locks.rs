@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 use sqlx::sqlite::SqliteRow;
 
-use super::encoding::{raw_token, saturating_add, timestamp};
+use super::encoding::{raw_token, saturating_add, timestamp, ttl_modifier};
 use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
 use crate::clock::BootInstant;
@@ -94,21 +94,23 @@ impl SqliteStore {
         const OPERATION: &str = "acquire a lock";
         let Acquire { resource, owner, ttl, .. } = acquire;
         let call = self.work.call(OPERATION).await?;
-        let modifier = format!("+{}.{:03} seconds", ttl.get().as_secs(), ttl.get().subsec_millis());
-        let query = sqlx::query(sql::ACQUIRE_FREE).bind(resource.as_str()).bind(owner.reveal()).bind(modifier);
+        let query =
+            sqlx::query(sql::ACQUIRE_FREE).bind(resource.as_str()).bind(owner.reveal()).bind(ttl_modifier(*ttl));
         let (transaction, taken) = self.begin_with(OPERATION, call, query).await?;
         let sent = transaction.begun_at;
         transaction.committed();
-        let grant = |row: &SqliteRow| {
-            let (acquired_at, expires_at) = (row.time("acquired_at")?, row.time("expires_at")?);
-            let valid_until = sent + between(acquired_at, expires_at);
-            Ok(Grant { token: column(row, "token")?, acquired_at, expires_at, valid_until, taken_from: None })
-        };
-        taken.first().map(grant).transpose()
+        taken.first().map(|row| free_grant(row, sent)).transpose()
     }
 }
 
-async fn renew_one(transaction: &mut Transaction<'_>, renewal: &Renewal) -> Result<Renewed, StoreError> {
+/// Decodes the grant of a lock that was new or released.
+pub(super) fn free_grant(row: &SqliteRow, sent: BootInstant) -> Result<Grant, StoreError> {
+    let (acquired_at, expires_at) = (row.time("acquired_at")?, row.time("expires_at")?);
+    let valid_until = sent + between(acquired_at, expires_at);
+    Ok(Grant { token: column(row, "token")?, acquired_at, expires_at, valid_until, taken_from: None })
+}
+
+async fn renew_one(transaction: &mut Transaction, renewal: &Renewal) -> Result<Renewed, StoreError> {
     let now = transaction.now().await?;
     let expires_at = saturating_add(now, renewal.ttl.get());
     let query = sqlx::query(sql::RENEW)
@@ -135,7 +137,7 @@ async fn renew_one(transaction: &mut Transaction<'_>, renewal: &Renewal) -> Resu
     }))
 }
 
-impl Transaction<'_> {
+impl Transaction {
     /// Grants a lock, or returns the reason why it cannot be granted.
     pub(super) async fn grant(&mut self, acquire: &Acquire) -> Result<Acquired, StoreError> {
         match self.availability(acquire).await? {

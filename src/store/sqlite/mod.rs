@@ -10,6 +10,7 @@
 //! database, until their leases run out and their jobs are stopped.
 
 pub(super) mod access;
+mod batches;
 mod blocked;
 mod checkup;
 mod claims;
@@ -45,6 +46,7 @@ use sqlx::sqlite::{
 use sqlx::{ConnectOptions, Executor, Sqlite};
 
 use self::owner::Owner;
+use super::batch::Queues;
 use super::pool::{Call, Connections};
 use super::{OpenOptions, StoreError};
 use crate::fleet::ClusterName;
@@ -55,9 +57,10 @@ const MAX_WAL_BYTES: u32 = 16 << 20;
 
 #[derive(Debug)]
 pub(super) struct SqliteStore {
-    work: Connections<SqliteConnection>,
-    heartbeat: Connections<SqliteConnection>,
+    work: Arc<Connections<SqliteConnection>>,
+    heartbeat: Arc<Connections<SqliteConnection>>,
     gate: Arc<gate::Gate>,
+    batches: Queues<SqliteRow>,
     /// The database file, if it should be created when missing.
     file_to_create: Option<PathBuf>,
     /// The cluster that the database must belong to.
@@ -97,6 +100,7 @@ impl SqliteStore {
             work: Connections::new(connect(options.call_timeout), most, options.call_timeout),
             heartbeat: Connections::new(connect(options.heartbeat_timeout), 1, options.heartbeat_timeout),
             gate,
+            batches: Queues::new(options.call_timeout),
             file_to_create: options.create.then(|| path.to_owned()),
             cluster: options.cluster.clone(),
         }
@@ -134,7 +138,7 @@ type Statement<'q> = Query<'q, Sqlite, SqliteArguments>;
 type Decoder<T> = fn(&SqliteRow) -> Result<T, StoreError>;
 
 /// Runs the last read-only statement of a call and returns the connection to the pool.
-async fn run_last(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+async fn run_last(mut call: Call<SqliteConnection>, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
     match call.run(|connection| query.fetch_all(connection)).await {
         Ok(rows) => {
             call.done();
@@ -145,7 +149,7 @@ async fn run_last(mut call: Call<'_, SqliteConnection>, query: Statement<'_>) ->
 }
 
 /// Runs statements and discards their results.
-async fn execute(call: &mut Call<'_, SqliteConnection>, sql: &'static str) -> Result<(), StoreError> {
+async fn execute(call: &mut Call<SqliteConnection>, sql: &'static str) -> Result<(), StoreError> {
     call.run(|connection| connection.execute(sql)).await?;
     Ok(())
 }

@@ -108,7 +108,7 @@ impl LockQueues for SqliteStore {
     }
 }
 
-impl Transaction<'_> {
+impl Transaction {
     /// After a clock step, the holder of an expired slot may still be running. That slot is then named, and its grant
     /// refused.
     pub(super) async fn turn(&mut self, acquire: &Acquire, slots: u32, waiter: Uuid) -> Result<Verdict, StoreError> {

@@ -37,10 +37,7 @@ impl Restores for SqliteStore {
 impl SqliteStore {
     /// Begins a transaction for acquiring a lock. Also returns a pseudo-holder while grants are suspended after a
     /// restore, because a holder that the backup does not know may still be running.
-    pub(super) async fn begin_acquiring(
-        &self,
-        acquire: &Acquire,
-    ) -> Result<(Transaction<'_>, Option<Holder>), StoreError> {
+    pub(super) async fn begin_acquiring(&self, acquire: &Acquire) -> Result<(Transaction, Option<Holder>), StoreError> {
         const OPERATION: &str = "acquire a lock";
         let call = self.work.call(OPERATION).await?;
         let (transaction, rows) = self.begin_with(OPERATION, call, sqlx::query(sql::BEGIN_ACQUIRING)).await?;
@@ -48,7 +45,7 @@ impl SqliteStore {
     }
 }
 
-impl Transaction<'_> {
+impl Transaction {
     pub(super) async fn counter(&mut self) -> Result<TokenCounter, StoreError> {
         rows::counter(&self.one(sqlx::query(sql::COUNTER)).await?)
     }

@@ -8,13 +8,16 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 
+use super::batches::is_plain_claim;
 use super::encoding::{json, saturating_add, timestamp};
+use super::locks::free_grant;
 use super::transaction::Transaction;
 use super::{SqliteStore, Statement, sql};
 use crate::clock::Expected;
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
+use crate::store::batch::is_plain_finish;
 use crate::store::history::HistoryIndex;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
@@ -43,6 +46,11 @@ impl Runs for SqliteStore {
     }
 
     async fn claim_slot(&self, claim: &Claim, slots: u32) -> Result<(Claimed, Resource), StoreError> {
+        if is_plain_claim(claim, slots)
+            && let Some((row, sent)) = self.batched(&self.batches.claims, (claim.clone(), slots)).await?
+        {
+            return Ok((Claimed::Granted(free_grant(&row, sent)?), claim.claimant.resource.clone()));
+        }
         let mut transaction = self.begin("claim a trigger").await?;
         let outcome = transaction.claim(claim, slots).await?;
         transaction.commit_and_return(outcome).await
@@ -76,6 +84,16 @@ impl Runs for SqliteStore {
         result: &RunResult,
         followers: &[DownstreamJob],
     ) -> Result<Finished, StoreError> {
+        if is_plain_finish(result, followers)
+            && let Some((row, _)) = self.batched(&self.batches.finishes, (key.clone(), result.clone())).await?
+        {
+            let lock = match (column(&row, "is_gone")?, column(&row, "expired")?) {
+                (true, _) => LockAtEnd::Gone,
+                (false, true) => LockAtEnd::Expired,
+                (false, false) => LockAtEnd::Released,
+            };
+            return Ok(Finished { recorded: Recorded::Yes, lock, followed: Vec::new() });
+        }
         let mut transaction = self.begin("record a run's result").await?;
         let written = transaction.record_result(key, result).await?;
         let mut followed = Vec::new();
@@ -223,7 +241,7 @@ enum WriteOutcome {
     Repeated,
 }
 
-impl Transaction<'_> {
+impl Transaction {
     /// Records a run's result if the run is active or lost.
     async fn record_result(&mut self, key: &RunKey, result: &RunResult) -> Result<WriteOutcome, StoreError> {
         let row = self.one(key_query(sql::FINISH_STATE, key)).await?;

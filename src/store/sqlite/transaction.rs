@@ -12,17 +12,17 @@ use crate::store::rows::Row;
 
 /// A transaction that holds the write lock from its start. Dropping it before [`Transaction::commit`] closes the
 /// connection and rolls back.
-pub(super) struct Transaction<'a> {
-    call: Call<'a, SqliteConnection>,
+pub(super) struct Transaction {
+    call: Call<SqliteConnection>,
     /// Precedes every reading of the database clock in this transaction, except those in its first statement.
     pub(super) sent: BootInstant,
     /// Precedes the first statement.
     pub(super) begun_at: BootInstant,
-    _permit: WritePermit<'a>,
+    _permit: WritePermit,
 }
 
 impl SqliteStore {
-    pub(super) async fn begin(&self, operation: &'static str) -> Result<Transaction<'_>, StoreError> {
+    pub(super) async fn begin(&self, operation: &'static str) -> Result<Transaction, StoreError> {
         let call = self.work.call(operation).await?;
         Ok(self.begin_with(operation, call, sqlx::query(sql::BEGIN)).await?.0)
     }
@@ -37,29 +37,45 @@ impl SqliteStore {
     /// Begins a transaction with `first` and returns its rows. `first` must start with `BEGIN IMMEDIATE` or be a
     /// complete transaction. Combining statements saves a round trip to the driver's thread, during which all other
     /// writers wait.
-    pub(super) async fn begin_with<'a>(
-        &'a self,
+    pub(super) async fn begin_with(
+        &self,
         operation: &'static str,
-        mut call: Call<'a, SqliteConnection>,
+        call: Call<SqliteConnection>,
         first: Statement<'_>,
-    ) -> Result<(Transaction<'a>, Vec<SqliteRow>), StoreError> {
-        let permit = match self.gate.acquire(operation, call.deadline()).await {
-            Ok(permit) => permit,
-            Err(error) => return Err(call.failed(error)),
-        };
+    ) -> Result<(Transaction, Vec<SqliteRow>), StoreError> {
+        let (call, permit) = self.pass_gate(operation, call).await?;
+        Transaction::begin(call, permit, first).await
+    }
+
+    /// Waits for permission to write, until the call's deadline. Cancel safe.
+    pub(super) async fn pass_gate(
+        &self,
+        operation: &'static str,
+        call: Call<SqliteConnection>,
+    ) -> Result<(Call<SqliteConnection>, WritePermit), StoreError> {
+        let permit = self.gate.acquire(operation, call.deadline()).await?;
+        Ok((call, permit))
+    }
+}
+
+impl Transaction {
+    /// See [`SqliteStore::begin_with`].
+    pub(super) async fn begin(
+        mut call: Call<SqliteConnection>,
+        permit: WritePermit,
+        first: Statement<'_>,
+    ) -> Result<(Self, Vec<SqliteRow>), StoreError> {
         let begun_at = BootInstant::now();
         match call.run(|connection| first.fetch_all(connection)).await {
             // `sent` is read after the write lock is obtained, and before any later statement reads the clock.
-            Ok(rows) => Ok((Transaction { call, sent: BootInstant::now(), begun_at, _permit: permit }, rows)),
+            Ok(rows) => Ok((Self { call, sent: BootInstant::now(), begun_at, _permit: permit }, rows)),
             // The transaction may have begun before the failure. Dropping the call closes the connection and rolls it
             // back.
             Err(error @ StoreError::Busy { .. }) => Err(error),
             Err(error) => Err(call.failed(error)),
         }
     }
-}
 
-impl Transaction<'_> {
     pub(super) async fn all(&mut self, query: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
         self.call.run(|connection| query.fetch_all(connection)).await
     }

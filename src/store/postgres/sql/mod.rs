@@ -14,6 +14,13 @@ macro_rules! grant_columns {
     };
 }
 
+/// Expands the composite result `c` of a claim into columns, except for its grant.
+macro_rules! claim_columns {
+    () => {
+        "c.outcome, c.run, c.host, c.state, c.reason, c.wait_until, c.early_ms, c.read_at, "
+    };
+}
+
 /// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
 macro_rules! drains {
     () => {
@@ -64,6 +71,7 @@ LEFT JOIN cronlatch_hold_ends_v1 e ON h.ended_at IS NULL AND e.token = h.token A
     };
 }
 
+mod batches;
 mod checkup;
 mod history;
 mod holds;
@@ -83,6 +91,7 @@ mod runs;
 mod schema;
 mod timeline;
 
+pub(super) use batches::*;
 pub(super) use checkup::*;
 pub(super) use history::*;
 pub(super) use holds::*;

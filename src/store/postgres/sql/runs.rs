@@ -4,40 +4,12 @@ mod chains;
 
 pub use chains::*;
 
-macro_rules! claim_columns {
-    () => {
-        "c.outcome, c.run, c.host, c.state, c.reason, c.wait_until, c.early_ms, c.read_at, "
-    };
-}
-
 pub const CLAIM: &str = concat!(
     "SELECT ",
     claim_columns!(),
     grant_columns!("c.lock"),
     "
 FROM cronlatch_claim_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20) AS c"
-);
-
-/// Takes locks in name order, so that two hosts cannot deadlock. Claims for the same lock keep their arrival order.
-pub const CLAIM_BATCH: &str = concat!(
-    "SELECT i.place, ",
-    claim_columns!(),
-    grant_columns!("c.lock"),
-    "
-FROM (
-    SELECT * FROM unnest($1::uuid[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::integer[], $7::text[],
-                         $8::text[], $9::uuid[], $10::text[], $11::text[], $12::text[], $13::bigint[],
-                         $14::timestamptz[], $15::timestamptz[], $16::text[], $17::bigint[], $18::bigint[], $19::integer[],
-                         $20::integer[])
-        WITH ORDINALITY AS i (run, job, scheduled_at, target, origin, attempt, trigger, host, instance, owner,
-                              public_owner, resource, ttl_ms, expected_now, give_up_at, when_held, wait_ms,
-                              start_deadline_ms, reruns_left, slots, place)
-    ORDER BY resource, place
-) AS i
-CROSS JOIN LATERAL cronlatch_claim_at_once_v2(
-    i.run, i.job, i.scheduled_at, i.target, i.origin, i.attempt, i.trigger, i.host, i.instance, i.owner, i.public_owner,
-    i.resource, i.ttl_ms, i.expected_now, i.give_up_at, i.when_held, i.wait_ms, i.start_deadline_ms, i.reruns_left,
-    i.slots) AS c"
 );
 
 pub const ADOPT: &str = concat!(

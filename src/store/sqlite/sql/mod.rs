@@ -52,6 +52,7 @@ LEFT JOIN cronlatch_forced_in_words_v1 f ON f.resource = h.resource AND f.token 
     };
 }
 
+mod batches;
 mod checkup;
 mod history;
 mod holds;
@@ -71,6 +72,7 @@ mod runs;
 mod schema;
 mod timeline;
 
+pub(super) use batches::*;
 pub(super) use checkup::*;
 pub(super) use history::*;
 pub(super) use holds::*;
@@ -143,17 +145,42 @@ mod tests {
         all && what.is_some_and(|what| RUNS.contains(&what)) && !step.contains("INDEX runs_open_by_")
     }
 
-    #[tokio::test]
-    async fn open_run_statements_do_not_scan_the_history() {
+    async fn migrated_database() -> SqliteConnection {
         let mut connection = SqliteConnection::connect("sqlite::memory:").await.expect("it needs no file");
         for migration in MIGRATIONS {
             connection.execute(sqlx::raw_sql(migration.sql)).await.expect("the tables can be made");
         }
+        connection
+    }
+
+    async fn plan(connection: &mut SqliteConnection, statement: &str) -> Vec<String> {
+        let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {statement}"));
+        let steps = connection.fetch_all(sqlx::raw_sql(explain)).await.expect("it is a statement");
+        steps.iter().map(|step| step.get("detail")).collect()
+    }
+
+    #[tokio::test]
+    async fn open_run_statements_do_not_scan_the_history() {
+        let mut connection = migrated_database().await;
         for statement in OPEN_RUN_STATEMENTS {
-            let plan = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {statement}"));
-            let steps = connection.fetch_all(sqlx::raw_sql(plan)).await.expect("it is a statement");
-            let steps: Vec<String> = steps.iter().map(|step| step.get("detail")).collect();
+            let steps = plan(&mut connection, statement).await;
             assert!(!steps.iter().any(|step| reads_the_history(step)), "{steps:#?}{statement}");
+        }
+    }
+
+    #[tokio::test]
+    async fn batches_scan_no_table_that_grows() {
+        // The requests, results derived from them, the clock and the table of restores.
+        const SMALL: [&str; 7] = ["i", "f", "g", "c", "cronlatch_now_v1", "CONSTANT", "restores"];
+        let mut connection = migrated_database().await;
+        for statement in [CLAIM_BATCH, FINISH_BATCH, HOLD_BATCH, RELEASE_HOLD_BATCH].iter().flat_map(|it| it.split(';'))
+        {
+            let steps = plan(&mut connection, statement).await;
+            let mut scanned = steps.iter().filter_map(|step| step.strip_prefix("SCAN ")?.split(' ').next());
+            assert!(
+                scanned.all(|name| SMALL.contains(&name) || name.starts_with("(subquery")),
+                "{steps:#?}{statement}"
+            );
         }
     }
 }

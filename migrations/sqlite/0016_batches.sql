@@ -1,0 +1,1 @@
+-- PostgreSQL gains functions for batches. On SQLite their statements are part of the program.
