@@ -60,7 +60,7 @@ pub fn allow_options(mut response: Response) -> Response {
 }
 
 /// Forbids browsers to guess the content type.
-pub async fn add_nosniff(mut response: Response) -> Response {
+pub fn add_nosniff(mut response: Response) -> Response {
     response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
 }
@@ -75,11 +75,11 @@ impl MakeRequestId for NewRequestId {
 }
 
 /// Removes a client's request ID unless it is short and printable, so that a new one is generated.
-pub async fn drop_invalid_request_id(mut request: Request, next: Next) -> Response {
+pub fn drop_invalid_request_id(mut request: Request) -> Request {
     const MAX_BYTES: usize = 128;
     let is_valid = |id: &HeaderValue| id.len() <= MAX_BYTES && id.as_bytes().iter().all(u8::is_ascii_graphic);
     if !request.headers().get(REQUEST_ID).is_some_and(is_valid) {
         request.headers_mut().remove(REQUEST_ID);
     }
-    next.run(request).await
+    request
 }

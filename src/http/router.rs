@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::error_handling::HandleErrorLayer;
 use axum::extract::Request;
-use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::{BoxError, Router};
 use tokio_util::task::TaskTracker;
@@ -32,38 +32,31 @@ const MAX_CONCURRENT_REQUESTS: usize = 64;
 
 /// Builds the router. Requests that are subject to the limits run on `tasks`.
 pub fn build_router(api: &Arc<ApiState>, ui: &Arc<UiState>, tasks: TaskTracker) -> Router {
+    // The first layer of a builder is the outermost. Each `Router::layer` would box the route again, and each `from_fn`
+    // clones all the boxes below it for every request.
     let limits = ServiceBuilder::new()
+        .layer(from_fn_with_state(tasks, run_to_completion))
+        .layer(from_fn(explain_interruption))
         .layer(HandleErrorLayer::new(limit_exceeded))
         .load_shed()
         .layer(GlobalConcurrencyLimitLayer::new(MAX_CONCURRENT_REQUESTS))
         .timeout(REQUEST_TIMEOUT);
-    // Each layer wraps only the routes and layers that precede it.
+    let shared = ServiceBuilder::new()
+        .map_request(drop_invalid_request_id)
+        .layer(SetRequestIdLayer::new(REQUEST_ID, NewRequestId))
+        .layer(PropagateRequestIdLayer::new(REQUEST_ID))
+        .layer(from_fn_with_state(ui.host.clone(), render_error_page))
+        .layer(from_fn(check_host_and_log_errors))
+        .layer(CatchPanicLayer::custom(|_| Problem::internal().into_response()))
+        .map_response(add_nosniff);
+    // Each layer wraps only the routes that precede it.
     limited_routes(api)
         .merge(ui_routes(ui))
         .layer(limits)
-        .layer(from_fn(explain_interruption))
-        .layer(from_fn_with_state(tasks, run_to_completion))
         .merge(unlimited_routes(api))
         .fallback(|| async { Problem::unknown_path() })
         .method_not_allowed_fallback(method_not_allowed)
-        .layer(map_response(add_nosniff))
-        .layer(CatchPanicLayer::custom(|_| Problem::internal().into_response()))
-        .layer(from_fn(check_host_and_log_errors))
-        .layer(from_fn(keep_api_errors_as_json))
-        .layer(from_fn_with_state(ui.host.clone(), render_error_page))
-        .layer(PropagateRequestIdLayer::new(REQUEST_ID))
-        .layer(SetRequestIdLayer::new(REQUEST_ID, NewRequestId))
-        .layer(from_fn(drop_invalid_request_id))
-}
-
-/// Keeps an error under `/api/` from being rendered as a page. Some HTTP libraries accept `text/html` by default.
-async fn keep_api_errors_as_json(request: Request, next: Next) -> Response {
-    let is_api = request.uri().path().starts_with("/api/");
-    let mut response = next.run(request).await;
-    if is_api {
-        response.extensions_mut().remove::<ProblemDetail>();
-    }
-    response
+        .layer(shared)
 }
 
 /// Tells the client of an [`Interrupted`] request how to find out whether it took effect.

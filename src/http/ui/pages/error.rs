@@ -12,9 +12,10 @@ use crate::http::ui::auth::accepts_html;
 use crate::http::ui::html::layout::standalone_page;
 use crate::http::ui::paths::link;
 
-/// Middleware that renders a problem response as a page if the client accepts HTML.
+/// Middleware that renders a problem response as a page if the client accepts HTML. Errors under `/api/` stay
+/// JSON, because some HTTP libraries accept `text/html` by default.
 pub async fn render_error_page(State(host): State<HostName>, request: Request, next: Next) -> Response {
-    let wants_html = accepts_html(request.headers());
+    let wants_html = accepts_html(request.headers()) && !request.uri().path().starts_with("/api/");
     let mut response = next.run(request).await;
     let Some(ProblemDetail(detail)) = response.extensions_mut().remove().filter(|_| wants_html) else {
         return response;
