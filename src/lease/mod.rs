@@ -25,7 +25,9 @@
 mod compat;
 mod deadline;
 mod renewer;
+mod task;
 mod timeout;
+mod tracked;
 
 #[doc(hidden)]
 pub use compat::*;

@@ -3,6 +3,9 @@
 //! A renewal without an answer has two possible causes. If the connection is dead, it should be abandoned early, so
 //! that a new one can be tried. If the database is slow, it should be waited for. The first attempt therefore has a
 //! short timeout, and a retry may use half of the time that remains, which always leaves time for another.
+//!
+//! Connecting takes several round trips, so a retry may never succeed on a slow link. On PostgreSQL, the first attempt
+//! therefore continues after its timeout, and whichever call succeeds first counts.
 
 use std::time::Duration;
 

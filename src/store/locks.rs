@@ -1,9 +1,11 @@
 //! Acquiring, renewing and releasing locks, which are rows of `distributed_locks`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use futures_util::future::BoxFuture;
 use tokio::sync::MutexGuard;
 
 use super::StoreError;
@@ -194,6 +196,16 @@ pub trait Locks: Send + Sync {
     /// row affects only its own renewal. A request that arrives after the timeout renews nothing, so it cannot extend
     /// the locks of a dead process. After an error, the outcome of every renewal in the batch is unknown.
     async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError>;
+
+    /// Like [`Locks::renew`], but other renewals can be sent while this one waits. `None` if the store cannot do that.
+    #[doc(hidden)]
+    fn renew_concurrently(
+        self: Arc<Self>,
+        _batch: Vec<Renewal>,
+        _within: Duration,
+    ) -> Option<BoxFuture<'static, Result<Vec<Renewed>, StoreError>>> {
+        None
+    }
 
     /// Releases a lock if `owner` holds it and, if `token` is given, under that grant. Idempotent.
     async fn release(

@@ -61,7 +61,7 @@ pub(super) struct Call<C: Connection> {
     deadline: Instant,
     timeout: Duration,
     is_used: bool,
-    _permit: OwnedSemaphorePermit,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<C: Connection> Connections<C> {
@@ -96,6 +96,25 @@ impl<C: Connection> Connections<C> {
             .await
             .map_err(|_| count_failure(StoreError::Busy { operation, source: pool_timeout() }))?
             .expect("the semaphore is never closed");
+        self.check_out(operation, deadline, timeout, Some(permit)).await
+    }
+
+    /// Like [`Self::call_within`], but does not count against the size of the pool. The caller must limit such calls.
+    pub(super) async fn extra_call(
+        self: &Arc<Self>,
+        operation: &'static str,
+        timeout: Duration,
+    ) -> Result<Call<C>, StoreError> {
+        self.check_out(operation, Instant::now() + timeout, timeout, None).await
+    }
+
+    async fn check_out(
+        self: &Arc<Self>,
+        operation: &'static str,
+        deadline: Instant,
+        timeout: Duration,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<Call<C>, StoreError> {
         let (connection, server) = match self
             .reuse(deadline)
             .await

@@ -5,16 +5,18 @@ use std::time::Duration;
 use cronlatch::job::OnLeaseLost;
 use cronlatch::lease::{Lease, LeaseRenewer, LeaseState, LeaseTerms};
 use cronlatch::lock::LeaseTiming;
-use cronlatch::store::{Acquire, SharedStore};
+use cronlatch::store::{Acquire, Location, SharedStore};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
 use crate::support::postgres::Paused;
+use crate::support::proxy::{Mode, Proxy};
 
 on_postgres!(
     a_hanging_renewal_does_not_cost_a_shorter_lease_that_exists,
     a_hanging_renewal_does_not_cost_a_shorter_lease_that_begins_later,
     a_lease_can_be_stopped_while_its_renewal_hangs,
+    a_lease_is_renewed_over_a_link_that_is_too_slow_to_reconnect,
 );
 
 /// The first renewal of a long lease may take ten minutes, far longer than a short lease lasts.
@@ -75,4 +77,19 @@ async fn a_lease_can_be_stopped_while_its_renewal_hangs(db: &TestDb) {
     // A round trip, during which the renewal is sent.
     assert!(is_held(&store, "long").await);
     assert!(tokio::time::timeout(RENEWAL_TIMEOUT, long.stop()).await.is_ok());
+}
+
+async fn a_lease_is_renewed_over_a_link_that_is_too_slow_to_reconnect(db: &TestDb) {
+    let proxy = Proxy::to_port(cluster().port());
+    let store = db.store_with(|options| {
+        let Location::Postgres { url, .. } = &mut options.location else { unreachable!() };
+        *url = proxy.url(url);
+    });
+    let renewer = LeaseRenewer::start(store.clone());
+    store.renew(&[renewal("unused", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
+    let lease = lease(&renewer, &store, "short", short(), Duration::ZERO).await;
+    // A round trip outlasts the first timeout, and those of a new connection outlast every retry.
+    proxy.set(Mode::Delay(600 * MILLISECOND));
+    assert_renewed_in_time(&lease).await;
+    assert_renewed_in_time(&lease).await;
 }

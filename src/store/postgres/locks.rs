@@ -1,9 +1,12 @@
 //! Implements [`Locks`] and [`Forcing`]: acquiring, renewing, releasing and force-releasing locks.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnection, PgRow};
+use tokio::time::Instant;
 
 use super::decode::acquired;
 use super::{PostgresStore, Statement, Timing, sql};
@@ -16,6 +19,8 @@ use crate::store::{
     Renewal, Renewed, StoreError, WriteBarrier,
 };
 use crate::trigger::RunId;
+
+const RENEW: &str = "renew leases";
 
 #[async_trait]
 impl Locks for PostgresStore {
@@ -34,27 +39,25 @@ impl Locks for PostgresStore {
     }
 
     async fn renew(&self, batch: &[Renewal], within: Duration) -> Result<Vec<Renewed>, StoreError> {
-        const OPERATION: &str = "renew leases";
         if batch.is_empty() {
             return Ok(Vec::new());
         }
-        let call = self.heartbeat.call_within(OPERATION, within).await?;
-        let timing = Timing::new(*self.heartbeat_clock.lock(), &call);
-        let (call, rows) = self.run_first(call, self.renew_query(batch, timing)).await?;
-        let first = rows::first(&rows)?;
-        let now = column(first, "now")?;
-        *self.heartbeat_clock.lock() = Some(Expected::new(now));
-        if !column::<bool>(first, "is_late")? {
-            call.done();
-            return rows.iter().map(|row| renewed(row, timing.sent)).collect();
-        }
-        // The reply arrived before the deadline, so this host's estimate of the database clock was wrong or missing.
-        let timing = timing.corrected(now, &call);
-        let rows = self.run_last(call, self.renew_query(batch, timing)).await?;
-        if rows.first().map(|row| column(row, "is_late")).transpose()?.unwrap_or(true) {
-            return Err(StoreError::TimedOut { operation: OPERATION, after: within });
-        }
-        rows.iter().map(|row| renewed(row, timing.sent)).collect()
+        let call = self.heartbeat.call_within(RENEW, within).await?;
+        self.renew_on(call, batch, within).await
+    }
+
+    fn renew_concurrently(
+        self: Arc<Self>,
+        batch: Vec<Renewal>,
+        within: Duration,
+    ) -> Option<BoxFuture<'static, Result<Vec<Renewed>, StoreError>>> {
+        Some(Box::pin(async move {
+            let mut call = self.heartbeat.extra_call(RENEW, within).await?;
+            // Connecting may take all the time, but a delayed statement must not extend the lock of a dead host for long.
+            let within = call.deadline().saturating_duration_since(Instant::now()).min(within / 2);
+            call.extend(within);
+            self.renew_on(call, &batch, within).await
+        }))
     }
 
     async fn release(
@@ -118,6 +121,30 @@ impl Forcing for PostgresStore {
 }
 
 impl PostgresStore {
+    async fn renew_on(
+        &self,
+        call: Call<PgConnection>,
+        batch: &[Renewal],
+        within: Duration,
+    ) -> Result<Vec<Renewed>, StoreError> {
+        let timing = Timing::new(*self.heartbeat_clock.lock(), &call);
+        let (call, rows) = self.run_first(call, self.renew_query(batch, timing)).await?;
+        let first = rows::first(&rows)?;
+        let now = column(first, "now")?;
+        *self.heartbeat_clock.lock() = Some(Expected::new(now));
+        if !column::<bool>(first, "is_late")? {
+            call.done();
+            return rows.iter().map(|row| renewed(row, timing.sent)).collect();
+        }
+        // The reply arrived before the deadline, so this host's estimate of the database clock was wrong or missing.
+        let timing = timing.corrected(now, &call);
+        let rows = self.run_last(call, self.renew_query(batch, timing)).await?;
+        if rows.first().map(|row| column(row, "is_late")).transpose()?.unwrap_or(true) {
+            return Err(StoreError::TimedOut { operation: RENEW, after: within });
+        }
+        rows.iter().map(|row| renewed(row, timing.sent)).collect()
+    }
+
     fn renew_query<'q>(&'q self, batch: &'q [Renewal], timing: Timing) -> Statement<'q> {
         let resources: Vec<_> = batch.iter().map(|renewal| renewal.resource.as_str()).collect();
         let owners: Vec<_> = batch.iter().map(|renewal| renewal.owner.reveal()).collect();
