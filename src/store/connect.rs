@@ -12,9 +12,9 @@ use super::sqlite::owner::poll_as_owner;
 const SQLITE_CANTOPEN: i32 = 14;
 
 /// A driver connection that the store can open.
-pub(super) trait Connection: sqlx::Connection + Sized {
+pub(super) trait Connection: sqlx::Connection + Sized + 'static {
     /// Where and how to connect.
-    type Target;
+    type Target: Send + Sync;
 
     /// Returns a connection and the index of the server that it leads to.
     fn open(

@@ -4,10 +4,11 @@
 //! statement may still be running. The wait for a connection must count against the call's deadline. And a ping before
 //! each use halves the throughput of short statements.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sqlx::{Database, Postgres};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -91,12 +92,30 @@ impl<C: Connection> Connections<C> {
         timeout: Duration,
     ) -> Result<Call<C>, StoreError> {
         let deadline = Instant::now() + timeout;
-        let pool_timeout = || Box::new(sqlx::Error::PoolTimedOut);
-        let permit = timeout_at(deadline, self.permits.clone().acquire_owned())
-            .await
-            .map_err(|_| count_failure(StoreError::Busy { operation, source: pool_timeout() }))?
-            .expect("the semaphore is never closed");
+        let permit = self.permit(operation, deadline).await?;
         self.check_out(operation, deadline, timeout, Some(permit)).await
+    }
+
+    /// Like [`Self::call`], for callers that often stop waiting. A connection that is being opened or pinged when the
+    /// future is dropped still joins the pool.
+    #[expect(clippy::disallowed_methods, reason = "the task ends at the call's deadline")]
+    pub(super) async fn speculative_call(self: &Arc<Self>, operation: &'static str) -> Result<Call<C>, StoreError> {
+        let (pool, timeout, deadline) = (self.clone(), self.timeout, Instant::now() + self.timeout);
+        let permit = self.permit(operation, deadline).await?;
+        let mut call = Box::pin(async move { pool.check_out(operation, deadline, timeout, Some(permit)).await });
+        match (&mut call).now_or_never() {
+            Some(call) => call,
+            None => {
+                tokio::spawn(call).await.unwrap_or_else(|error| Err(not_sent(operation, io::Error::from(error).into())))
+            }
+        }
+    }
+
+    async fn permit(&self, operation: &'static str, deadline: Instant) -> Result<OwnedSemaphorePermit, StoreError> {
+        match timeout_at(deadline, self.permits.clone().acquire_owned()).await {
+            Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
+            Err(_) => Err(count_failure(StoreError::Busy { operation, source: Box::new(sqlx::Error::PoolTimedOut) })),
+        }
     }
 
     /// Like [`Self::call_within`], but does not count against the size of the pool. The caller must limit such calls.
@@ -223,7 +242,7 @@ fn count_failure(error: StoreError) -> StoreError {
 
 /// The error for a connection to a server that newer connections no longer use.
 pub(super) fn server_changed(operation: &'static str) -> StoreError {
-    classify(operation, std::io::Error::other("another server has become the primary").into())
+    classify(operation, io::Error::other("another server has become the primary").into())
 }
 
 /// Classifies a failure to connect, which guarantees that no statement was sent.

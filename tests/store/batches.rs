@@ -7,9 +7,10 @@ use cronlatch::trigger::SkipReason;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 
-use super::database::TestDb;
+use super::database::{TestDb, cluster};
 use super::fixtures::*;
 use super::holding::command_holder;
+use crate::support::proxy::Proxy;
 
 on_both_databases!(
     each_batched_claim_gets_its_own_run_lock_and_response,
@@ -137,4 +138,26 @@ async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
     drop(leader);
     assert!(others.await.into_iter().all(|answer| answer.unwrap().is_granted()));
     assert_eq!(db.count("runs", "job IN ('job-0', 'job-1')").await, 0);
+}
+
+#[tokio::test]
+async fn a_connection_is_kept_if_a_batch_answers_the_call_that_was_opening_it_on_postgres() {
+    let (db, proxy) = (TestDb::postgres().await, Proxy::to_port(cluster().port()));
+    // Connecting takes far longer than a batch on an open connection.
+    let store = db.store_behind(&proxy, "options=-c%20post_auth_delay%3D1");
+    let (command, expected_now) = (command_holder(), Some(Expected::new(db.now().await)));
+    let cycle = async |number| {
+        let request = Acquire { expected_now, ..attempt(&format!("lock-{number}"), "a") };
+        store.hold(&request, &command).await.unwrap().granted();
+        store.let_go(&request.resource, &request.owner, None).await.unwrap();
+    };
+    cycle(0).await;
+    join_all((0..16).map(async |number| {
+        for _ in 0..5 {
+            cycle(number).await;
+        }
+    }))
+    .await;
+    assert_eq!(proxy.connections(), 2);
+    db.remove().await;
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cronlatch::job::OnLeaseLost;
 use cronlatch::lease::{Lease, LeaseRenewer, LeaseState, LeaseTerms};
 use cronlatch::lock::LeaseTiming;
-use cronlatch::store::{Acquire, Location, SharedStore};
+use cronlatch::store::{Acquire, SharedStore};
 
 use super::database::{TestDb, cluster};
 use super::fixtures::*;
@@ -81,10 +81,7 @@ async fn a_lease_can_be_stopped_while_its_renewal_hangs(db: &TestDb) {
 
 async fn a_lease_is_renewed_over_a_link_that_is_too_slow_to_reconnect(db: &TestDb) {
     let proxy = Proxy::to_port(cluster().port());
-    let store = db.store_with(|options| {
-        let Location::Postgres { url, .. } = &mut options.location else { unreachable!() };
-        *url = proxy.url(url);
-    });
+    let store = db.store_behind(&proxy, "");
     let renewer = LeaseRenewer::start(store.clone());
     store.renew(&[renewal("unused", "a", None)], RENEWAL_TIMEOUT).await.unwrap();
     let lease = lease(&renewer, &store, "short", short(), Duration::ZERO).await;

@@ -7,13 +7,14 @@ use std::collections::HashSet;
 
 use serde_json::{Value, json};
 use sqlx::sqlite::SqliteRow;
+use tokio::time::Instant;
 
 use super::encoding::{self, raw_token, timestamp, ttl_modifier};
 use super::transaction::Transaction;
 use super::{SqliteStore, sql};
 use crate::store::batch::{ClaimRequest, FinishRequest, HoldRequest, Queue, ReleaseRequest, Reply, Role};
 use crate::store::rows::millis;
-use crate::store::{Claim, WhenHeld};
+use crate::store::{Claim, StoreError, WhenHeld};
 use crate::trigger::Origin;
 
 /// A request that has a batch statement.
@@ -28,8 +29,19 @@ pub(super) trait Request: Send {
 }
 
 impl SqliteStore {
+    /// Fails if the request is not settled within one call timeout, so that sending it alone takes at most another.
     pub(super) async fn batched<R: Request>(&self, queue: &Queue<R, SqliteRow>, request: R) -> Reply<SqliteRow> {
-        let turn = async { self.pass_gate(queue.operation, self.work.call(queue.operation).await?).await };
+        let until = Instant::now() + self.work.timeout();
+        match self.join_batch(queue, request).await {
+            Ok(None) if Instant::now() >= until => {
+                Err(StoreError::Busy { operation: queue.operation, source: Box::new(sqlx::Error::PoolTimedOut) })
+            }
+            reply => reply,
+        }
+    }
+
+    async fn join_batch<R: Request>(&self, queue: &Queue<R, SqliteRow>, request: R) -> Reply<SqliteRow> {
+        let turn = async { self.pass_gate(queue.operation, self.work.speculative_call(queue.operation).await?).await };
         let ((mut call, permit), batch) = match queue.join(request, turn).await {
             Role::Follower(reply) => return reply,
             Role::Leader(turn, batch) => (turn, batch),

@@ -73,6 +73,17 @@ impl TestDb {
         open(&options).unwrap()
     }
 
+    /// Opens a store that connects to PostgreSQL through a proxy, with further URL parameters.
+    pub fn store_behind(&self, proxy: &crate::support::proxy::Proxy, parameters: &str) -> SharedStore {
+        self.store_with(|options| {
+            let Location::Postgres { url, .. } = &mut options.location else { panic!("SQLite has no connections") };
+            *url = proxy.url(url);
+            if !parameters.is_empty() {
+                *url += &format!("{}{parameters}", if url.contains('?') { '&' } else { '?' });
+            }
+        })
+    }
+
     /// The location that hosts connect to.
     pub fn location(&self) -> Location {
         match self {
