@@ -220,3 +220,59 @@ BEGIN
     )
     SELECT n::bigint FROM released;
 END $$;
+
+-- Renews a batch of leases and returns one row for each, in order. Renews none after p_give_up_at, when the caller may
+-- be gone. Locking the rows first would account for a third of a renewal's WAL, so it tries a plain UPDATE and falls
+-- back to SKIP LOCKED. A skipped lease has a NULL expires_at but is still `ours` and `live`, unlike a lost one.
+CREATE OR REPLACE FUNCTION cronlatch_renew_v1(
+    p_resources text[], p_owners text[], p_tokens bigint[], p_ttls_ms bigint[], p_give_up_at timestamptz
+) RETURNS TABLE (expires_at timestamptz, now timestamptz, is_late boolean, owner text, ours boolean, live boolean)
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_custom_plan AS $$
+#variable_conflict use_column
+DECLARE
+    t timestamptz;
+    late boolean;
+BEGIN
+    BEGIN
+        PERFORM set_config('lock_timeout', '5ms', true);
+        t := cronlatch_now_v1();
+        late := coalesce(p_give_up_at < t, true);
+        UPDATE distributed_locks l
+        SET renewed_at = t, expires_at = t + i.ttl_ms * interval '1 millisecond'
+        FROM unnest(p_resources, p_owners, p_tokens, p_ttls_ms) AS i (resource, owner, token, ttl_ms)
+        WHERE l.resource = i.resource AND l.owner = i.owner AND (i.token IS NULL OR l.token = i.token)
+          AND l.released_at IS NULL AND l.expires_at > t AND NOT late
+          -- A retry may have overtaken this call, and its holder relies on the later expiry.
+          AND (l.renewed_at <= t OR l.renewed_at > cronlatch_now_v1());
+    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        -- In one order, so that two batches can't deadlock.
+        WITH locked AS MATERIALIZED (
+            SELECT l.id, i.ttl_ms
+            FROM distributed_locks l
+            JOIN unnest(p_resources, p_owners, p_tokens, p_ttls_ms) AS i (resource, owner, token, ttl_ms)
+                ON l.resource = i.resource
+            WHERE l.owner = i.owner AND l.released_at IS NULL AND (i.token IS NULL OR l.token = i.token)
+            ORDER BY l.resource
+            FOR NO KEY UPDATE OF l SKIP LOCKED
+        ), clock AS MATERIALIZED (
+            SELECT c.now, coalesce(p_give_up_at < c.now, true) AS is_late
+            FROM (SELECT cronlatch_now_v1() AS now FROM (SELECT count(*) FROM locked) AS after_locking) AS c
+        ), renewed AS (
+            UPDATE distributed_locks l
+            SET renewed_at = clock.now, expires_at = clock.now + locked.ttl_ms * interval '1 millisecond'
+            FROM locked, clock
+            WHERE l.id = locked.id AND l.expires_at > clock.now AND NOT clock.is_late
+        )
+        SELECT clock.now, clock.is_late INTO t, late FROM clock;
+    END;
+    RETURN QUERY
+    SELECT CASE WHEN o.ours AND l.renewed_at = t AND NOT late THEN l.expires_at END, t, late, l.owner, o.ours,
+           coalesce(l.expires_at > t, false)
+    FROM unnest(p_resources, p_owners, p_tokens) WITH ORDINALITY AS i (resource, owner, token, place)
+    LEFT JOIN LATERAL (SELECT * FROM distributed_locks d WHERE d.resource = i.resource OFFSET 0) AS l ON true
+    CROSS JOIN LATERAL (
+        SELECT coalesce(l.owner = i.owner AND l.released_at IS NULL AND (i.token IS NULL OR l.token = i.token), false)
+    ) AS o (ours)
+    ORDER BY i.place;
+END $$;

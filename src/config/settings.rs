@@ -30,7 +30,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns the maximum number of database connections that this host opens.
+    /// Returns the maximum number of database connections that this host opens, unless a renewal is being retried.
     pub fn connections(&self) -> u32 {
         self.database.max_connections + self.http.as_ref().map_or(0, |http| http.max_connections)
     }

@@ -144,7 +144,7 @@ impl RenewalTask {
     fn send(&self, tokens: Vec<FencingToken>, sent: BootInstant, timeout: Duration) -> (Attempt, bool) {
         let leases = || tokens.iter().map(|token| &self.leases[token]);
         let (store, batch) = (self.store.clone(), || leases().map(|lease| lease.renewal.clone()).collect::<Vec<_>>());
-        let left = leases().map(|lease| lease.margin().left).max().unwrap_or_default();
+        let left = leases().map(|lease| lease.margin().left).filter(|left| !left.is_zero()).min().unwrap_or_default();
         let may_outlast = matches!(self.last_call, LastCall::Took(_)) && left / 2 >= timeout;
         if may_outlast && let Some(call) = store.clone().renew_concurrently(batch(), left) {
             return (Attempt { tokens, sent, call }, true);

@@ -26,6 +26,7 @@ on_postgres!(
     hosts_that_do_everything_at_once_never_deadlock,
     a_watermark_moves_without_touching_an_index,
     a_renewal_of_a_locked_row_is_unknown_and_delays_no_other,
+    a_stalled_renewal_does_not_undo_a_later_one,
     a_locked_row_does_not_block_the_recovery_of_other_runs,
     a_blocked_recovery_does_not_hide_the_other_recovered_runs,
     a_replacing_claim_does_not_wait_for_a_run_that_is_being_closed,
@@ -362,4 +363,18 @@ async fn a_restore_waits_for_claims_in_progress(db: &TestDb) {
     claiming.end().await;
     restoring.join_next().await.unwrap().unwrap().unwrap();
     assert_eq!(db.count("restores", "made_by IS NOT NULL").await, 1);
+}
+
+async fn a_stalled_renewal_does_not_undo_a_later_one(db: &TestDb) {
+    let (store, batch) = (db.store(), [renewal("report", "a", None)]);
+    db.freeze_clock(noon()).await;
+    acquire(&store, "report", "a").await;
+    db.freeze_clock(noon() + 2 * SECOND).await;
+    store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap();
+    // The next renewal reads the clock before the one above, and reaches the row after it.
+    db.sql("CREATE SEQUENCE readings; GRANT ALL ON readings TO PUBLIC").await;
+    let seconds = "CASE nextval(''readings'') WHEN 1 THEN 1 ELSE 3 END";
+    db.as_postgres().set_clock(&format!("timestamptz ''{}'' + {seconds} * interval ''1 s''", text(noon()))).await;
+    assert!(matches!(store.renew(&batch, RENEWAL_TIMEOUT).await.unwrap()[..], [Renewed::Unknown]));
+    assert_eq!(lock(&store, "report").await.holder.expires_at, noon() + 2 * SECOND + TTL);
 }

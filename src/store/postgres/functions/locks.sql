@@ -123,7 +123,9 @@ BEGIN
         SET renewed_at = t, expires_at = t + i.ttl_ms * interval '1 millisecond'
         FROM unnest(p_resources, p_owners, p_tokens, p_ttls_ms) AS i (resource, owner, token, ttl_ms)
         WHERE l.resource = i.resource AND l.owner = i.owner AND (i.token IS NULL OR l.token = i.token)
-          AND l.released_at IS NULL AND l.expires_at > t AND NOT late;
+          AND l.released_at IS NULL AND l.expires_at > t AND NOT late
+          -- A retry may have overtaken this call, and its holder relies on the later expiry.
+          AND (l.renewed_at <= t OR l.renewed_at > cronlatch_now_v1());
     EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
         -- In one order, so that two batches can't deadlock.
         WITH locked AS MATERIALIZED (
