@@ -43,6 +43,8 @@ class Product(ABC):
     daemon = "daemon"
     # A variant of a product is measured only with the faults for which it makes a difference.
     only_faults: tuple[str, ...] | None = None
+    # False if `lock-loop` has to choose the scheduled times and prevent duplicates.
+    has_scheduler = True
 
     def __init__(self, store: StoreHost, hosts: list[Host]) -> None:
         self.store, self.hosts = store, hosts
@@ -122,6 +124,7 @@ class Cronlatch(Product):
 
 class Etcd(Product):
     package = "etcd"
+    has_scheduler = False
     daemon = "lock"
     URL = f"http://{STORE_ADDRESS}:2379"
 
@@ -142,6 +145,7 @@ class Etcd(Product):
 
 class Consul(Product):
     package = "consul"
+    has_scheduler = False
     daemon = "lock"
 
     def _start_agent(self, host: Host, name: str, **settings: object) -> None:
@@ -152,9 +156,10 @@ class Consul(Product):
     def start_store(self) -> None:
         # Consul's documentation recommends raft_multiplier = 1 for production. It shortens the election at a restart.
         performance = {"raft_multiplier": 1}
-        self._start_agent(
-            self.store, "store", server=True, bootstrap_expect=1, client_addr=STORE_ADDRESS, performance=performance
-        )
+        # A new server may not have saved its peers yet, and would end their sessions if it came back without them.
+        peers = [host.address for host in self.hosts] if (self.store.directory / "data").exists() else []
+        settings = {"bootstrap_expect": 1, "client_addr": STORE_ADDRESS, "performance": performance}
+        self._start_agent(self.store, "store", server=True, retry_join=peers, **settings)
         wait_for("the Consul server", lambda: request(8500, "/v1/status/leader"))
 
     def start_hosts(self) -> None:

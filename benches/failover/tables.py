@@ -4,43 +4,46 @@ Usage: python3 -B tables.py RESULTS_DIRECTORY
 """
 
 import json
-import math
 import statistics
 import sys
-from collections.abc import Callable
 from pathlib import Path
 
-from faults import FAULTS
+from faults import FAULTS, Fault
 from ledger import Metrics
-from products import PRODUCTS
+from products import PRODUCTS, Product
 
 
 def spread(values: list[float]) -> str:
-    return "0" if max(values) == 0 else f"{statistics.median(values):.1f} / {max(values):.1f}"
+    return f"{statistics.median(values):.1f} / {max(values):.1f}"
 
 
-def takeover(trials: list[Metrics]) -> str:
+def overlap(seconds: list[float]) -> str:
+    overlaps = [value for value in seconds if value > 0]
+    return f"{len(overlaps)} ({statistics.median(overlaps):.0f} s)" if overlaps else "0"
+
+
+def takeover(trials: list[Metrics], fault: Fault) -> str:
+    """A start after the end of the fault is not a takeover."""
     needed = [trial.takeover for trial in trials if trial.takeover is not None]
-    times = [time for time in needed if math.isfinite(time)]
+    times = [time for time in needed if time < fault.repaired_after]
     parts = [spread(times)] if times else []
     if len(times) < len(needed):
         parts.append(f"none in {len(needed) - len(times)}")
     return "; ".join(parts) or "-"
 
 
-def unrecorded(trials: list[Metrics]) -> str:
-    counts = [len(trial.unrecorded) for trial in trials if trial.unrecorded is not None]
-    return str(sum(counts)) if counts else "no history"
+def cells(trials: list[Metrics], product: type[Product], fault: Fault) -> list[str]:
+    return [
+        overlap([trial.overlap for trial in trials]),
+        overlap([trial.main_overlap for trial in trials]),
+        str(sum(trial.duplicates for trial in trials)) if product.has_scheduler else "-",
+        str(sum(len(trial.unrecorded or []) for trial in trials)) if product.has_scheduler else "-",
+        str(sum(trial.needless_kills for trial in trials)),
+        takeover(trials, fault),
+    ]
 
 
-COLUMNS: dict[str, Callable[[list[Metrics]], str]] = {
-    "Overlap, s": lambda trials: spread([trial.overlap for trial in trials]),
-    "Main processes only, s": lambda trials: spread([trial.main_overlap for trial in trials]),
-    "Duplicate starts": lambda trials: str(sum(trial.duplicates for trial in trials)),
-    "Unrecorded misses": unrecorded,
-    "Needless kills": lambda trials: str(sum(trial.needless_kills for trial in trials)),
-    "Takeover, s": takeover,
-}
+COLUMNS = ["Overlaps", "Of main processes", "Duplicate starts", "Unrecorded misses", "Needless kills", "Takeover, s"]
 
 
 def row(*cells: str) -> str:
@@ -58,10 +61,9 @@ def report(directory: Path) -> str:
             trials = [Metrics(**result["metrics"]) for result in selected if "metrics" in result]
             if selected:
                 count = str(len(trials)) if len(trials) == len(selected) else f"{len(trials)} of {len(selected)}"
-                lines.append(
-                    row(fault, product, count, *(cell(trials) if trials else "-" for cell in COLUMNS.values()))
-                )
-    lines += ["", "Seconds are the median / maximum of the trials. Counts are totals."]
+                values = cells(trials, PRODUCTS[product], FAULTS[fault]) if trials else ["-"] * len(COLUMNS)
+                lines.append(row(fault, product, count, *values))
+    lines += ["", "Overlaps: trials (median duration). Takeover: median / maximum. The other columns are totals."]
     if measured := [result for result in results.values() if "metrics" in result]:
         lines.append(f"Versions: {'; '.join(sorted({result['version'] for result in measured}))}.")
         stalls = [result["metrics"]["longest_stall"] for result in measured]
