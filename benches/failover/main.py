@@ -109,7 +109,7 @@ def main() -> int:
     if os.geteuid() != 0:
         sys.exit("benches/failover: creating namespaces requires root; run it with sudo")
     if "cronlatch" in products and not binary.is_file():
-        sys.exit(f"benches/failover: {binary} does not exist; run `cargo build --release` or set CRONLATCH_BINARY")
+        sys.exit(f"benches/failover: {binary} is not a file; run `cargo build --release` or set CRONLATCH_BINARY")
     packages = sorted({package for name in products if (package := PRODUCTS[name].package)})
     if subprocess.run([str(HERE / "install"), str(PROGRAMS), *packages], stdout=sys.stderr).returncode != 0:
         return 1
@@ -120,14 +120,13 @@ def main() -> int:
         # A copy, so that a build during the benchmark does not change what is measured.
         shutil.copy(binary, results / "cronlatch")
     trials = plan(products, faults, options.trials)
+    print(f"Trials: {len(trials)}, each a minute or two. Binary: {binary}. Logs: {results}", file=sys.stderr)
     started = time.monotonic()
     with ThreadPoolExecutor(options.parallel) as pool:
         measured = list(pool.map(lambda trial: run_trial(trial, options.settle, results), trials))
+    (results / "cronlatch").unlink(missing_ok=True)
     print(report(results))
-    print(
-        f"\n{len(trials)} trials, up to {options.parallel} at once on {os.cpu_count()} cores, "
-        f"in {(time.monotonic() - started) / 60:.0f} minutes. Logs and ledgers: {results}"
-    )
+    print(f"Took {time.monotonic() - started:.0f} s on {os.cpu_count()} cores, with up to {options.parallel} at once.")
     return 0 if all(measured) else 1
 
 

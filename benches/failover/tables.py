@@ -45,6 +45,10 @@ def cells(trials: list[Metrics], product: type[Product], fault: Fault) -> list[s
 
 COLUMNS = ["Overlaps", "Of main processes", "Duplicate starts", "Unrecorded misses", "Needless kills", "Takeover, s"]
 
+LEGEND = """\
+Overlaps: trials (median duration); the next column ignores child processes. Takeover: median / maximum.
+The other columns are totals. A dash means that the column does not apply."""
+
 
 def row(*cells: str) -> str:
     return f"| {' | '.join(cells)} |"
@@ -63,11 +67,11 @@ def report(directory: Path) -> str:
                 count = str(len(trials)) if len(trials) == len(selected) else f"{len(trials)} of {len(selected)}"
                 values = cells(trials, PRODUCTS[product], FAULTS[fault]) if trials else ["-"] * len(COLUMNS)
                 lines.append(row(fault, product, count, *values))
-    lines += ["", "Overlaps: trials (median duration). Takeover: median / maximum. The other columns are totals."]
+    lines += ["", LEGEND]
     if measured := [result for result in results.values() if "metrics" in result]:
         lines.append(f"Versions: {'; '.join(sorted({result['version'] for result in measured}))}.")
         stalls = [result["metrics"]["longest_stall"] for result in measured]
-        lines.append(f"Longest gap between the ledger lines of one process (0.1 s if idle): {spread(stalls)} s.")
+        lines.append(f"Longest pause of a job: {max(stalls):.1f} s. Far more than 0.1 s means an overloaded machine.")
     lines += [f"\nNot measured: {name}: {result['error']}" for name, result in results.items() if "error" in result]
     return "\n".join(lines)
 
