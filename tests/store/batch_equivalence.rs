@@ -7,9 +7,8 @@ use chrono::TimeDelta;
 use cronlatch::lock::FencingToken;
 use cronlatch::store::{Acquire, Claim, DrainRequest, RunKey, RunResult, StoreError, WhenHeld};
 use cronlatch::trigger::RunState;
-use futures_util::future::join_all;
 
-use super::batches::cold_store;
+use super::batches::{as_one_batch, cold_store};
 use super::database::{TestDb, text};
 use super::fixtures::*;
 use super::forced_release::force_release;
@@ -93,7 +92,7 @@ async fn send_claims(db: &TestDb, claims: &[Claim], is_poisoned: bool) -> Vec<Re
     poison(db).await;
     let (store, rejected) = (cold_store(db), Host::new(db, "web-1").claim("poison", noon()));
     let claims = claims.iter().chain(is_poisoned.then_some(&rejected));
-    join_all(claims.map(async |claim| describe(store.claim(claim).await))).await
+    as_one_batch(db, &store, claims.map(async |claim| describe(store.claim(claim).await))).await
 }
 
 async fn send_holds(db: &TestDb, names: &[&str], is_poisoned: bool) -> Vec<Result<String, StoreError>> {
@@ -101,7 +100,7 @@ async fn send_holds(db: &TestDb, names: &[&str], is_poisoned: bool) -> Vec<Resul
     let names = names.iter().chain(is_poisoned.then_some(&POISON));
     let expected_now = Some(Expected::new(noon()));
     let hold = async |name: &&str| store.hold(&Acquire { expected_now, ..attempt(name, "new") }, &command).await;
-    join_all(names.map(async |name| describe(hold(name).await))).await
+    as_one_batch(db, &store, names.map(async |name| describe(hold(name).await))).await
 }
 
 async fn claims(db: &TestDb) {
@@ -196,7 +195,7 @@ async fn results(db: &TestDb) {
             let result = if key.resource.as_str() == "job:fails" { &failure } else { &success };
             describe(store.finish(key, result, &[]).await)
         };
-        join_all(keys[..keys.len() - usize::from(!is_poisoned)].iter().map(finish)).await
+        as_one_batch(db, &store, keys[..keys.len() - usize::from(!is_poisoned)].iter().map(finish)).await
     })
     .await;
     assert_eq!(db.count("silences", "job = 'succeeds' AND succeeded_at IS NOT NULL").await, 1);
@@ -242,7 +241,7 @@ async fn releases(db: &TestDb) {
         poison(db).await;
         let store = cold_store(db);
         let release = async |(name, by, token)| describe(store.let_go(&resource(name), &owner(by), token).await);
-        join_all(requests.into_iter().map(release)).await
+        as_one_batch(db, &store, requests.into_iter().map(release)).await
     })
     .await;
     assert_eq!(db.count("holds", "resource IN ('held', 'with token') AND ending = 'released'").await, 2);

@@ -19,9 +19,29 @@ on_both_databases!(
     a_cancelled_call_does_not_affect_the_rest_of_its_batch,
 );
 
-/// A store with one work connection that is not open yet. Calls that are polled together all join its first batch.
+/// A store with one work connection, which is not open yet.
 pub fn cold_store(db: &TestDb) -> SharedStore {
     db.store_with(|options| options.max_connections = 2)
+}
+
+/// Keeps all calls to a [`cold_store`] waiting for their turn until the result is dropped.
+async fn take_turn(db: &TestDb, store: &SharedStore) -> impl Sized {
+    let mut read = matches!(db, TestDb::Postgres(_)).then(|| store.locks());
+    // It occupies the connection, and is never polled again.
+    assert!(read.as_mut().is_none_or(|read| read.now_or_never().is_none()));
+    (read, store.between_writes().await)
+}
+
+/// Runs calls to a [`cold_store`] so that they all join one batch.
+pub async fn as_one_batch<T>(
+    db: &TestDb,
+    store: &SharedStore,
+    calls: impl IntoIterator<Item = impl Future<Output = T>>,
+) -> Vec<T> {
+    let (turn, mut calls) = (take_turn(db, store).await, pin!(join_all(calls)));
+    assert!(tokio::task::unconstrained(&mut calls).now_or_never().is_none());
+    drop(turn);
+    calls.await
 }
 
 /// Returns one future per claim, to run concurrently.
@@ -87,15 +107,19 @@ async fn concurrent_batches_grant_each_trigger_exactly_once(db: &TestDb) {
     assert_eq!(db.errors_logged(), [""; 0]);
 }
 
-/// Runs calls that each write one lock, and asserts that they took far fewer commits than there are locks.
-async fn in_shared_commits<T>(db: &TestDb, calls: impl IntoIterator<Item = impl Future<Output = T>>) -> Vec<T> {
+/// Runs calls that each write one lock, and asserts that they share one commit.
+async fn in_one_commit<T>(
+    db: &TestDb,
+    store: &SharedStore,
+    calls: impl IntoIterator<Item = impl Future<Output = T>>,
+) -> Vec<T> {
     let TestDb::Sqlite(sqlite) = db else {
-        let answers = join_all(calls).await;
+        let answers = as_one_batch(db, store, calls).await;
         assert_eq!(db.sql("SELECT count(DISTINCT xmin::text) FROM distributed_locks").await, ["1"]);
         return answers;
     };
     db.sql("PRAGMA wal_checkpoint(TRUNCATE)").await;
-    let answers = join_all(calls).await;
+    let answers = as_one_batch(db, store, calls).await;
     // The log has a 32-byte header. Each frame has a 24-byte header, whose second field is zero unless it is a commit.
     let log = std::fs::read(format!("{}-wal", sqlite.path().display())).unwrap();
     let commits = log[32..].chunks(24 + 4096).filter(|frame| frame[4..8] != [0; 4]).count();
@@ -107,35 +131,37 @@ async fn concurrent_calls_share_a_commit(db: &TestDb) {
     let (host, now) = (Host::new(db, "web-1"), db.now().await);
     let [claimer, finisher, holder, releaser] = [(); 4].map(|()| cold_store(db));
     let claims: Vec<_> = (0..40).map(|number| host.claim(&format!("job-{number}"), now)).collect();
-    let answers = in_shared_commits(db, claims.iter().map(|claim| claimer.claim(claim))).await;
+    let answers = in_one_commit(db, &claimer, claims.iter().map(|claim| claimer.claim(claim))).await;
     let keys: Vec<_> = claims.iter().zip(answers).map(|(claim, it)| key(claim, &it.unwrap().granted())).collect();
 
     let result = success();
-    for finished in in_shared_commits(db, keys.iter().map(|key| finisher.finish(key, &result, &[]))).await {
+    for finished in in_one_commit(db, &finisher, keys.iter().map(|key| finisher.finish(key, &result, &[]))).await {
         assert_eq!(finished.unwrap().recorded, Recorded::Yes);
     }
 
     let (expected_now, command) = (Some(Expected::new(db.now().await)), command_holder());
     let requests = keys.iter().map(|key| Acquire { expected_now, ..attempt(key.resource.as_str(), "a") });
     let requests: Vec<_> = requests.collect();
-    let answers = in_shared_commits(db, requests.iter().map(|request| holder.hold(request, &command))).await;
+    let answers = in_one_commit(db, &holder, requests.iter().map(|request| holder.hold(request, &command))).await;
     assert!(answers.into_iter().all(|answer| answer.unwrap().is_granted()));
 
     let releases = requests.iter().map(|request| releaser.let_go(&request.resource, &request.owner, None));
-    assert!(in_shared_commits(db, releases).await.into_iter().all(|answer| answer.unwrap() == Released::Released));
+    assert!(
+        in_one_commit(db, &releaser, releases).await.into_iter().all(|answer| answer.unwrap() == Released::Released)
+    );
 }
 
 async fn a_cancelled_call_does_not_affect_the_rest_of_its_batch(db: &TestDb) {
     let (host, now) = (Host::with_store(cold_store(db), "web-1"), db.now().await);
     let claims: Vec<_> = (0..10).map(|number| host.claim(&format!("job-{number}"), now)).collect();
+    let turn = take_turn(db, &host.store).await;
     let mut leader = host.store.claim(&claims[0]);
     let mut cancelled_early = host.store.claim(&claims[1]);
     let mut others = pin!(join_all(claims[2..].iter().map(|claim| host.store.claim(claim))));
     assert!((&mut leader).now_or_never().is_none() && (&mut cancelled_early).now_or_never().is_none());
     assert!((&mut others).now_or_never().is_none());
-    drop(cancelled_early);
-    // The first call is cancelled while it opens the connection, so another has to lead the batch.
-    drop(leader);
+    // The first call is next in turn, so another has to lead the batch.
+    drop((cancelled_early, leader, turn));
     assert!(others.await.into_iter().all(|answer| answer.unwrap().is_granted()));
     assert_eq!(db.count("runs", "job IN ('job-0', 'job-1')").await, 0);
 }
