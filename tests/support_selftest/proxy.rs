@@ -93,7 +93,7 @@ fn a_downstream_stall_blocks_the_response_but_not_the_request() {
     let proxy = Proxy::to(server);
     proxy.set(Mode::StallDown);
     assert!(times_out(&mut connect(&proxy), b"commit"));
-    assert_eq!(*received.lock().unwrap(), b"commit");
+    eventually("the server receives the request", WAIT_TIMEOUT, || *received.lock().unwrap() == b"commit");
 }
 
 #[test]
