@@ -28,9 +28,9 @@ struct Mutant {
 const MUTANTS: [Mutant; 8] = [
     Mutant {
         name: "locks expire two seconds early",
-        file: "migrations/postgres/0001_initial.sql",
-        rule: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
-        replacement: "    ttl interval := p_ttl_ms * interval '1 millisecond';\nBEGIN\n    a.resource := p_resource;\n    UPDATE distributed_locks SET expires_at = expires_at - interval '2 seconds' WHERE resource = p_resource AND released_at IS NULL AND expires_at < cronlatch_now_v1() + interval '2 seconds';\n    LOOP\n        SELECT * INTO l FROM distributed_locks WHERE resource = p_resource;\n",
+        file: "migrations/postgres/0013_lock_queues.sql",
+        rule: "    is_final boolean := p_lock LIKE 'job:%';\nBEGIN\n",
+        replacement: "    is_final boolean := p_lock LIKE 'job:%';\nBEGIN\n    UPDATE distributed_locks SET expires_at = expires_at - interval '2 seconds' WHERE resource = p_lock AND released_at IS NULL AND expires_at < cronlatch_now_v1() + interval '2 seconds';\n",
         guarantee: "a dead host's lock is not taken over before it expires",
     },
     Mutant {
