@@ -6,6 +6,8 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::StoreError;
+use super::backend::{Backend, Sql};
+use super::rows::{self, column};
 use crate::fleet::HostName;
 
 /// A request to drain a host.
@@ -70,3 +72,70 @@ pub trait Drains: Send + Sync {
     /// Returns the number of active runs per host. Hosts without any are omitted.
     async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError>;
 }
+
+#[doc(hidden)]
+#[async_trait]
+impl<B: Backend> Drains for B {
+    async fn drain(&self, request: &DrainRequest) -> Result<Drained, StoreError> {
+        let query = self.write_and_notify("drain a host", DRAIN);
+        let query = query.bind(&request.host).bind(&request.by).bind(request.reason.as_ref());
+        query.one(|row| Ok(Drained { from: column(row, "since")?, before: column(row, "was_drained")? })).await
+    }
+
+    async fn undrain(&self, host: &HostName) -> Result<Option<HostDrain>, StoreError> {
+        self.write_and_notify("undrain a host", UNDRAIN).bind(host).optional(rows::host_drain).await
+    }
+
+    async fn drains(&self) -> Result<Vec<HostDrain>, StoreError> {
+        self.read("list drained hosts", Sql::Same(current_drains!())).map(rows::host_drain).await
+    }
+
+    async fn drains_at(&self, at: DateTime<Utc>) -> Result<Vec<HostDrain>, StoreError> {
+        self.read("list drained hosts", DRAINS_AT).bind(at).map(rows::host_drain).await
+    }
+
+    async fn under_way(&self) -> Result<BTreeMap<String, u64>, StoreError> {
+        let rows = self.read("count active runs", ACTIVE_RUNS).rows().await?;
+        rows.iter().map(|row| Ok((column(row, "name")?, column(row, "running")?))).collect()
+    }
+}
+
+/// An existing drain keeps its start time.
+const DRAIN: Sql = Sql::Separate {
+    postgres: "SELECT * FROM cronlatch_drain_v1($1, $2, $3)",
+    sqlite: "
+UPDATE host_drains SET made_by = $2, reason = coalesce($3, reason) WHERE host = $1 AND drained_to IS NULL
+RETURNING drained_from AS since, true AS was_drained;
+INSERT INTO host_drains (host, made_by, reason, drained_from)
+SELECT $1, $2, $3, cronlatch_now_v1() WHERE NOT EXISTS (SELECT 1 FROM host_drains WHERE host = $1 AND drained_to IS NULL)
+RETURNING drained_from AS since, false AS was_drained;
+DELETE FROM host_drains WHERE drained_to < strftime('%Y-%m-%dT%H:%M:%fZ', cronlatch_now_v1(), '-90 days')",
+};
+
+const UNDRAIN: Sql = Sql::Composed(|dialect| {
+    let greatest = dialect.greatest();
+    format!(
+        "UPDATE host_drains SET drained_to = {greatest}(drained_from, cronlatch_now_v1())
+WHERE host = $1 AND drained_to IS NULL
+RETURNING host AS name, made_by, reason, drained_from, drained_to"
+    )
+});
+
+/// A macro, because each backend's `PENDING_REQUESTS` contains it.
+macro_rules! current_drains {
+    () => {
+        "SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains WHERE drained_to IS NULL ORDER BY host"
+    };
+}
+pub(super) use current_drains;
+
+const DRAINS_AT: Sql = Sql::Same(
+    "SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains
+WHERE drained_from <= $1 AND (drained_to IS NULL OR drained_to > $1) ORDER BY host, drained_from",
+);
+
+/// Uses the index of open runs, whose condition SQLite needs verbatim.
+pub(super) const ACTIVE_RUNS: Sql = Sql::Same(
+    "SELECT host AS name, count(*) AS running FROM runs
+WHERE state IN ('waiting', 'claimed', 'running') AND state <> 'waiting' AND host IS NOT NULL GROUP BY host",
+);

@@ -1,12 +1,13 @@
-//! Host heartbeats, the list of live daemons, and what they share about web UI sessions.
+//! Host heartbeats and the list of live daemons.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use chrono::{DateTime, Utc};
-use uuid::Uuid;
 
+use super::backend::{Backend, Dialect, Sql};
+use super::rows::{self, HOST_COLUMNS};
+use super::sessions::UiSessions;
 use super::{StoreError, TimeZones, TokenCounter};
 use crate::clock::Sample;
 use crate::fleet::{HostName, HostRow, InstanceId, Label};
@@ -72,28 +73,45 @@ pub trait Hosts: Send + Sync {
     }
 }
 
-/// What every daemon needs to know about the viewers of the web UI.
-pub struct SharedSessions {
-    /// The database's random identity. It is the shared secret of viewers who have no token.
-    pub identity: String,
-    pub signed_out: HashSet<Uuid>,
-}
-
+#[doc(hidden)]
 #[async_trait]
-pub trait UiSessions: Send + Sync {
-    /// Records that a session has ended, and deletes the records of expired sessions. Idempotent.
-    async fn sign_out(&self, session: Uuid, expires_at: DateTime<Utc>) -> Result<(), StoreError>;
+impl<B: Backend> Hosts for B {
+    async fn beat(&self, beat: &HostHeartbeat) -> Result<Fleet, StoreError> {
+        self.record_heartbeat(beat, None).await
+    }
 
-    async fn shared_sessions(&self) -> Result<SharedSessions, StoreError>;
+    async fn leave(&self, instance: InstanceId) -> Result<(), StoreError> {
+        // This host may have requeued runs that other hosts should pick up.
+        self.write_and_notify("record this host's shutdown", LEAVE).bind(instance).execute().await?;
+        self.close_listener().await;
+        Ok(())
+    }
+
+    async fn hosts(&self) -> Result<Vec<HostRow>, StoreError> {
+        self.read("list hosts", LIVE_HOSTS).map(rows::host).await
+    }
+
+    fn time_zones(&self) -> Option<&dyn TimeZones> {
+        Some(self)
+    }
+
+    fn ui_sessions(&self) -> Option<&dyn UiSessions> {
+        Some(self)
+    }
 }
 
-impl SharedSessions {
-    /// Takes rows that each have the identity and at most one session.
-    pub(super) fn from_rows(rows: Vec<(String, Option<String>)>) -> Result<Self, StoreError> {
-        let signed_out = rows.iter().filter_map(|(_, session)| session.as_ref()?.parse().ok()).collect();
-        let (identity, _) = rows.into_iter().next().ok_or_else(super::rows::missing)?;
-        Ok(Self { identity, signed_out })
-    }
+/// Also deletes the crashed daemons that this one replaced, which would otherwise count as dead again.
+const LEAVE: Sql = Sql::Same(
+    "DELETE FROM hosts
+WHERE instance = $1 OR seen_at < (SELECT own.started_at FROM hosts own WHERE own.instance = $1 AND own.name = hosts.name)",
+);
+
+pub(super) const LIVE_HOSTS: Sql =
+    Sql::Composed(|dialect| format!("SELECT {HOST_COLUMNS} FROM hosts WHERE {} ORDER BY instance", is_live(dialect)));
+
+/// Whether the daemon in a row of `hosts` has a recent heartbeat.
+pub(super) fn is_live(dialect: Dialect) -> String {
+    format!("seen_at > {}", dialect.plus_millis("cronlatch_now_v1()", "-stale_after_ms"))
 }
 
 /// Decodes a JSON array of labels. Labels that this version considers invalid are omitted, since no job here can

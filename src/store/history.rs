@@ -1,14 +1,12 @@
 //! Types for listing and pruning the run history.
 
+pub(super) mod queries;
+
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
-use super::StoreError;
-use super::rows::{self, Row, column};
-use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::FencingToken;
 use crate::trigger::{Origin, RangeKind, RunId, RunIdSuffix, RunState, Target, TriggerKind};
@@ -32,7 +30,7 @@ pub struct RunFilter {
 
 /// The index that a history query uses, chosen so that it reads few more rows than it returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum HistoryIndex {
+enum HistoryIndex {
     /// The primary key.
     Newest,
     /// The index on creation time.
@@ -55,7 +53,7 @@ impl RunFilter {
         Self { job: None, state: None, since: None, before, id_end: None, limit: 1 }
     }
 
-    pub(super) fn index(&self) -> HistoryIndex {
+    fn index(&self) -> HistoryIndex {
         if self.id_end.is_some() {
             return HistoryIndex::IdEnd;
         }
@@ -67,47 +65,6 @@ impl RunFilter {
             (Some(_), ..) => HistoryIndex::EndedOtherwise,
         }
     }
-}
-
-/// The conditions that a page of runs and a page of ranges share.
-#[derive(Clone, Copy, Debug)]
-pub struct PageQuery<'a> {
-    pub(crate) job: Option<&'a JobName>,
-    /// The host of a run, or the target of a range.
-    pub(crate) host: Option<&'a HostName>,
-    /// The earliest scheduled time.
-    pub(crate) since: DateTime<Utc>,
-    pub(crate) limit: u32,
-}
-
-/// Reads the history in descending order of scheduled time and ID. Neither ever changes, so a position stays valid
-/// while rows are added or pruned.
-///
-/// The trait is `pub` only because [`Reports::pages`](super::Reports::pages) mentions it. It is not exported.
-#[async_trait]
-pub trait HistoryPages: Send + Sync {
-    /// Returns the runs in one of `states` whose scheduled time and ID are less than `before`. `states` must have no
-    /// duplicates.
-    async fn run_page(
-        &self,
-        query: PageQuery<'_>,
-        states: &[&str],
-        before: (DateTime<Utc>, Uuid),
-    ) -> Result<Vec<RunRow>, StoreError>;
-
-    /// Returns, with their IDs, the ranges of one of `kinds` that start by `until` and whose last scheduled time and ID
-    /// are less than `before`.
-    async fn range_page(
-        &self,
-        query: PageQuery<'_>,
-        kinds: &[&str],
-        until: DateTime<Utc>,
-        before: (DateTime<Utc>, i64),
-    ) -> Result<Vec<(u64, MissedRow)>, StoreError>;
-}
-
-pub(super) fn range_with_id(row: &impl Row) -> Result<(u64, MissedRow), StoreError> {
-    Ok((column(row, "id")?, rows::missed_row(row)?))
 }
 
 /// A stored range of triggers that did not run.

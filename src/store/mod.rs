@@ -35,6 +35,7 @@
 //! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
 //! [`Restores`] detects and repairs such a loss afterwards.
 
+mod backend;
 mod batch;
 mod catch_up;
 mod checkup;
@@ -46,6 +47,7 @@ mod drains;
 mod error;
 mod fleet;
 mod forced_release;
+mod health;
 mod history;
 mod holds;
 mod jobs;
@@ -55,6 +57,7 @@ mod notices;
 mod open;
 pub(crate) mod outbox;
 pub(crate) mod output;
+mod pages;
 mod pool;
 mod postgres;
 pub(crate) mod queues;
@@ -64,9 +67,11 @@ mod requests;
 mod restores;
 mod results;
 mod rows;
+#[macro_use]
 mod runs;
 mod sandbox;
 mod schema;
+mod sessions;
 mod silences;
 mod sqlite;
 mod time_zones;
@@ -84,7 +89,6 @@ pub use drains::{DrainRequest, Drained, Drains, HostDrain};
 pub use error::{SchemaError, StoreError};
 pub use fleet::{Fleet, HostHeartbeat, Hosts};
 pub use forced_release::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
-pub(crate) use history::PageQuery;
 pub use history::{MissedRow, Pruned, Retention, RunFilter, RunRow};
 pub use holds::{CommandHolder, Holds};
 pub use jobs::{Disagreement, JobHost, JobRegistration, JobRow, Jobs, PauseRequest, Paused, PausedJob, Resumed};
@@ -96,6 +100,7 @@ pub use manual::{CancelledStart, ManualRequest, MissedStart, OpenStart, StartedB
 pub use notices::{Notices, NotificationLease, NotifiedState, OutcomeSubject, TriggerOutcome};
 pub use open::{Location, OpenOptions, open, open_pair};
 pub(crate) use open::{PostgresOptions, open_pair_with, open_with};
+pub(crate) use pages::PageQuery;
 pub(crate) use receipts::{Audit, Receipt};
 pub use reports::{
     Attempt, HeldBy, HoldRow, LastSuccess, LockUse, Outage, PauseDetails, RangeAt, Reports, StoredJobState,

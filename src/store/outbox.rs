@@ -6,13 +6,14 @@
 //!
 //! The types are `pub` only because [`Notices::outbox`](super::Notices::outbox) mentions them. They are not exported.
 
+mod queries;
+
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::StoreError;
-use super::rows::{Row, between, column};
 use crate::trigger::Target;
 
 /// The name of a queue's destination. What it refers to is defined only in the configuration files.
@@ -138,39 +139,4 @@ pub trait Outbox: Send + Sync {
 
     /// Deletes old closed rows, and the subscriptions of definitions that no daemon has any more.
     async fn prune_outbox(&self) -> Result<(), StoreError>;
-}
-
-pub(super) fn queue_head(row: &impl Row) -> Result<QueueHead, StoreError> {
-    let (now, written_at): (DateTime<Utc>, DateTime<Utc>) = (column(row, "now")?, column(row, "written_at")?);
-    // After the clock has stepped back, the stored times mean nothing. The row then counts as long overdue.
-    let due_at = if written_at > now { DateTime::UNIX_EPOCH } else { column(row, "due_at")? };
-    Ok(QueueHead {
-        seq: column(row, "seq")?,
-        job: column(row, "job")?,
-        target: column(row, "target")?,
-        destination: Destination::from_column(column(row, "destination")?),
-        event: column(row, "event")?,
-        host: column(row, "host")?,
-        tries: column(row, "tries")?,
-        age: between(column(row, "created_at")?, now),
-        since_try: between(written_at, now),
-        due_in: between(now, due_at),
-        due_for: between(due_at, now),
-    })
-}
-
-pub(super) fn leased(row: &impl Row) -> Result<Leased, StoreError> {
-    Ok(Leased { payload: column(row, "payload")?, blocks_others: column(row, "blocks_others")? })
-}
-
-pub(super) fn undelivered(row: &impl Row) -> Result<Undelivered, StoreError> {
-    Ok(Undelivered {
-        job: column(row, "job")?,
-        target: column(row, "target")?,
-        destination: Destination::from_column(column(row, "destination")?),
-        is_abandoned: column(row, "is_abandoned")?,
-        count: column(row, "count")?,
-        since: column(row, "since")?,
-        error: column(row, "error")?,
-    })
 }

@@ -3,21 +3,21 @@
 //! The output of a run is one sequence of bytes, of which compressed chunks are stored under their offsets. The store
 //! does not look into a chunk. `run/output/stored/` decides what to keep and turns chunks back into text.
 
+mod queries;
+
 use std::ops::Range;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use chrono::{DateTime, Utc};
 
 use super::StoreError;
-use super::rows::{Row, column};
 use crate::job::output_storage::OutputStorage;
 use crate::trigger::RunId;
 
-/// The most chunks that one read returns. Must match the limit in `READ_OUTPUT`.
+/// The most chunks that one read returns.
 pub(crate) const CHUNKS_PER_READ: usize = 64;
 
-/// The most runs that a listing returns. Must match the limits in `OLDEST_OUTPUTS` and `OUTPUTS_AFTER`.
+/// The most runs that a listing returns.
 const RUNS_PER_LISTING: usize = 1_000;
 
 /// One deletion ends at these limits, because on SQLite it holds the write lock that renewals need.
@@ -173,46 +173,6 @@ impl Chunk {
     pub(super) fn first_byte_column(&self) -> i64 {
         self.first_byte.map_or(-1, bigint)
     }
-}
-
-/// Decodes the rows of `READ_OUTPUT`. `data` reads a row's binary column.
-pub(super) fn decode_output<R: Row>(
-    rows: &[R],
-    data: impl Fn(&R) -> Result<Vec<u8>, StoreError>,
-) -> Result<Option<(OutputState, Vec<Chunk>)>, StoreError> {
-    let Some(first) = rows.first() else { return Ok(None) };
-    let state = OutputState {
-        written: column(first, "written")?,
-        is_complete: column(first, "is_complete")?,
-        lacks_start: column(first, "lacks_start")?,
-        is_pruned: column(first, "is_pruned")?,
-    };
-    let mut chunks = Vec::new();
-    for row in rows {
-        if let Some(first_byte) = column::<Option<i64>>(row, "first_byte")? {
-            let first_byte = u64::try_from(first_byte).ok();
-            chunks.push(Chunk { first_byte, end_byte: column(row, "end_byte")?, data: data(row)? });
-        }
-    }
-    Ok(Some((state, chunks)))
-}
-
-pub(super) fn decode_usage(row: &impl Row) -> Result<OutputUsage, StoreError> {
-    let (now, updated_at): (DateTime<Utc>, DateTime<Utc>) = (column(row, "now")?, column(row, "updated_at")?);
-    let state: Option<&str> = column(row, "state")?;
-    Ok(OutputUsage {
-        run: column(row, "run")?,
-        size: column(row, "size")?,
-        age: super::rows::between(updated_at, now),
-        has_run: state.is_some(),
-        is_active: matches!(state, Some("claimed" | "running")),
-    })
-}
-
-/// Decodes the rows of `OLDEST_OUTPUTS`.
-pub(super) fn decode_oldest(rows: &[impl Row]) -> Result<(u64, Vec<OutputUsage>), StoreError> {
-    let total = rows.first().map_or(Ok(0), |row| column(row, "total"))?;
-    Ok((total, rows.iter().map(decode_usage).collect::<Result<_, _>>()?))
 }
 
 #[cfg(test)]

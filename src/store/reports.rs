@@ -1,5 +1,7 @@
 //! Queries about the past: who held a lock, which runs it blocked, and what happened to a trigger.
 
+pub(super) mod queries;
+
 use std::ops::Range;
 use std::time::Duration;
 
@@ -7,11 +9,12 @@ use async_trait::async_trait;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::StoreError;
-use super::history::{HistoryPages, MissedRow, RunRow};
+use super::health::HealthRecords;
+use super::history::{MissedRow, RunRow};
 use super::holds::CommandHolder;
+use super::pages::HistoryPages;
 use crate::fleet::{HostName, HostRow, InstanceId};
 use crate::job::JobName;
-use crate::job::outline::{HostJobs, JobOutlines};
 use crate::lock::{FencingToken, PublicOwner, Resource};
 use crate::trigger::{RunId, RunState, Target};
 
@@ -220,31 +223,6 @@ pub trait Reports: Send + Sync {
     fn pages(&self) -> Option<&dyn HistoryPages> {
         None
     }
-}
-
-/// The records from which health is judged. The queries about runs and ranges cover each job and target that has a
-/// watermark, except targets whose host has no daemon, live or dead.
-#[async_trait]
-pub trait HealthRecords: Send + Sync {
-    /// Replaces the jobs that are recorded for a host. Idempotent.
-    async fn set_host_jobs(&self, host: &HostName, digest: &str, jobs: &JobOutlines) -> Result<(), StoreError>;
-
-    /// Returns the recorded jobs of each host, and the database's time. A host without a daemon is kept for a week.
-    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError>;
-
-    /// Returns the latest outcome and, of the runs scheduled since, the newest `streak` that were skipped or replaced,
-    /// in no particular order and without output.
-    ///
-    /// An outcome is a run that succeeded, failed, was lost, was stopped by a shutdown or was missed outside a pause or
-    /// blackout, unless another attempt at its trigger is pending. Runs scheduled in the future are ignored.
-    async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError>;
-
-    /// Returns the latest range of triggers that were missed outside a pause or blackout.
-    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError>;
-
-    /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
-    /// it catches up if it returns. Returns `false` and changes nothing if the host has a live daemon. Idempotent.
-    async fn forget_host(&self, host: &HostName) -> Result<bool, StoreError>;
 }
 
 /// Returns the earliest creation time to scan for runs that ended after `since`. Older runs are found only while they

@@ -1,5 +1,6 @@
 //! The life cycle of runs: claim, start, finish, retry, recovery and history.
 
+#[macro_use]
 pub(super) mod chains;
 
 use std::time::Duration;

@@ -8,6 +8,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
+use super::backend::{Backend, List, Sql};
+use super::notices::is_available;
+use super::rows::{self, millis};
 use super::{NotificationLease, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
@@ -95,6 +98,94 @@ pub trait Silences: Send + Sync {
     /// Returns `false` if the lease expired and another host has acquired it. Safe to repeat.
     async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError>;
 }
+
+#[doc(hidden)]
+#[async_trait]
+impl<B: Backend> Silences for B {
+    async fn watch(&self, watched: &[WatchedJob]) -> Result<(), StoreError> {
+        const OPERATION: &str = "register overdue-job alerts";
+        // Most schedules have no overdue-job alerts. Avoid sending thousands of job names in that case.
+        if watched.iter().all(|it| it.alert_after.is_none()) && !self.read(OPERATION, ANY_ALERT).has_row().await? {
+            return Ok(());
+        }
+        let table = [
+            List::Texts(watched.iter().map(|it| it.job.as_str()).collect()),
+            List::Texts(watched.iter().map(|it| it.target.as_str()).collect()),
+            List::Bigints(watched.iter().map(|it| it.alert_after.map(millis)).collect()),
+        ];
+        self.write(OPERATION, WATCH).bind(table).execute().await
+    }
+
+    async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
+        self.read("check for overdue jobs", SILENCES).map(rows::alert_state).await
+    }
+
+    async fn start_alert(&self, lease: &NotificationLease, seen: &Silence, ttl: Duration) -> Result<bool, StoreError> {
+        let query = lease.bind(self.write("claim an overdue-job alert", CLAIM));
+        query.bind(ttl).bind(seen.since).bind(seen.told_for).has_row().await
+    }
+
+    async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
+        lease.bind(self.write("record an overdue-job alert", RELEASE)).bind(told_for).has_row().await
+    }
+}
+
+const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");
+
+/// Takes a table of job, target and alert delay. The advisory lock excludes a registration that retires watermarks,
+/// which also deletes their `silences` rows.
+const WATCH: Sql = Sql::Separate {
+    postgres: "
+WITH turn AS MATERIALIZED (
+    SELECT pg_advisory_xact_lock_shared(1668246384, 0)
+), i AS MATERIALIZED (
+    SELECT i.* FROM turn CROSS JOIN unnest($1::text[], $2::text[], $3::bigint[]) AS i (job, target, after_ms)
+), gone AS (
+    DELETE FROM silences s USING i WHERE s.job = i.job AND s.target = i.target AND i.after_ms IS NULL
+)
+INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
+SELECT i.job, i.target, i.after_ms, cronlatch_now_v1()
+FROM i LEFT JOIN silences k ON k.job = i.job AND k.target = i.target
+WHERE i.after_ms IS NOT NULL AND k.alert_after_ms IS DISTINCT FROM i.after_ms
+ORDER BY i.job, i.target
+ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
+WHERE s.alert_after_ms <> excluded.alert_after_ms",
+    sqlite: "
+INSERT INTO silences AS s (job, target, alert_after_ms, watched_since)
+SELECT i.value ->> 0, i.value ->> 1, i.value ->> 2, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
+WHERE i.value ->> 2 IS NOT NULL
+ON CONFLICT (job, target) DO UPDATE SET alert_after_ms = excluded.alert_after_ms
+WHERE s.alert_after_ms <> excluded.alert_after_ms;
+DELETE FROM silences WHERE (job, target) IN (
+    SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE i.value ->> 2 IS NULL)",
+};
+
+const SILENCES: Sql = Sql::Composed(|dialect| {
+    let greatest = dialect.greatest();
+    format!(
+        "SELECT job, target, alert_after_ms, since, last_success, {greatest}(quiet_ms, 0) AS quiet_ms, is_paused, told_for,
+       is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
+FROM cronlatch_silences_v1 ORDER BY job, target"
+    )
+});
+
+/// `told_for` is checked under the row lock, so only one concurrent caller succeeds.
+const CLAIM: Sql = Sql::Composed(|dialect| {
+    let (until, is_available) = (dialect.plus_millis("cronlatch_now_v1()", "$4"), is_available(dialect, "s"));
+    format!(
+        "UPDATE silences AS s SET teller = $3, telling_until = {until}
+FROM cronlatch_silences_v1 v
+WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
+  AND s.told_for IS NOT DISTINCT FROM $6 AND {is_available}
+RETURNING 1"
+    )
+});
+
+const RELEASE: Sql = Sql::Same(
+    "UPDATE silences SET teller = NULL, telling_until = NULL, told_for = $4
+WHERE job = $1 AND target = $2 AND teller = $3
+RETURNING job",
+);
 
 #[cfg(test)]
 mod tests {

@@ -9,6 +9,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
+use super::backend::{Backend, Sql};
+use super::fleet::is_live;
+use super::rows::{self, column};
 use super::{Fleet, HostHeartbeat, StoreError};
 use crate::fleet::{HostName, InstanceId};
 use crate::job::tzdata::{History, Offsets, Revision, Rules, Version};
@@ -73,6 +76,69 @@ pub trait TimeZones: Send + Sync {
     /// The distinct stored schedules of all registered jobs.
     async fn registered_schedules(&self) -> Result<Vec<String>, StoreError>;
 }
+
+#[async_trait]
+impl<B: Backend> TimeZones for B {
+    async fn beat_with_tzdata(&self, beat: &HostHeartbeat, version: Option<&str>) -> Result<Fleet, StoreError> {
+        self.record_heartbeat(beat, version).await
+    }
+
+    async fn host_tzdata(&self) -> Result<Vec<HostTzdata>, StoreError> {
+        self.read("list the hosts' tzdata versions", HOST_TZDATA).map(rows::host_tzdata).await
+    }
+
+    async fn rules_stamp(&self) -> Result<(RulesStamp, DateTime<Utc>), StoreError> {
+        // Sent as a write, so that on SQLite it waits for any transaction that is adding rules.
+        self.write("check the time zone rules", RULES_STAMP).one(rows::rules_stamp).await
+    }
+
+    async fn rules(&self) -> Result<Vec<StoredRules>, StoreError> {
+        self.read("read the time zone rules", RULES).map(rows::stored_rules).await
+    }
+
+    async fn add_rules(&self, row: &RulesRow, delay: Duration, notice: Duration) -> Result<(), StoreError> {
+        let query = self.write("add time zone rules", ADD_RULES).bind(&row.zone).bind(row.revision).bind(&row.version);
+        query.bind(&row.offsets).bind(&row.schedules).bind(delay).bind(delay + notice).execute().await
+    }
+
+    async fn registered_schedules(&self) -> Result<Vec<String>, StoreError> {
+        self.read("list the registered schedules", REGISTERED_SCHEDULES).map(|row| column(row, "schedule")).await
+    }
+}
+
+const HOST_TZDATA: Sql = Sql::Composed(|dialect| {
+    let (is_live, name) = (is_live(dialect), dialect.pick("name COLLATE \"C\"", "name"));
+    format!(
+        "SELECT instance, name, stale_after_ms, CASE WHEN tzdata_seen_at = seen_at THEN tzdata_version END AS tzdata_version
+FROM hosts h
+WHERE {is_live} OR tzdata_seen_at IS DISTINCT FROM seen_at
+                   AND NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.seen_at > h.seen_at)
+ORDER BY {name}, instance"
+    )
+});
+
+const RULES_STAMP: Sql = Sql::Separate {
+    postgres: "SELECT total, latest, now FROM cronlatch_zone_rules_stamp_v1()",
+    sqlite: "SELECT count(*) AS total, max(effective_from) AS latest, cronlatch_now_v1() AS now FROM time_zone_rules",
+};
+
+const RULES: Sql = Sql::Same(
+    "SELECT zone, revision, version, offsets, schedules, effective_from, switch_from FROM time_zone_rules
+ORDER BY zone, revision",
+);
+
+const ADD_RULES: Sql = Sql::Separate {
+    postgres: "SELECT cronlatch_add_zone_rules_v1($1, $2, $3, $4, $5, $6, $7)",
+    sqlite: "
+INSERT INTO time_zone_rules (zone, revision, version, offsets, schedules, effective_from, switch_from)
+SELECT $1, $2, $3, $4, $5, strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds'),
+       strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds')
+FROM cronlatch_now_v1 c WHERE true
+ON CONFLICT DO NOTHING",
+};
+
+const REGISTERED_SCHEDULES: Sql =
+    Sql::Same("SELECT DISTINCT schedule FROM job_progress WHERE schedule IS NOT NULL AND digest <> ''");
 
 /// Reads the history of every zone. Zones that this version does not know are left out, since no job here can use them.
 pub(crate) async fn zone_histories(store: &dyn TimeZones) -> Result<Vec<History>, StoreError> {

@@ -1,5 +1,7 @@
 //! The data of the lock timeline: who held which lock during a period, in a bounded number of rows.
 
+pub(super) mod queries;
+
 use std::ops::Range;
 use std::time::Duration;
 
@@ -85,7 +87,7 @@ pub trait Timelines: Send + Sync {
 
 /// The parameters of the timeline's SQL statements.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TimelineParams {
+struct TimelineParams {
     /// The creation time of the oldest row to read.
     pub earliest: DateTime<Utc>,
     /// Holds that ended before this time are omitted.
@@ -98,18 +100,18 @@ pub(super) struct TimelineParams {
 
 impl TimelineQuery {
     /// The maximum number of runs, and of other holds, to scan. Scanning more would take seconds.
-    pub(super) const MAX_SCANNED: i64 = 100_000;
+    const MAX_SCANNED: i64 = 100_000;
 
     /// The maximum number of runs, and of other holds, to return individually.
-    pub(super) const MAX_RETURNED: i64 = 10_000;
+    const MAX_RETURNED: i64 = 10_000;
 
     /// Returns the earliest creation time of a row that can be relevant to the period.
-    pub(super) fn earliest(&self) -> DateTime<Utc> {
+    fn earliest(&self) -> DateTime<Utc> {
         scan_start(self.within.start)
     }
 
     /// Returns the SQL parameters. `too_many_before` is where the scan must stop to stay within [`Self::MAX_SCANNED`].
-    pub(super) fn params(&self, too_many_before: Option<DateTime<Utc>>) -> TimelineParams {
+    fn params(&self, too_many_before: Option<DateTime<Utc>>) -> TimelineParams {
         let earliest = too_many_before.unwrap_or(self.earliest());
         let ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX).max(1);
         TimelineParams {
@@ -124,7 +126,7 @@ impl TimelineQuery {
 
 impl Timeline {
     /// Sets `cut_off` to the latest time at which a row limit truncated the data.
-    pub(super) fn cut_off(self, query: &TimelineQuery, params: TimelineParams) -> Self {
+    fn cut_off(self, query: &TimelineQuery, params: TimelineParams) -> Self {
         let read = Some(params.from).filter(|from| *from > query.within.start);
         let limit = TimelineQuery::MAX_RETURNED as usize;
         let uses = (self.uses.len() >= limit).then(|| self.uses.iter().map(|row| row.created_at).min());

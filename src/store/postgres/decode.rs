@@ -10,7 +10,7 @@ use crate::job::JobName;
 use crate::store::queues::Turn;
 use crate::store::rows::{self, Row, between, column, malformed, try_get};
 use crate::store::{
-    Acquired, BlockedOutcome, Claimed, Grant, Holder, LockAtEnd, LockUse, PreviousOwner, Retried, StoreError, Taken,
+    Acquired, BlockedOutcome, Claimed, Grant, Holder, LockAtEnd, PreviousOwner, Retried, StoreError, Taken,
 };
 use crate::trigger::{RunId, RunState, SkipReason};
 
@@ -40,6 +40,10 @@ impl Row for PgRow {
     }
 
     fn uuid(&self, name: &'static str) -> Result<Uuid, StoreError> {
+        try_get(self, name)
+    }
+
+    fn bytes(&self, name: &'static str) -> Result<Vec<u8>, StoreError> {
         try_get(self, name)
     }
 }
@@ -161,24 +165,5 @@ pub(super) fn lock_at_end(row: &PgRow) -> Result<LockAtEnd, StoreError> {
         "forced" => LockAtEnd::Forced(forced),
         "forced_before" => LockAtEnd::ForcedBefore(forced),
         other => return Err(rows::unexpected("lock", other)),
-    })
-}
-
-pub(super) fn lock_use(row: &PgRow) -> Result<LockUse, StoreError> {
-    Ok(LockUse {
-        run: column(row, "id")?,
-        job: column(row, "job")?,
-        scheduled_at: column(row, "scheduled_at")?,
-        resource: column(row, "resource")?,
-        token: column(row, "token")?,
-        host: column(row, "host")?,
-        state: column(row, "state")?,
-        created_at: column(row, "created_at")?,
-        claimed_at: column(row, "claimed_at")?,
-        finished_at: column(row, "finished_at")?,
-        expired_at: column(row, "expired_at")?,
-        reason: column(row, "reason")?,
-        taken_from: column(row, "taken_from")?,
-        held: rows::blocker(row)?,
     })
 }

@@ -98,7 +98,7 @@ impl PostgresStore {
 
     /// Waits until the connection of a dropped listener has closed cleanly. Otherwise the server would keep sending it
     /// notifications and log a lost connection whenever all hosts restart.
-    pub(super) async fn close_listener(&self) {
+    pub(super) async fn close_listener_pool(&self) {
         let pool = self.listener_pool.lock().take();
         if let Some(pool) = pool
             && timeout(CLOSE_TIMEOUT, pool.close()).await.is_err()

@@ -1,14 +1,17 @@
 //! The store backend for PostgreSQL 13 and later, connected directly or through a transaction-mode pooler.
 //!
-//! The store traits are implemented by subject, with the statements in `sql/` and the current source of the stored
-//! functions in `functions/`. Decisions that must take one round trip run in versioned stored functions (`..._v1`).
-//! These rely on `READ COMMITTED`, where each statement sees everything committed before it. The isolation level is a
-//! startup parameter. Poolers refuse those, so behind one each statement runs in an explicit transaction. A
-//! serialization failure is reported as a lock conflict, which callers retry.
+//! Plain queries are shared with SQLite through `backend.rs`. The other traits are implemented here by subject, with the
+//! statements in `sql/` and the current source of the stored functions in `functions/`.
+//!
+//! Decisions that must take one round trip run in versioned stored functions (`..._v1`). These rely on `READ
+//! COMMITTED`, where each statement sees everything committed before it. The isolation level is a startup parameter.
+//! Poolers refuse those, so behind one each statement runs in an explicit transaction. A serialization failure is
+//! reported as a lock conflict, which callers retry.
 //!
 //! The only session state is the optional `LISTEN` connection, on which correctness does not depend. All advisory locks
 //! (per job, per lock, per host, per schedule, for registration and for the first migration) are transaction-scoped.
 
+mod backend;
 mod batches;
 mod checkup;
 mod claims;
@@ -20,13 +23,10 @@ mod hosts;
 mod jobs;
 mod listener;
 mod locks;
-mod notifications;
-mod outbox;
 mod output;
 mod pruning;
 mod queues;
 mod recovery;
-mod reports;
 mod requests;
 mod restores;
 mod runs;
@@ -42,7 +42,6 @@ use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, Executor, PgPool, Postgres};
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use tokio_stream::StreamExt;
 
 pub(super) use self::endpoint::Endpoint;
 use super::batch::Queues;
@@ -158,12 +157,6 @@ impl PostgresStore {
         sqlx::query(sql).persistent(!self.pooler)
     }
 
-    /// Builds a statement that is planned for its parameters on every execution. A cached statement soon gets a generic
-    /// plan, which underestimates a job's history and reads all of it in order to sort it.
-    fn unprepared_query(&self, sql: &'static str) -> Statement<'_> {
-        sqlx::query(sql).persistent(false)
-    }
-
     /// Runs one statement as a complete call. `operation` names it in errors.
     async fn fetch_all(&self, operation: &'static str, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
         self.run_last(self.work.call(operation).await?, query).await
@@ -196,33 +189,6 @@ impl PostgresStore {
         query: Statement<'_>,
     ) -> Result<(Call<PgConnection>, Vec<PgRow>), StoreError> {
         run_first(self.begin.as_deref(), call, query).await
-    }
-
-    /// Like `fetch_map`, for large results: decodes each row as it arrives instead of buffering them all.
-    async fn stream_map<T>(
-        &self,
-        operation: &'static str,
-        query: Statement<'_>,
-        decode: Decoder<T>,
-    ) -> Result<Vec<T>, StoreError> {
-        if self.pooler {
-            return self.fetch_map(operation, query, decode).await;
-        }
-        let mut call = self.work.call(operation).await?;
-        let decoded = call.run(|connection| async move {
-            let (mut rows, mut decoded) = (query.fetch(connection), Vec::new());
-            while let Some(row) = rows.next().await {
-                decoded.push(decode(&row?));
-            }
-            Ok(decoded)
-        });
-        match decoded.await {
-            Ok(decoded) => {
-                call.done();
-                decoded.into_iter().collect()
-            }
-            Err(error) => Err(call.failed(error)),
-        }
     }
 
     async fn run(&self, call: &mut Call<PgConnection>, query: Statement<'_>) -> Result<Vec<PgRow>, StoreError> {

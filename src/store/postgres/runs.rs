@@ -1,7 +1,5 @@
 //! Implements [`Runs`]: the life cycle and history of runs.
 
-mod chains;
-
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -17,7 +15,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::batch::is_plain_finish;
-use crate::store::history::HistoryIndex;
+use crate::store::history::queries as history;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
@@ -25,7 +23,7 @@ use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
     RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
 };
-use crate::trigger::{RunId, RunState, Trigger};
+use crate::trigger::{RunId, Trigger};
 
 #[async_trait]
 impl Runs for PostgresStore {
@@ -196,14 +194,7 @@ impl Runs for PostgresStore {
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-        let query = self
-            .query(sql::MISSED)
-            .bind(filter.job.as_ref().map(JobName::as_str))
-            .bind(filter.since)
-            .bind(filter.state.map(RunState::as_str))
-            .bind(i64::from(filter.limit))
-            .bind(filter.before.as_ref().map(RunId::as_uuid));
-        self.fetch_map("list missed triggers", query, rows::missed_row).await
+        history::missed(self, filter).await
     }
 
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
@@ -211,36 +202,15 @@ impl Runs for PostgresStore {
     }
 
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
-        let query = self.query(sql::RUNS_BY_ID).bind(runs.iter().map(|run| *run.as_uuid()).collect::<Vec<_>>());
-        self.fetch_map("read runs", query, rows::run_row).await
+        history::rows_of(self, runs).await
     }
 
-    async fn newest_of_each(&self, jobs: &[JobName], most: u32) -> Result<Vec<RunRow>, StoreError> {
-        let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
-        let query = self.query(sql::NEWEST_OF_EACH).bind(names).bind(i64::from(most));
-        self.fetch_map("list the latest runs", query, rows::run_row).await
+    async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        history::newest_of_each(self, jobs, limit).await
     }
 
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-        let query = self
-            .unprepared_query(match filter.index() {
-                HistoryIndex::Newest => sql::HISTORY,
-                HistoryIndex::Since => sql::HISTORY_SINCE,
-                HistoryIndex::OfJob => sql::HISTORY_OF_JOB,
-                HistoryIndex::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
-                HistoryIndex::Open => sql::HISTORY_OPEN,
-                HistoryIndex::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
-            })
-            .bind(filter.job.as_ref().map(JobName::as_str))
-            .bind(filter.state.map(RunState::as_str))
-            .bind(filter.since)
-            .bind(filter.before.as_ref().map(RunId::as_uuid))
-            .bind(i64::from(filter.limit));
-        let query = match &filter.id_end {
-            Some(end) => query.bind(end.as_str()).bind(end.reversed()),
-            None => query,
-        };
-        self.fetch_map("list runs", query, rows::run_row).await
+        history::history(self, filter).await
     }
 }
 

@@ -13,6 +13,10 @@ use crate::store::fleet::labels;
 use crate::store::schema::SchemaRow;
 use crate::store::{HostDrain, HostTzdata, Outage, RulesRow, RulesStamp, StoreError, StoredRules};
 
+/// The columns for [`host`].
+pub const HOST_COLUMNS: &str =
+    "instance, name, version, labels, schedule_digest, clock_offset_ms, draining, started_at, seen_at, stale_after_ms";
+
 pub fn host(row: &impl Row) -> Result<HostRow, StoreError> {
     Ok(HostRow {
         instance: column(row, "instance")?,

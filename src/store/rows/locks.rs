@@ -2,9 +2,11 @@
 
 use super::{Row, between, column};
 use crate::lock::FencingToken;
+use crate::store::backend::Dialect;
 use crate::store::reports::held_by;
 use crate::store::{
-    BriefHolds, CommandHolder, HeldBy, HoldRow, Holder, LockCount, LockRow, Released, StoreError, TokenCounter, manual,
+    BriefHolds, CommandHolder, HeldBy, HoldRow, Holder, LockCount, LockRow, LockUse, Released, StoreError,
+    TokenCounter, manual,
 };
 
 pub fn holder(row: &impl Row) -> Result<Holder, StoreError> {
@@ -52,6 +54,23 @@ pub fn open_hold(row: &impl Row) -> Result<(FencingToken, CommandHolder), StoreE
     Ok((column(row, "token")?, CommandHolder { host: column(row, "name")?, user, command, pid }))
 }
 
+/// Selects the holds `h` for [`hold`], including an end `e` that is not recorded yet and, after a forced release, who
+/// requested it.
+pub fn select_holds(dialect: Dialect) -> String {
+    let (forced, forced_table) = dialect.pick(
+        ("CASE WHEN coalesce(h.ending, e.ending) = 'forced' THEN cronlatch_forced_in_words_v1(h.resource, h.token) END", ""),
+        ("f.words", "LEFT JOIN cronlatch_forced_in_words_v1 f ON f.resource = h.resource AND f.token = h.token"),
+    );
+    format!(
+        "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
+       coalesce(h.ending, e.ending) AS ending, {forced} AS forced, h.host AS hold_host, h.made_by AS hold_user,
+       h.command AS hold_command, h.pid AS hold_pid
+FROM holds h
+LEFT JOIN cronlatch_hold_ends_v1 e ON h.ended_at IS NULL AND e.token = h.token AND e.ended_at <= cronlatch_now_v1()
+{forced_table}"
+    )
+}
+
 pub fn hold(row: &impl Row) -> Result<HoldRow, StoreError> {
     Ok(HoldRow {
         resource: column(row, "resource")?,
@@ -90,6 +109,41 @@ pub fn blocker(row: &impl Row) -> Result<Option<HeldBy>, StoreError> {
     };
     let owner: Option<String> = column(row, "held_by")?;
     Ok(held_by(held, owner.as_deref(), column(row, "held_left_ms")?))
+}
+
+/// Selects the runs `r` for [`lock_use`], each with the run `b` that blocked it. The `LIMIT` keeps PostgreSQL from
+/// reading all runs to find the few blockers.
+pub fn select_lock_uses(dialect: Dialect) -> String {
+    let blocker = dialect.pick(
+        "LATERAL (SELECT h.job, h.host, h.resource FROM runs h WHERE h.id = r.blocked_by LIMIT 1) b
+    ON r.blocked_by IS NOT NULL",
+        "runs b ON b.id = r.blocked_by",
+    );
+    format!(
+        "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
+       r.finished_at, r.expired_at, r.reason, r.taken_from, r.blocked_by, b.job AS held_job, b.host AS held_host,
+       coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, r.held_since, r.held_left_ms
+FROM runs r LEFT JOIN {blocker}"
+    )
+}
+
+pub fn lock_use(row: &impl Row) -> Result<LockUse, StoreError> {
+    Ok(LockUse {
+        run: column(row, "id")?,
+        job: column(row, "job")?,
+        scheduled_at: column(row, "scheduled_at")?,
+        resource: column(row, "resource")?,
+        token: column(row, "token")?,
+        host: column(row, "host")?,
+        state: column(row, "state")?,
+        created_at: column(row, "created_at")?,
+        claimed_at: column(row, "claimed_at")?,
+        finished_at: column(row, "finished_at")?,
+        expired_at: column(row, "expired_at")?,
+        reason: column(row, "reason")?,
+        taken_from: column(row, "taken_from")?,
+        held: blocker(row)?,
+    })
 }
 
 pub fn lock_count(row: &impl Row) -> Result<LockCount, StoreError> {

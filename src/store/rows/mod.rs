@@ -38,6 +38,7 @@ pub trait Row {
     fn boolean(&self, name: &'static str) -> Result<bool, StoreError>;
     fn time(&self, name: &'static str) -> Result<DateTime<Utc>, StoreError>;
     fn uuid(&self, name: &'static str) -> Result<Uuid, StoreError>;
+    fn bytes(&self, name: &'static str) -> Result<Vec<u8>, StoreError>;
 }
 
 /// A type that can be read from one column in either database.

@@ -21,6 +21,18 @@ pub fn attempt_number(row: &impl Row) -> Result<u32, StoreError> {
     u32::try_from(row.integer("attempt")?).map_err(|error| invalid("attempt", error))
 }
 
+/// The columns of the run `r` for [`run_row`], except `output_tail`, which listings with many rows set to null.
+pub const RUN_COLUMNS: &str = "
+r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.state, r.host, r.resource, r.token,
+r.claimed_at, r.started_at, r.finished_at, r.wait_until, r.not_before, r.exit_code, r.signal, r.reason, r.blocked_by,
+r.cpu_ms, r.memory_peak_kib";
+
+/// Selects all columns for [`run_row`].
+pub const SELECT_RUNS: &str = "
+SELECT id, job, scheduled_at, target, origin, attempt, trigger, state, host, resource, token, claimed_at, started_at,
+       finished_at, wait_until, not_before, exit_code, signal, reason, blocked_by, output_tail, cpu_ms, memory_peak_kib
+FROM runs";
+
 pub fn run_row(row: &impl Row) -> Result<RunRow, StoreError> {
     Ok(RunRow {
         run: column(row, "id")?,
@@ -87,6 +99,12 @@ pub fn overdue_run(row: &impl Row) -> Result<OverdueRun, StoreError> {
         reason: column(row, "reason")?,
     })
 }
+
+/// What [`attempt`] needs besides [`RUN_COLUMNS`]. `b` is the run that blocked `r`, and `h` the hold that did.
+pub const ATTEMPT_COLUMNS: &str = "
+NULL AS output_tail, r.instance, r.created_at, b.job AS held_job, b.host AS held_host,
+coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, coalesce(r.held_since, b.claimed_at) AS held_since,
+r.held_left_ms, h.host AS hold_host, h.made_by AS hold_user, h.command AS hold_command, h.pid AS hold_pid";
 
 pub fn attempt(row: &impl Row) -> Result<Attempt, StoreError> {
     Ok(Attempt {

@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use crate::job::JobName;
-use crate::store::rows::{self, Row, column};
+use crate::store::backend::{Backend, Dialect, List, Sql};
+use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{MissedRow, RunRow, StoreError};
 
 /// One entry in the `after` setting of a job.
@@ -54,14 +55,49 @@ pub trait Chains: Send + Sync {
     async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError>;
 }
 
-/// Returns the names of `jobs`, and one pair of job and upstream job for each dependency.
-pub fn names_and_dependencies<'a>(jobs: &[(&'a JobName, &'a [JobName])]) -> (Vec<&'a str>, Vec<(&'a str, &'a str)>) {
-    let pairs =
-        jobs.iter().flat_map(|&(job, after)| after.iter().map(move |upstream| (job.as_str(), upstream.as_str())));
-    (jobs.iter().map(|&(job, _)| job.as_str()).collect(), pairs.collect())
+#[async_trait]
+impl<B: Backend> Chains for B {
+    async fn register_upstreams(&self, jobs: &[(&JobName, &[JobName])]) -> Result<(), StoreError> {
+        let names: Vec<_> = jobs.iter().map(|(job, _)| job.as_str()).collect();
+        let pairs = jobs.iter().flat_map(|(job, after)| after.iter().map(|upstream| (job.as_str(), upstream.as_str())));
+        let (downstream, upstream) = pairs.unzip();
+        let query = self.write("register job dependencies", REGISTER_UPSTREAMS).unprepared();
+        query.bind(names).bind([List::Texts(downstream), List::Texts(upstream)]).execute().await
+    }
+
+    async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError> {
+        self.read("list job dependencies", DEPENDENCIES).unprepared().map(dependency).await
+    }
+
+    async fn failed_triggers(
+        &self,
+        jobs: &[&str],
+        within: &Range<DateTime<Utc>>,
+        limit: u32,
+    ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        let query = self.read("list failed triggers", FAILED_TRIGGERS).unprepared();
+        let query = query.bind(jobs).bind(within.start).bind(within.end).bind(limit);
+        query.map(|row| Ok((column(row, "job")?, column(row, "scheduled_at")?))).await
+    }
+
+    async fn unrun_ranges(
+        &self,
+        jobs: &[&str],
+        within: &Range<DateTime<Utc>>,
+    ) -> Result<Vec<(MissedRow, Option<String>)>, StoreError> {
+        let query = self.read("list missed triggers", UNRUN_RANGES).unprepared();
+        let query = query.bind(jobs).bind(within.start).bind(within.end);
+        query.map(|row| Ok((rows::missed_row(row)?, column(row, "schedule")?))).await
+    }
+
+    async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError> {
+        let (jobs, times) = triggers.iter().copied().unzip();
+        let query = self.read("read runs", RUNS_FOR).bind([List::Texts(jobs), List::Times(times)]);
+        query.map(|row| Ok((column(row, "counts_for")?, rows::run_row(row)?))).await
+    }
 }
 
-pub fn dependency(row: &impl Row) -> Result<Dependency, StoreError> {
+fn dependency(row: &impl Row) -> Result<Dependency, StoreError> {
     Ok(Dependency {
         job: column(row, "job")?,
         upstream: column(row, "upstream")?,
@@ -70,14 +106,89 @@ pub fn dependency(row: &impl Row) -> Result<Dependency, StoreError> {
     })
 }
 
-pub fn failed_trigger(row: &impl Row) -> Result<(String, DateTime<Utc>), StoreError> {
-    Ok((column(row, "job")?, column(row, "scheduled_at")?))
+/// Also removes the dependencies of jobs that no host has any more. The advisory lock keeps hosts that disagree about
+/// the dependencies from deadlocking. A cluster without dependencies does not wait for it.
+const REGISTER_UPSTREAMS: Sql = Sql::Separate {
+    postgres: "
+WITH turn AS MATERIALIZED (
+    SELECT pg_advisory_xact_lock(1668246384, 1) WHERE cardinality($2::text[]) > 0 OR EXISTS (SELECT FROM job_upstreams)
+), wanted AS MATERIALIZED (
+    SELECT w.* FROM turn CROSS JOIN unnest($2::text[], $3::text[]) AS w (job, upstream)
+), gone AS (
+    DELETE FROM job_upstreams u USING turn
+    WHERE (u.job IN (SELECT unnest($1::text[]))
+           OR NOT EXISTS (SELECT FROM job_progress p WHERE p.job = u.job AND p.digest <> ''))
+      AND (u.job, u.upstream) NOT IN (SELECT job, upstream FROM wanted)
+)
+INSERT INTO job_upstreams (job, upstream, since) SELECT job, upstream, cronlatch_now_v1() FROM wanted
+ON CONFLICT DO NOTHING",
+    sqlite: "
+DELETE FROM job_upstreams AS u
+WHERE (u.job IN (SELECT value FROM json_each($1))
+       OR NOT EXISTS (SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> ''))
+  AND (u.job, u.upstream) NOT IN (SELECT value ->> 0, value ->> 1 FROM json_each($2));
+INSERT INTO job_upstreams (job, upstream, since)
+SELECT i.value ->> 0, i.value ->> 1, c.now FROM cronlatch_now_v1 c CROSS JOIN json_each($2) i WHERE true
+ON CONFLICT DO NOTHING",
+};
+
+const DEPENDENCIES: Sql = Sql::Same(
+    "SELECT u.job, u.upstream, u.since, j.pruned_through FROM job_upstreams u JOIN jobs j ON j.name = u.job
+WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> '')",
+);
+
+/// `OFFSET 0` makes PostgreSQL probe the trigger index for each failure, instead of joining all successes.
+const FAILED_TRIGGERS: Sql = Sql::Composed(|dialect| {
+    let (in_jobs, fence) = (dialect.in_list("$1"), dialect.pick("OFFSET 0", ""));
+    format!(
+        "SELECT DISTINCT r.job, r.scheduled_at FROM runs r
+WHERE r.job {in_jobs} AND r.scheduled_at >= $2 AND r.scheduled_at < $3
+  AND r.state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND NOT EXISTS (
+      SELECT 1 FROM runs o
+      WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.state = 'succeeded' {fence})
+ORDER BY r.scheduled_at DESC LIMIT $4"
+    )
+});
+
+const UNRUN_RANGES: Sql = Sql::Composed(|dialect| {
+    let in_jobs = dialect.in_list("$1");
+    format!(
+        "SELECT g.job, g.target, g.kind, g.range_from, g.range_to, g.count, g.reason, g.recorded_at, p.schedule
+FROM trigger_ranges g LEFT JOIN job_progress p ON p.job = g.job AND p.target = g.target
+WHERE g.job {in_jobs} AND g.range_to >= $2 AND g.range_from < $3 AND g.kind IN ('missed', 'paused')
+ORDER BY g.range_to DESC LIMIT 1000"
+    )
+});
+
+/// Selects `$columns` of each run `r` of `$job` that counts for the scheduled time `$at` and meets `$condition`.
+/// `$tables` precedes the other tables. It is SQLite's equivalent of `cronlatch_runs_for_v1`.
+#[rustfmt::skip]
+macro_rules! sqlite_runs_for {
+    ($columns:expr, $tables:expr, $job:expr, $at:expr, $condition:expr) => {
+        concat!("
+SELECT ", $columns, " FROM ", $tables, " runs r
+WHERE r.job = ", $job, " AND r.scheduled_at = ", $at, " AND ", $condition, "
+  AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.rerun_at IS NOT NULL)
+UNION ALL
+SELECT ", $columns, " FROM ", $tables, " requests q CROSS JOIN runs r
+WHERE q.rerun_at = ", $at, " AND q.job = ", $job, " AND r.job = q.job
+  AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id AND ", $condition)
+    };
 }
 
-pub fn unrun_range(row: &impl Row) -> Result<(MissedRow, Option<String>), StoreError> {
-    Ok((rows::missed_row(row)?, column(row, "schedule")?))
-}
-
-pub fn run_for(row: &impl Row) -> Result<(DateTime<Utc>, RunRow), StoreError> {
-    Ok((column(row, "counts_for")?, rows::run_row(row)?))
-}
+const RUNS_FOR: Sql = Sql::Composed(|dialect| match dialect {
+    Dialect::Postgres => format!(
+        "SELECT i.at AS counts_for, {RUN_COLUMNS}, NULL AS output_tail
+FROM unnest($1::text[], $2::timestamptz[]) AS i (job, at) CROSS JOIN LATERAL cronlatch_runs_for_v1(i.job, i.at) AS r"
+    ),
+    Dialect::Sqlite => format!(
+        sqlite_runs_for!(
+            "i.value ->> 1 AS counts_for, {0}, NULL AS output_tail",
+            "json_each($1) i CROSS JOIN",
+            "i.value ->> 0",
+            "i.value ->> 1",
+            "true"
+        ),
+        RUN_COLUMNS
+    ),
+});

@@ -40,6 +40,10 @@ impl Row for SqliteRow {
     fn uuid(&self, name: &'static str) -> Result<Uuid, StoreError> {
         parse_uuid(self.text(name)?)
     }
+
+    fn bytes(&self, name: &'static str) -> Result<Vec<u8>, StoreError> {
+        try_get(self, name)
+    }
 }
 
 pub(super) fn parse_time(text: &str) -> Result<DateTime<Utc>, StoreError> {
@@ -52,7 +56,19 @@ fn parse_uuid(text: &str) -> Result<Uuid, StoreError> {
     Uuid::try_parse(text).map_err(|error| malformed(format!("{text:?} is not a valid UUID: {error}")))
 }
 
-/// Decodes the JSON array that `packed_lock_uses!` produces.
+/// Packs the rows of a statement that selects lock uses into one JSON array. Passing each value from the driver's thread
+/// takes three times as long as the query.
+pub(super) fn pack_lock_uses(select: &str) -> String {
+    format!(
+        "SELECT json_group_array(json_array(
+    u.id, u.job, u.scheduled_at, u.resource, u.token, u.host, u.state, u.created_at, u.claimed_at, u.finished_at,
+    u.expired_at, u.reason, u.taken_from, u.blocked_by, u.held_job, u.held_host, u.held_lock, u.held_by, u.held_since,
+    u.held_left_ms)) AS uses
+FROM ({select}) u"
+    )
+}
+
+/// Decodes the result of [`pack_lock_uses`].
 pub(super) fn lock_uses(rows: &[SqliteRow]) -> Result<Vec<LockUse>, StoreError> {
     let row = rows::first(rows)?;
     let uses: Vec<PackedUse> =

@@ -27,7 +27,9 @@ impl Holds for SqliteStore {
     }
 
     async fn note_process(&self, token: FencingToken, pid: i32) -> Result<(), StoreError> {
-        self.write("record a process ID", sqlx::query(sql::SET_HOLD_PID).bind(token.get()).bind(pid)).await.map(drop)
+        self.write_one("record a process ID", sqlx::query(sql::SET_HOLD_PID).bind(token.get()).bind(pid))
+            .await
+            .map(drop)
     }
 
     async fn let_go(

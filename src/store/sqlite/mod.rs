@@ -1,6 +1,8 @@
 //! The store backend for SQLite, shared by any number of daemons on one machine.
 //!
-//! The store traits are implemented by subject, in the same files as for PostgreSQL, with the statements in `sql/`.
+//! Plain queries are shared with PostgreSQL through `backend.rs`. The other traits are implemented here by subject, in
+//! the same files as for PostgreSQL, with the statements in `sql/`.
+//!
 //! Every write is one transaction that starts with `BEGIN IMMEDIATE`, because upgrading a read transaction fails at
 //! once regardless of the busy timeout. A transaction reads the host's wall clock only after it has the write lock, so
 //! waiting cannot make the time stale. The database uses WAL with `synchronous = FULL`: with `NORMAL`, a power failure
@@ -10,6 +12,7 @@
 //! database, until their leases run out and their jobs are stopped.
 
 pub(super) mod access;
+mod backend;
 mod batches;
 mod blocked;
 mod checkup;
@@ -21,14 +24,11 @@ mod holds;
 mod hosts;
 mod jobs;
 mod locks;
-mod notifications;
-mod outbox;
 mod output;
 pub(super) mod owner;
 mod pruning;
 mod queues;
 mod recovery;
-mod reports;
 mod requests;
 mod restores;
 mod runs;

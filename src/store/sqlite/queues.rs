@@ -77,7 +77,7 @@ impl LockQueues for SqliteStore {
 
     async fn leave_queue(&self, lock: &Resource, waiter: Uuid) -> Result<(), StoreError> {
         let query = sqlx::query(sql::LEAVE_QUEUE).bind(lock.as_str()).bind(waiter.to_string());
-        self.write("leave a lock's queue", query).await.map(drop)
+        self.write_one("leave a lock's queue", query).await.map(drop)
     }
 
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
@@ -96,7 +96,7 @@ impl LockQueues for SqliteStore {
 
     async fn set_limits(&self, instance: InstanceId, limits: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
         let query = sqlx::query(sql::SET_LIMITS).bind(instance.to_string()).bind(json!(limits).to_string());
-        self.write("register the slots of locks", query).await.map(drop)
+        self.write_one("register the slots of locks", query).await.map(drop)
     }
 
     async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
@@ -104,7 +104,7 @@ impl LockQueues for SqliteStore {
     }
 
     async fn prune_queues(&self) -> Result<(), StoreError> {
-        self.write("prune lock queues", sqlx::query(sql::PRUNE_QUEUES)).await.map(drop)
+        self.write_one("prune lock queues", sqlx::query(sql::PRUNE_QUEUES)).await.map(drop)
     }
 }
 

@@ -77,7 +77,7 @@ impl Requests for SqliteStore {
     async fn answer_request(&self, request: Uuid, by: InstanceId, outcome: RequestOutcome) -> Result<bool, StoreError> {
         let query =
             sqlx::query(sql::ANSWER_REQUEST).bind(request.to_string()).bind(by.to_string()).bind(outcome.as_str());
-        self.write("record a request's outcome", query).await
+        self.write_one("record a request's outcome", query).await
     }
 }
 

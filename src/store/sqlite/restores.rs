@@ -21,7 +21,7 @@ impl Restores for SqliteStore {
 
     async fn note_behind(&self, seen: FencingToken, restored_at: Option<DateTime<Utc>>) -> Result<(), StoreError> {
         let note = sqlx::query(sql::RECORD_RESTORE_DETECTED).bind(seen.get()).bind(restored_at.map(timestamp));
-        self.write("record that the database was restored", note).await.map(drop)
+        self.write_one("record that the database was restored", note).await.map(drop)
     }
 
     async fn restore(&self, restore: &Restore<'_>) -> Result<Restored, StoreError> {

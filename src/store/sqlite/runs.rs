@@ -1,7 +1,5 @@
 //! Implements [`Runs`]: the life cycle and history of runs.
 
-mod chains;
-
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -18,7 +16,7 @@ use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::lock::{FencingToken, Resource};
 use crate::store::batch::is_plain_finish;
-use crate::store::history::HistoryIndex;
+use crate::store::history::queries as history;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
 use crate::store::{
@@ -75,7 +73,7 @@ impl Runs for SqliteStore {
 
     async fn start(&self, key: &RunKey, started_at: DateTime<Utc>) -> Result<bool, StoreError> {
         let query = key_query(sql::START, key).bind(timestamp(started_at));
-        self.write("mark a run as started", query).await
+        self.write_one("mark a run as started", query).await
     }
 
     async fn finish(
@@ -179,13 +177,7 @@ impl Runs for SqliteStore {
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
-        let query = sqlx::query(sql::MISSED)
-            .bind(filter.job.as_ref().map(JobName::as_str))
-            .bind(filter.since.map(timestamp))
-            .bind(filter.state.map(RunState::as_str))
-            .bind(i64::from(filter.limit))
-            .bind(filter.before.map(|run| run.to_string()));
-        self.fetch_map("list missed triggers", query, rows::missed_row).await
+        history::missed(self, filter).await
     }
 
     async fn prune(&self, retention: &Retention) -> Result<Pruned, StoreError> {
@@ -193,36 +185,15 @@ impl Runs for SqliteStore {
     }
 
     async fn rows_of(&self, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
-        let ids: Vec<_> = runs.iter().map(ToString::to_string).collect();
-        let query = sqlx::query(sql::RUNS_BY_ID).bind(json(&ids));
-        self.fetch_map("read runs", query, rows::run_row).await
+        history::rows_of(self, runs).await
     }
 
-    async fn newest_of_each(&self, jobs: &[JobName], most: u32) -> Result<Vec<RunRow>, StoreError> {
-        let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
-        let query = sqlx::query(sql::NEWEST_OF_EACH).bind(json(&names)).bind(most);
-        self.fetch_map("list the latest runs", query, rows::run_row).await
+    async fn newest_of_each(&self, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
+        history::newest_of_each(self, jobs, limit).await
     }
 
     async fn history(&self, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
-        let query = sqlx::query(match filter.index() {
-            HistoryIndex::Newest => sql::HISTORY,
-            HistoryIndex::Since => sql::HISTORY_SINCE,
-            HistoryIndex::OfJob => sql::HISTORY_OF_JOB,
-            HistoryIndex::EndedOtherwise => sql::HISTORY_UNSUCCESSFUL,
-            HistoryIndex::Open => sql::HISTORY_OPEN,
-            HistoryIndex::IdEnd => sql::HISTORY_BY_ID_SUFFIX,
-        })
-        .bind(filter.job.as_ref().map(JobName::as_str))
-        .bind(filter.state.map(RunState::as_str))
-        .bind(filter.since.map(timestamp))
-        .bind(filter.before.map(|run| run.to_string()))
-        .bind(i64::from(filter.limit));
-        let query = match &filter.id_end {
-            Some(end) => query.bind(end.as_str()).bind(end.reversed()),
-            None => query,
-        };
-        self.fetch_map("list runs", query, rows::run_row).await
+        history::history(self, filter).await
     }
 }
 

@@ -67,7 +67,7 @@ impl Schema for SqliteStore {
     async fn name_cluster(&self) -> Result<(), StoreError> {
         let Some(wanted) = &self.cluster else { return Ok(()) };
         if self.schema_version().await?.is_some_and(|row| row.cluster.is_none()) {
-            self.write("set the cluster name", sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
+            self.write_one("set the cluster name", sqlx::query(sql::SCHEMA_NAME).bind(wanted.as_str())).await?;
         }
         // Another host may have set a different name first.
         self.check_schema().await

@@ -28,7 +28,7 @@ impl SqliteStore {
     }
 
     /// Runs one statement in its own transaction. Returns whether it produced a row.
-    pub(super) async fn write(&self, operation: &'static str, query: Statement<'_>) -> Result<bool, StoreError> {
+    pub(super) async fn write_one(&self, operation: &'static str, query: Statement<'_>) -> Result<bool, StoreError> {
         let mut transaction = self.begin(operation).await?;
         let has_row = !transaction.all(query).await?.is_empty();
         transaction.commit_and_return(has_row).await

@@ -21,14 +21,6 @@ macro_rules! claim_columns {
     };
 }
 
-/// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
-macro_rules! drains {
-    () => {
-        "
-SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains WHERE drained_to IS NULL ORDER BY host"
-    };
-}
-
 /// The highest committed token, and the highest that a daemon has reported. Older daemons report the position of the
 /// sequence, which includes uncommitted draws, so a report shows a loss only if it is above the sequence. The sequence
 /// is read after the statement's snapshot, so it covers every token in that snapshot.
@@ -47,67 +39,34 @@ CROSS JOIN database_identity AS i"
     };
 }
 
-/// Selects the lock-related columns of runs. The `LIMIT` keeps the planner from reading all runs to find the few
-/// blockers.
-macro_rules! lock_use_columns {
-    () => {
-        "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
-       r.finished_at, r.expired_at, r.reason, r.taken_from, r.blocked_by, b.job AS held_job, b.host AS held_host,
-       coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, r.held_since, r.held_left_ms
-FROM runs r LEFT JOIN LATERAL (
-    SELECT h.job, h.host, h.resource FROM runs h WHERE h.id = r.blocked_by LIMIT 1) b ON r.blocked_by IS NOT NULL"
-    };
-}
-
-/// Selects holds, including an end that is not recorded yet and, after a forced release, who requested it.
-macro_rules! hold_columns {
-    () => {
-        "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
-       coalesce(h.ending, e.ending) AS ending, h.host AS hold_host, h.made_by AS hold_user,
-       h.command AS hold_command, h.pid AS hold_pid,
-       CASE WHEN coalesce(h.ending, e.ending) = 'forced' THEN cronlatch_forced_in_words_v1(h.resource, h.token) END AS forced
-FROM holds h
-LEFT JOIN cronlatch_hold_ends_v1 e ON h.ended_at IS NULL AND e.token = h.token AND e.ended_at <= cronlatch_now_v1()"
-    };
-}
-
 mod batches;
 mod checkup;
-mod history;
 mod holds;
 mod hosts;
 mod jobs;
 mod locks;
-mod notifications;
-pub mod outbox;
 pub mod output;
 mod pruning;
 mod queues;
 mod recovery;
-mod reports;
 mod requests;
 mod restores;
 mod runs;
 mod schema;
-mod timeline;
 
 pub(super) use batches::*;
 pub(super) use checkup::*;
-pub(super) use history::*;
 pub(super) use holds::*;
 pub(super) use hosts::*;
 pub(super) use jobs::*;
 pub(super) use locks::*;
-pub(super) use notifications::*;
 pub(super) use pruning::*;
 pub(super) use queues::*;
 pub(super) use recovery::*;
-pub(super) use reports::*;
 pub(super) use requests::*;
 pub(super) use restores::*;
 pub(super) use runs::*;
 pub(super) use schema::*;
-pub(super) use timeline::*;
 
 use crate::config::SchemaName;
 

@@ -17,3 +17,8 @@ WITH due AS MATERIALIZED (
 )
 DELETE FROM host_jobs
 WHERE host IN (SELECT host FROM due WHERE NOT has_daemon AND seen_at < cronlatch_now_v1() - interval '7 days')";
+
+/// Deletes the notification state of jobs that no longer have a watermark.
+pub const PRUNE_NOTICES: &str = "
+DELETE FROM notices WHERE NOT EXISTS (
+    SELECT FROM job_progress p WHERE p.job = notices.job AND p.target = notices.target)";

@@ -1,5 +1,7 @@
 //! Statements for cancellations, manual triggers and the poll that finds them.
 
+use crate::store::drains::current_drains;
+
 /// Manual triggers that no host has handled. Shared by `OPEN_STARTS` and `PENDING_REQUESTS`.
 macro_rules! open_starts {
     () => {
@@ -69,7 +71,7 @@ UNION ALL
 SELECT 'drain', NULL, NULL, NULL, NULL, d.made_by, d.reason, NULL, NULL, NULL, NULL, NULL, NULL, NULL, d.name,
        d.drained_from, d.drained_to
 FROM (",
-    drains!(),
+    current_drains!(),
     ") d
 UNION ALL
 SELECT 'waiting', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL

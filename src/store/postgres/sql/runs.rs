@@ -1,9 +1,5 @@
 //! Statements that claim, start, finish and retry runs.
 
-mod chains;
-
-pub use chains::*;
-
 pub const CLAIM: &str = concat!(
     "SELECT ",
     claim_columns!(),

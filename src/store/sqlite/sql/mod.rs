@@ -5,90 +5,34 @@
 //! contains their condition verbatim, so `state IN ('waiting', 'claimed', 'running')` appears even next to a narrower
 //! condition.
 
-/// The drained hosts. Shared by `DRAINS` and `PENDING_REQUESTS`.
-macro_rules! drains {
-    () => {
-        "
-SELECT host AS name, made_by, reason, drained_from, drained_to FROM host_drains WHERE drained_to IS NULL ORDER BY host"
-    };
-}
-
-/// Selects the lock-related columns of runs.
-macro_rules! lock_use_columns {
-    () => {
-        "SELECT r.id AS id, r.job, r.scheduled_at, r.resource, r.token, r.host, r.state, r.created_at, r.claimed_at,
-       r.finished_at, r.expired_at, r.reason, r.taken_from, r.blocked_by, b.job AS held_job, b.host AS held_host,
-       coalesce(r.held_lock, b.resource) AS held_lock, r.held_by, r.held_since, r.held_left_ms
-FROM runs r LEFT JOIN runs b ON b.id = r.blocked_by"
-    };
-}
-
-/// Packs the rows into one JSON array. Passing each value from the driver's thread takes three times as long as the
-/// query.
-macro_rules! packed_lock_uses {
-    ($($uses:expr),+ $(,)?) => {
-        concat!(
-            "SELECT json_group_array(json_array(
-    u.id, u.job, u.scheduled_at, u.resource, u.token, u.host, u.state, u.created_at, u.claimed_at, u.finished_at,
-    u.expired_at, u.reason, u.taken_from, u.blocked_by, u.held_job, u.held_host, u.held_lock, u.held_by, u.held_since,
-    u.held_left_ms)) AS uses
-FROM (",
-            $($uses,)+
-            ") u"
-        )
-    };
-}
-
-/// Selects holds, including an end that is not recorded yet and, after a forced release, who requested it.
-macro_rules! hold_columns {
-    () => {
-        "SELECT h.resource, h.owner, h.token, h.acquired_at, coalesce(h.ended_at, e.ended_at) AS ended_at,
-       coalesce(h.ending, e.ending) AS ending, f.words AS forced, h.host AS hold_host, h.made_by AS hold_user,
-       h.command AS hold_command, h.pid AS hold_pid
-FROM holds h
-LEFT JOIN cronlatch_hold_ends_v1 e
-    ON h.ended_at IS NULL AND e.token = h.token AND e.ended_at <= (SELECT now FROM cronlatch_now_v1)
-LEFT JOIN cronlatch_forced_in_words_v1 f ON f.resource = h.resource AND f.token = h.token"
-    };
-}
-
 mod batches;
 mod checkup;
-mod history;
 mod holds;
 mod hosts;
 mod jobs;
 mod locks;
-mod notifications;
-pub mod outbox;
 pub mod output;
 mod pruning;
 mod queues;
 mod recovery;
-mod reports;
 mod requests;
 mod restores;
 mod runs;
 mod schema;
-mod timeline;
 
 pub(super) use batches::*;
 pub(super) use checkup::*;
-pub(super) use history::*;
 pub(super) use holds::*;
 pub(super) use hosts::*;
 pub(super) use jobs::*;
 pub(super) use locks::*;
-pub(super) use notifications::*;
 pub(super) use pruning::*;
 pub(super) use queues::*;
 pub(super) use recovery::*;
-pub(super) use reports::*;
 pub(super) use requests::*;
 pub(super) use restores::*;
 pub(super) use runs::*;
 pub(super) use schema::*;
-pub(super) use timeline::*;
 
 /// Takes the write lock before reading anything.
 pub(super) const BEGIN: &str = "BEGIN IMMEDIATE";
@@ -99,11 +43,17 @@ pub(super) const COMMIT: &str = "COMMIT";
 mod tests {
     use sqlx::{AssertSqlSafe, Connection, Executor, Row, SqliteConnection};
 
+    use super::super::decode::pack_lock_uses;
     use super::super::schema::MIGRATIONS;
     use super::*;
+    use crate::store::backend::Dialect;
+    use crate::store::drains;
+    use crate::store::history::queries as history;
+    use crate::store::reports::queries as reports;
+    use crate::store::timeline::queries as timeline;
 
     /// Statements that run frequently or under the write lock.
-    const OPEN_RUN_STATEMENTS: [&str; 28] = [
+    const OPEN_RUN_STATEMENTS: [&str; 22] = [
         AHEAD,
         SLOT_HOLDERS,
         LOCK_STATE,
@@ -112,12 +62,10 @@ mod tests {
         CLOSE_WAITING,
         QUEUE_DOWNSTREAM,
         LOCK_TO_FORCE,
-        HISTORY_OPEN,
         JOB_ACTIVE_RUNS,
         LATE_SUCCESS,
         LOCK,
         LOCKS,
-        LOCK_USES,
         MARK_LOST,
         OTHER_RUN,
         OVERDUE,
@@ -127,10 +75,6 @@ mod tests {
         STOPPING_RUN,
         SUPERSEDE,
         TAKE_STATE,
-        TIMELINE_BRIEF,
-        TIMELINE_LOCKS,
-        TIMELINE_USES,
-        ACTIVE_RUNS,
         WAITING,
     ];
 
@@ -162,8 +106,11 @@ mod tests {
     #[tokio::test]
     async fn open_run_statements_do_not_scan_the_history() {
         let mut connection = migrated_database().await;
-        for statement in OPEN_RUN_STATEMENTS {
-            let steps = plan(&mut connection, statement).await;
+        let shared = [history::HISTORY_OPEN, timeline::BRIEF, timeline::LOCKS, drains::ACTIVE_RUNS];
+        let packed = [reports::LOCK_USES, timeline::USES].map(|sql| pack_lock_uses(&sql.text(Dialect::Sqlite)));
+        let shared = shared.iter().map(|sql| sql.text(Dialect::Sqlite)).chain(packed);
+        for statement in shared.chain(OPEN_RUN_STATEMENTS.map(String::from)) {
+            let steps = plan(&mut connection, &statement).await;
             assert!(!steps.iter().any(|step| reads_the_history(step)), "{steps:#?}{statement}");
         }
     }

@@ -103,3 +103,8 @@ WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1
 
 pub const PRUNE_HOST_JOBS: &str = "
 DELETE FROM host_jobs WHERE seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', (SELECT now FROM cronlatch_now_v1), '-7 days')";
+
+/// Deletes the notification state of jobs that no longer have a watermark.
+pub const PRUNE_NOTICES: &str = "
+DELETE FROM notices WHERE NOT EXISTS (
+    SELECT 1 FROM job_progress p WHERE p.job = notices.job AND p.target = notices.target)";

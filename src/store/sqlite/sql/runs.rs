@@ -265,3 +265,8 @@ RETURNING id";
 
 /// If the run is requeued and claimed again, only the additional delay shifts the following runs.
 pub const SET_CATCH_UP_START: &str = "UPDATE runs SET not_before = max(coalesce(not_before, $2), $2) WHERE id = $1";
+
+/// Records a success, which ends the job's overdue period.
+pub const RECORD_SUCCESS: &str = "
+UPDATE silences SET succeeded_at = max(coalesce(succeeded_at, ''), min($3, (SELECT now FROM cronlatch_now_v1)))
+WHERE job = $1 AND target = $2";

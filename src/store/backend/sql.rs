@@ -1,0 +1,91 @@
+//! The text of a statement in both dialects, and the expressions in which the dialects differ.
+
+/// A statement for both databases. No variant can capture a value, so data reaches the database only as a parameter.
+///
+/// Statements read the database's clock with `cronlatch_now_v1()`. SQLite has no stored functions, so there each call is
+/// replaced by a read of the view with that name.
+#[derive(Clone, Copy)]
+pub enum Sql {
+    Same(&'static str),
+    /// A statement that differs only in some expressions.
+    Composed(fn(Dialect) -> String),
+    /// A statement that differs in structure. Several statements for SQLite share the parameters, and return their rows
+    /// one after another.
+    Separate {
+        postgres: &'static str,
+        sqlite: &'static str,
+    },
+}
+
+impl Sql {
+    pub fn text(self, dialect: Dialect) -> String {
+        let text = match self {
+            Self::Same(text) => text.to_owned(),
+            Self::Composed(compose) => compose(dialect),
+            Self::Separate { postgres, sqlite } => dialect.pick(postgres, sqlite).to_owned(),
+        };
+        match dialect {
+            Dialect::Postgres => text,
+            Dialect::Sqlite => text.replace("cronlatch_now_v1()", "(SELECT now FROM cronlatch_now_v1)"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    Postgres,
+    Sqlite,
+}
+
+impl Dialect {
+    pub fn pick<T>(self, postgres: T, sqlite: T) -> T {
+        match self {
+            Self::Postgres => postgres,
+            Self::Sqlite => sqlite,
+        }
+    }
+
+    /// A table `c` with one row, whose column `now` is one reading of the clock.
+    pub fn clock(self) -> &'static str {
+        self.pick("cronlatch_now_v1() AS c (now)", "cronlatch_now_v1 c")
+    }
+
+    /// A time moved by a fixed interval, such as `5 minutes` or `-1 day`.
+    pub fn plus(self, time: &str, interval: &str) -> String {
+        match self {
+            Self::Postgres => format!("{time} + interval '{interval}'"),
+            Self::Sqlite => format!("strftime('%Y-%m-%dT%H:%M:%fZ', {time}, '{interval}')"),
+        }
+    }
+
+    /// A time moved by the value of a column or parameter, in milliseconds.
+    pub fn plus_millis(self, time: &str, millis: &str) -> String {
+        match self {
+            Self::Postgres => format!("{time} + {millis} * interval '1 millisecond'"),
+            Self::Sqlite => format!("strftime('%Y-%m-%dT%H:%M:%fZ', {time}, ({millis} / 1000.0) || ' seconds')"),
+        }
+    }
+
+    /// The operator and right side of a test for membership in a [`List`](super::List) parameter.
+    pub fn in_list(self, parameter: &str) -> String {
+        match self {
+            Self::Postgres => format!("= ANY({parameter})"),
+            Self::Sqlite => format!("IN (SELECT value FROM json_each({parameter}))"),
+        }
+    }
+
+    /// A column for which SQLite must not choose an index, which the unary `+` prevents.
+    pub fn unindexed(self, column: &str) -> String {
+        format!("{}{column}", self.pick("", "+"))
+    }
+
+    /// The function that returns the larger of two values. They must not be null, because the dialects then disagree.
+    pub fn greatest(self) -> &'static str {
+        self.pick("greatest", "max")
+    }
+
+    /// Like [`Self::greatest`], for the smaller value.
+    pub fn least(self) -> &'static str {
+        self.pick("least", "min")
+    }
+}

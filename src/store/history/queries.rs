@@ -1,0 +1,203 @@
+//! Implements the methods of [`Runs`](crate::store::Runs) that list the history, with one statement for each index.
+//!
+//! PostgreSQL plans those for their actual parameters, so it drops unused filters. Avoid two bounds on one column where
+//! one is unknown at planning time: it would expect almost no rows, and read all runs of a job in order to sort them.
+//! SQLite plans without the parameters, so it needs bounds that are valid for a null.
+
+use super::{HistoryIndex, MissedRow, RunFilter, RunRow};
+use crate::job::JobName;
+use crate::store::StoreError;
+use crate::store::backend::{Backend, Dialect, Sql};
+use crate::store::rows::{self, RUN_COLUMNS, SELECT_RUNS};
+use crate::trigger::RunId;
+
+pub async fn missed(db: &impl Backend, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
+    let query = db.read("list missed triggers", MISSED).bind(filter.job.as_ref()).bind(filter.since);
+    query.bind(filter.state).bind(filter.limit).bind(filter.before).map(rows::missed_row).await
+}
+
+pub async fn rows_of(db: &impl Backend, runs: &[RunId]) -> Result<Vec<RunRow>, StoreError> {
+    db.read("read runs", RUNS_BY_ID).bind(runs).map(rows::run_row).await
+}
+
+pub async fn newest_of_each(db: &impl Backend, jobs: &[JobName], limit: u32) -> Result<Vec<RunRow>, StoreError> {
+    let names: Vec<_> = jobs.iter().map(JobName::as_str).collect();
+    db.read("list the latest runs", NEWEST_OF_EACH).bind(names).bind(limit).map(rows::run_row).await
+}
+
+pub async fn history(db: &impl Backend, filter: &RunFilter) -> Result<Vec<RunRow>, StoreError> {
+    let sql = match filter.index() {
+        HistoryIndex::Newest => HISTORY,
+        HistoryIndex::Since => HISTORY_SINCE,
+        HistoryIndex::OfJob => HISTORY_OF_JOB,
+        HistoryIndex::EndedOtherwise => HISTORY_UNSUCCESSFUL,
+        HistoryIndex::Open => HISTORY_OPEN,
+        HistoryIndex::IdEnd => HISTORY_BY_ID_SUFFIX,
+    };
+    let query = db.read("list runs", sql).unprepared().bind(filter.job.as_ref()).bind(filter.state);
+    let mut query = query.bind(filter.since).bind(filter.before).bind(filter.limit);
+    if let Some(end) = &filter.id_end {
+        query = query.bind(end.as_str()).bind(end.reversed());
+    }
+    query.map(rows::run_row).await
+}
+
+/// Ranges of triggers without runs. Filtering by a state other than `missed` matches none. `$5` is the last run of the
+/// previous page, which showed the ranges that end later.
+const MISSED: Sql = Sql::Same(
+    "SELECT job, target, kind, range_from, range_to, count, reason, recorded_at FROM trigger_ranges
+WHERE ($1 IS NULL OR job = $1) AND ($2 IS NULL OR range_to >= $2) AND ($3 IS NULL OR kind = $3)
+  AND ($5 IS NULL OR range_to <= (SELECT b.scheduled_at FROM runs b WHERE b.id = $5))
+ORDER BY id DESC LIMIT $4",
+);
+
+const RUNS_BY_ID: Sql = Sql::Composed(|dialect| format!("{SELECT_RUNS} WHERE id {}", dialect.in_list("$1")));
+
+/// The newest runs of each given job, using the trigger index. Omits their output because there are many rows.
+const NEWEST_OF_EACH: Sql = Sql::Composed(|dialect| {
+    let newest = "FROM runs n WHERE n.job = wanted.value ORDER BY n.scheduled_at DESC LIMIT $2";
+    let runs = match dialect {
+        Dialect::Postgres => format!("unnest($1) AS wanted (value) CROSS JOIN LATERAL (SELECT n.* {newest}) r"),
+        Dialect::Sqlite => format!("json_each($1) AS wanted JOIN runs r ON r.id IN (SELECT n.id {newest})"),
+    };
+    format!("SELECT {RUN_COLUMNS}, NULL AS output_tail FROM {runs} ORDER BY r.job, r.scheduled_at DESC, r.id DESC")
+});
+
+/// The optional job `$1`, state `$2` and earliest scheduled time `$3`.
+const MATCHES_FILTER: &str =
+    "($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2) AND ($3 IS NULL OR scheduled_at >= $3)";
+
+/// The ID `$4`, or else a value above all IDs.
+fn id_bound(dialect: Dialect) -> &'static str {
+    dialect.pick("coalesce($4, 'ffffffff-ffff-ffff-ffff-ffffffffffff')", "coalesce($4, 'g')")
+}
+
+/// The last condition and the order of a listing by the time `column` that continues after the optional run `$4`.
+fn continued_by(dialect: Dialect, column: &str) -> String {
+    let bound = format!(
+        "{column} <= coalesce((SELECT b.{column} FROM runs b WHERE b.id = $4), '9999-12-31T23:59:59.999Z') AND "
+    );
+    format!(
+        "{}($4 IS NULL OR ({column}, id) < (SELECT b.{column}, b.id FROM runs b WHERE b.id = $4))
+ORDER BY {column} DESC, id DESC LIMIT $5",
+        dialect.pick("", &bound)
+    )
+}
+
+/// The newest runs by ID, for filters that match often enough among recent rows.
+const HISTORY: Sql = Sql::Composed(|dialect| {
+    format!("{SELECT_RUNS} WHERE {MATCHES_FILTER} AND id < {} ORDER BY id DESC LIMIT $5", id_bound(dialect))
+});
+
+/// Runs since a given time, by creation time. A trigger is claimed at most one second early.
+const HISTORY_SINCE: Sql = Sql::Composed(|dialect| {
+    let (earliest, continued) = (dialect.plus("$3", "-1 second"), continued_by(dialect, "created_at"));
+    format!(
+        "{SELECT_RUNS} WHERE created_at >= {earliest}
+  AND ($1 IS NULL OR job = $1) AND ($2 IS NULL OR state = $2) AND scheduled_at >= $3 AND {continued}"
+    )
+});
+
+/// The runs of one job, using the trigger index.
+const HISTORY_OF_JOB: Sql = Sql::Composed(|dialect| {
+    let is_since = dialect.pick("($3 IS NULL OR scheduled_at >= $3)", "scheduled_at >= coalesce($3, '')");
+    let continued = continued_by(dialect, "scheduled_at");
+    format!("{SELECT_RUNS} WHERE job = $1 AND ($2 IS NULL OR state = $2) AND {is_since} AND {continued}")
+});
+
+/// Runs that ended other than in success. These are rare and have their own index.
+const HISTORY_UNSUCCESSFUL: Sql = Sql::Composed(|dialect| {
+    let (earliest, continued) = (dialect.plus("$3", "-1 second"), continued_by(dialect, "created_at"));
+    let is_recent = match dialect {
+        Dialect::Postgres => format!("($3 IS NULL OR created_at >= {earliest})"),
+        Dialect::Sqlite => format!("created_at >= coalesce({earliest}, '')"),
+    };
+    format!(
+        "{SELECT_RUNS} WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = $2 AND {is_recent}
+  AND ($1 IS NULL OR job = $1) AND ($3 IS NULL OR scheduled_at >= $3) AND {continued}"
+    )
+});
+
+/// Open runs, which are few. Either planner would scan the whole primary key for its order, so PostgreSQL materializes
+/// them first.
+pub const HISTORY_OPEN: Sql = Sql::Composed(|dialect| {
+    let is_open = "state IN ('waiting', 'claimed', 'running') AND state = $2";
+    let open = match dialect {
+        Dialect::Postgres => format!(
+            "WITH found AS MATERIALIZED (SELECT id AS found_id FROM runs WHERE {is_open})
+{SELECT_RUNS} JOIN found ON found_id = id WHERE"
+        ),
+        Dialect::Sqlite => format!("{SELECT_RUNS} WHERE {is_open} AND"),
+    };
+    let (id, bound) = (dialect.unindexed("id"), id_bound(dialect));
+    format!(
+        "{open} ($1 IS NULL OR job = $1) AND ($3 IS NULL OR scheduled_at >= $3) AND {id} < {bound}
+ORDER BY {id} DESC LIMIT $5"
+    )
+});
+
+/// Runs whose ID ends with `$6`. `$7` is that suffix reversed.
+///
+/// The key of `runs_by_id_end` is the ID's first digits, which stay the same for hours, then its last digits reversed.
+/// The statement probes it once for each time prefix.
+const HISTORY_BY_ID_SUFFIX: Sql = Sql::Composed(|dialect| {
+    let found = match dialect {
+        Dialect::Postgres => postgres_by_id_suffix(),
+        Dialect::Sqlite => sqlite_by_id_suffix(),
+    };
+    format!("{found} AND {MATCHES_FILTER} AND ($4 IS NULL OR id < $4) ORDER BY id DESC LIMIT $5")
+});
+
+/// Probes every time prefix between the first and the last run. If a wrong clock has put those more than ten years
+/// apart, it first finds the prefixes that have runs. Falls back to a scan while the index is missing after an upgrade.
+/// The matches are passed as an array, for which the planner expects few rows. Otherwise it would scan the whole primary
+/// key for its order.
+fn postgres_by_id_suffix() -> String {
+    let key = "(left(r.id::text, 6) || reverse(right(r.id::text, 12))) COLLATE \"C\"";
+    format!(
+        "WITH RECURSIVE indexed AS MATERIALIZED (
+    SELECT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('runs_by_id_end') AND indisvalid) AS is_there
+), span AS MATERIALIZED (
+    SELECT ('x' || left((SELECT id FROM runs ORDER BY id LIMIT 1)::text, 6))::bit(24)::integer AS first,
+           ('x' || left((SELECT id FROM runs ORDER BY id DESC LIMIT 1)::text, 6))::bit(24)::integer AS last
+), stretches (past) AS (
+    SELECT '' FROM indexed, span WHERE is_there AND last - first >= 20000
+    UNION ALL
+    SELECT (SELECT left(r.id::text, 6) || 'g' FROM runs r WHERE {key} > past ORDER BY {key} LIMIT 1)
+    FROM stretches WHERE past IS NOT NULL
+), begun (past) AS (
+    SELECT left(past, 6) FROM stretches WHERE past <> ''
+    UNION ALL
+    SELECT lpad(to_hex(n), 6, '0')
+    FROM indexed, span, generate_series(first, CASE WHEN last - first < 20000 THEN last END) n WHERE is_there
+), found AS MATERIALIZED (
+    SELECT found_id FROM begun CROSS JOIN LATERAL (
+        SELECT r.id AS found_id FROM runs r WHERE {key} >= past || $7 AND {key} < past || $7 || 'g' OFFSET 0) r
+    WHERE replace(found_id::text, '-', '') LIKE '%' || $6
+    UNION ALL
+    SELECT found_id FROM indexed CROSS JOIN LATERAL (
+        SELECT r.id AS found_id FROM runs r WHERE NOT is_there AND replace(r.id::text, '-', '') LIKE '%' || $6 OFFSET 0) r
+)
+{SELECT_RUNS} WHERE id = ANY (ARRAY(SELECT found_id FROM found))"
+    )
+}
+
+/// Probes every time prefix that has runs. The index is named, or the planner may scan the whole primary key for its
+/// order. The key must match the index verbatim; SQLite has no `reverse()`.
+fn sqlite_by_id_suffix() -> String {
+    let key = "(substr(id, 1, 6) || substr(id, 36, 1) || substr(id, 35, 1) || substr(id, 34, 1) || substr(id, 33, 1)
+ || substr(id, 32, 1) || substr(id, 31, 1) || substr(id, 30, 1) || substr(id, 29, 1) || substr(id, 28, 1)
+ || substr(id, 27, 1) || substr(id, 26, 1) || substr(id, 25, 1))";
+    format!(
+        "WITH RECURSIVE stretches (past) AS (
+    SELECT ''
+    UNION ALL
+    SELECT (SELECT substr(id, 1, 6) || 'g' FROM runs INDEXED BY runs_by_id_end WHERE {key} > past ORDER BY {key} LIMIT 1)
+    FROM stretches WHERE past IS NOT NULL
+)
+{SELECT_RUNS} WHERE id IN (
+    SELECT id FROM stretches CROSS JOIN runs INDEXED BY runs_by_id_end
+    WHERE past <> '' AND {key} >= substr(past, 1, 6) || $7 AND {key} < substr(past, 1, 6) || $7 || 'g'
+      AND replace(id, '-', '') LIKE '%' || $6)"
+    )
+}

@@ -1,0 +1,220 @@
+//! Implements [`Outbox`] for both databases.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::{Destination, Leased, NewNotification, Outbox, QueueHead, Undelivered};
+use crate::store::StoreError;
+use crate::store::backend::{Backend, List, Sql};
+use crate::store::rows::{Row, between, column};
+
+#[async_trait]
+impl<B: Backend> Outbox for B {
+    async fn subscribe(&self, jobs: &[(&str, &str, bool)]) -> Result<(), StoreError> {
+        let (names, digests, successes) = jobs.iter().copied().collect();
+        let table = [List::Texts(names), List::Texts(digests), List::Booleans(successes)];
+        self.write("register the jobs with notifications", SUBSCRIBE).bind(table).execute().await
+    }
+
+    async fn enqueue(&self, notification: &NewNotification<'_>) -> Result<(), StoreError> {
+        let NewNotification { id, job, target, destination, event, payload, host } = *notification;
+        let query = self.write("queue a notification", ENQUEUE).bind(id).bind(job).bind(target);
+        query.bind(destination.to_column()).bind(event).bind(payload).bind(host).execute().await
+    }
+
+    async fn queue_heads(&self) -> Result<Vec<QueueHead>, StoreError> {
+        self.read("list the queued notifications", QUEUE_HEADS).unprepared().map(queue_head).await
+    }
+
+    async fn lease(&self, head: &QueueHead, lease: Duration) -> Result<Option<Leased>, StoreError> {
+        self.write("claim a notification", LEASE).bind(head.seq).bind(head.tries).bind(lease).optional(leased).await
+    }
+
+    async fn postpone(&self, head: &QueueHead, delay: Duration, error: Option<&str>) -> Result<(), StoreError> {
+        let query = self.write("postpone a notification", POSTPONE);
+        query.bind(head.seq).bind(head.tries).bind(delay).bind(error).execute().await
+    }
+
+    async fn close(&self, head: &QueueHead, error: Option<&str>) -> Result<(), StoreError> {
+        self.write("close a notification", CLOSE).bind(head.seq).bind(error).execute().await
+    }
+
+    async fn delete(&self, head: &QueueHead) -> Result<(), StoreError> {
+        self.write("record a notification", DELETE).bind(head.seq).execute().await
+    }
+
+    async fn undelivered(&self) -> Result<Vec<Undelivered>, StoreError> {
+        self.read("list the undelivered notifications", UNDELIVERED).map(undelivered).await
+    }
+
+    async fn discard(&self, job: &str, destination: &Destination) -> Result<usize, StoreError> {
+        Ok(self.write("discard notifications", DISCARD).bind(job).bind(destination.to_column()).rows().await?.len())
+    }
+
+    async fn prune_outbox(&self) -> Result<(), StoreError> {
+        for sql in [PRUNE_CLOSED, PRUNE_SUBSCRIPTIONS] {
+            self.write("prune the notifications", sql).execute().await?;
+        }
+        Ok(())
+    }
+}
+
+fn queue_head(row: &impl Row) -> Result<QueueHead, StoreError> {
+    let (now, written_at): (DateTime<Utc>, DateTime<Utc>) = (column(row, "now")?, column(row, "written_at")?);
+    // After the clock has stepped back, the stored times mean nothing. The row then counts as long overdue.
+    let due_at = if written_at > now { DateTime::UNIX_EPOCH } else { column(row, "due_at")? };
+    Ok(QueueHead {
+        seq: column(row, "seq")?,
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        event: column(row, "event")?,
+        host: column(row, "host")?,
+        tries: column(row, "tries")?,
+        age: between(column(row, "created_at")?, now),
+        since_try: between(written_at, now),
+        due_in: between(now, due_at),
+        due_for: between(due_at, now),
+    })
+}
+
+fn leased(row: &impl Row) -> Result<Leased, StoreError> {
+    Ok(Leased { payload: column(row, "payload")?, blocks_others: column(row, "blocks_others")? })
+}
+
+fn undelivered(row: &impl Row) -> Result<Undelivered, StoreError> {
+    Ok(Undelivered {
+        job: column(row, "job")?,
+        target: column(row, "target")?,
+        destination: Destination::from_column(column(row, "destination")?),
+        is_abandoned: column(row, "is_abandoned")?,
+        count: column(row, "count")?,
+        since: column(row, "since")?,
+        error: column(row, "error")?,
+    })
+}
+
+/// Rows are inserted in key order, so that daemons that start together cannot deadlock on PostgreSQL.
+const SUBSCRIBE: Sql = Sql::Separate {
+    postgres: "
+INSERT INTO subscriptions (job, digest, successes)
+SELECT * FROM unnest($1::text[], $2::text[], $3::boolean[]) EXCEPT SELECT job, digest, successes FROM subscriptions
+ORDER BY 1, 2, 3
+ON CONFLICT DO NOTHING",
+    sqlite: "
+INSERT OR IGNORE INTO subscriptions (job, digest, successes)
+SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each($1)",
+};
+
+/// SQLite cannot parse `ON CONFLICT` after a `FROM` without a `WHERE`.
+const ENQUEUE: Sql = Sql::Composed(|dialect| {
+    let clock = dialect.clock();
+    format!(
+        "INSERT INTO notifications (id, job, target, destination, event, payload, host, created_at, due_at)
+SELECT $1, $2, $3, $4, $5, $6, $7, c.now, c.now FROM {clock} WHERE true
+ON CONFLICT (id, destination) DO NOTHING"
+    )
+});
+
+/// Steps from one queue to the next in the index, so that a backlog costs nothing. With one row comparison, SQLite
+/// would read through the rows of the current queue.
+const QUEUE_HEADS: Sql = Sql::Composed(|dialect| {
+    let heads = dialect.pick(
+        "heads AS (
+    (SELECT job, target, destination, seq FROM notifications WHERE ended_at IS NULL ORDER BY 1, 2, 3, 4 LIMIT 1)
+    UNION ALL
+    SELECT n.* FROM heads h CROSS JOIN LATERAL (
+        SELECT job, target, destination, seq FROM notifications
+        WHERE ended_at IS NULL AND (job, target, destination) > (h.job, h.target, h.destination)
+        ORDER BY 1, 2, 3, 4 LIMIT 1) n)",
+        "heads (seq) AS (
+    SELECT (SELECT seq FROM notifications WHERE ended_at IS NULL ORDER BY job, target, destination, seq LIMIT 1)
+    UNION ALL
+    SELECT coalesce(
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job = h.job AND target = h.target
+         AND destination > h.destination ORDER BY destination, seq LIMIT 1),
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job = h.job AND target > h.target
+         ORDER BY target, destination, seq LIMIT 1),
+        (SELECT seq FROM notifications WHERE ended_at IS NULL AND job > h.job
+         ORDER BY job, target, destination, seq LIMIT 1))
+    FROM heads JOIN notifications h ON h.seq = heads.seq)",
+    );
+    let in_heads = dialect.pick("= ANY (ARRAY(SELECT seq FROM heads))", "IN (SELECT seq FROM heads)");
+    format!(
+        "WITH RECURSIVE {heads}
+SELECT seq, job, target, destination, event, host, tries, created_at, due_at,
+       coalesce(tried_at, created_at) AS written_at, cronlatch_now_v1() AS now
+FROM notifications WHERE seq {in_heads}"
+    )
+});
+
+const LEASE: Sql = Sql::Composed(|dialect| {
+    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    format!(
+        "UPDATE notifications SET tries = tries + 1, tried_at = cronlatch_now_v1(), due_at = {due_at}
+WHERE seq = $1 AND tries = $2 AND ended_at IS NULL
+RETURNING payload, EXISTS (
+    SELECT 1 FROM notifications later
+    WHERE later.job = notifications.job AND later.target = notifications.target
+      AND later.destination = notifications.destination AND later.seq > $1 AND later.ended_at IS NULL) AS blocks_others"
+    )
+});
+
+const POSTPONE: Sql = Sql::Composed(|dialect| {
+    let due_at = dialect.plus_millis("cronlatch_now_v1()", "$3");
+    format!(
+        "UPDATE notifications SET error = $4, due_at = {due_at} WHERE seq = $1 AND tries = $2 + 1 AND ended_at IS NULL"
+    )
+});
+
+const CLOSE: Sql =
+    Sql::Same("UPDATE notifications SET ended_at = cronlatch_now_v1(), error = $2 WHERE seq = $1 AND ended_at IS NULL");
+
+const DELETE: Sql = Sql::Same("DELETE FROM notifications WHERE seq = $1");
+
+/// Three minutes cover a command that times out, and the removal of outcomes that no host wants.
+const UNDELIVERED: Sql = Sql::Composed(|dialect| {
+    let (clock, day_ago, late) =
+        (dialect.clock(), dialect.plus("c.now", "-1 day"), dialect.plus("c.now", "-3 minutes"));
+    format!(
+        "SELECT job, target, destination, ended_at IS NOT NULL AS is_abandoned, count(*) AS count, min(created_at) AS since,
+       max(error) AS error
+FROM notifications CROSS JOIN {clock}
+WHERE (ended_at IS NULL OR error IS NOT NULL AND ended_at > {day_ago}) AND NOT (destination = '' AND event = 'succeeded')
+GROUP BY job, target, destination, ended_at IS NOT NULL, c.now
+HAVING max(error) IS NOT NULL OR min(created_at) < {late}
+ORDER BY 1, 2, 3, 4"
+    )
+});
+
+const DISCARD: Sql = Sql::Same(
+    "DELETE FROM notifications WHERE job = $1 AND destination = $2 AND (ended_at IS NULL OR error IS NOT NULL)
+RETURNING seq",
+);
+
+/// The notification that a run is taking too long stays until the run ends, so that it is not queued again.
+const PRUNE_CLOSED: Sql = Sql::Composed(|dialect| {
+    let (clock, day_ago) = (dialect.clock(), dialect.plus("c.now", "-1 day"));
+    format!(
+        "DELETE FROM notifications WHERE seq IN (
+    SELECT n.seq FROM notifications n CROSS JOIN {clock}
+    WHERE n.ended_at < {day_ago}
+      AND NOT (n.event = 'too_long' AND n.job IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'running')))
+    LIMIT 5000)"
+    )
+});
+
+/// A daemon registers a definition before it subscribes, so the old subscriptions of a job that was just registered
+/// stay. So do those of a job that has an unfinished run.
+const PRUNE_SUBSCRIPTIONS: Sql = Sql::Composed(|dialect| {
+    let (clock, recently) = (dialect.clock(), dialect.plus("c.now", "-10 minutes"));
+    format!(
+        "DELETE FROM subscriptions
+WHERE job NOT IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'running'))
+  AND NOT EXISTS (
+    SELECT 1 FROM job_definitions d CROSS JOIN {clock}
+    WHERE d.job = subscriptions.job AND (d.digest = subscriptions.digest OR d.seen_at > {recently}))"
+    )
+});

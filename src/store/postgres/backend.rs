@@ -1,0 +1,89 @@
+//! Implements [`Backend`]: binds and sends the queries that are written once for both databases.
+
+use sqlx::AssertSqlSafe;
+use sqlx::postgres::PgRow;
+use tokio_stream::StreamExt;
+
+use super::{PostgresStore, Statement};
+use crate::store::backend::{self, Access, Backend, Decoder, Dialect, List, Parameter};
+use crate::store::output::OutputWrite;
+use crate::store::{Fleet, HostHeartbeat, StoreError};
+
+impl Backend for PostgresStore {
+    type Row = PgRow;
+
+    async fn fetch(&self, statement: backend::Statement<'_>) -> Result<Vec<PgRow>, StoreError> {
+        let operation = statement.operation;
+        match statement.access {
+            Access::Read | Access::Write => self.fetch_all(operation, self.bound(statement)).await,
+            Access::WriteAndNotify => self.fetch_and_notify(operation, self.bound(statement)).await,
+        }
+    }
+
+    async fn stream<T: Send>(
+        &self,
+        statement: backend::Statement<'_>,
+        decode: Decoder<PgRow, T>,
+    ) -> Result<Vec<T>, StoreError> {
+        let (operation, query) = (statement.operation, self.bound(statement));
+        if self.pooler {
+            return self.fetch_map(operation, query, decode).await;
+        }
+        let mut call = self.work.call(operation).await?;
+        let decoded = call.run(|connection| async move {
+            let (mut rows, mut decoded) = (query.fetch(connection), Vec::new());
+            while let Some(row) = rows.next().await {
+                decoded.push(decode(&row?));
+            }
+            Ok(decoded)
+        });
+        match decoded.await {
+            Ok(decoded) => {
+                call.done();
+                decoded.into_iter().collect()
+            }
+            Err(error) => Err(call.failed(error)),
+        }
+    }
+
+    async fn record_heartbeat(&self, beat: &HostHeartbeat, tzdata_version: Option<&str>) -> Result<Fleet, StoreError> {
+        self.send_heartbeat(beat, tzdata_version).await
+    }
+
+    async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+        self.send_output(writes).await
+    }
+
+    async fn close_listener(&self) {
+        self.close_listener_pool().await;
+    }
+}
+
+impl PostgresStore {
+    fn bound(&self, statement: backend::Statement<'_>) -> Statement<'static> {
+        let query = sqlx::query(AssertSqlSafe(statement.sql.text(Dialect::Postgres)));
+        statement.parameters.into_iter().fold(query.persistent(statement.is_prepared && !self.pooler), bind)
+    }
+}
+
+fn bind(query: Statement<'static>, parameter: Parameter<'_>) -> Statement<'static> {
+    match parameter {
+        Parameter::Text(text) => query.bind(text.as_deref()),
+        Parameter::Bigint(number) => query.bind(number),
+        Parameter::Boolean(flag) => query.bind(flag),
+        Parameter::Time(time) => query.bind(time),
+        Parameter::Uuid(uuid) => query.bind(uuid),
+        Parameter::List(list) => bind_array(query, list),
+        Parameter::Table(columns) => columns.into_iter().fold(query, bind_array),
+    }
+}
+
+fn bind_array(query: Statement<'static>, list: List<'_>) -> Statement<'static> {
+    match list {
+        List::Texts(texts) => query.bind(texts),
+        List::Bigints(numbers) => query.bind(numbers),
+        List::Booleans(flags) => query.bind(flags),
+        List::Times(times) => query.bind(times),
+        List::Uuids(uuids) => query.bind(uuids),
+    }
+}

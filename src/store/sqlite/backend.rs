@@ -1,0 +1,73 @@
+//! Implements [`Backend`]: binds and sends the queries that are written once for both databases.
+
+use serde_json::Value;
+use sqlx::AssertSqlSafe;
+use sqlx::sqlite::SqliteRow;
+
+use super::encoding::{json, timestamp};
+use super::{SqliteStore, Statement, decode};
+use crate::store::backend::{self, Access, Backend, Dialect, List, Parameter};
+use crate::store::output::OutputWrite;
+use crate::store::{Fleet, HostHeartbeat, LockUse, StoreError};
+
+impl Backend for SqliteStore {
+    type Row = SqliteRow;
+
+    async fn fetch(&self, statement: backend::Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+        let query = bound(statement.sql.text(Dialect::Sqlite), statement.parameters);
+        if statement.access == Access::Read {
+            return self.fetch_all(statement.operation, query).await;
+        }
+        let mut transaction = self.begin(statement.operation).await?;
+        let rows = transaction.all(query).await?;
+        transaction.commit_and_return(rows).await
+    }
+
+    async fn stream_lock_uses(&self, statement: backend::Statement<'_>) -> Result<Vec<LockUse>, StoreError> {
+        let query = bound(decode::pack_lock_uses(&statement.sql.text(Dialect::Sqlite)), statement.parameters);
+        decode::lock_uses(&self.fetch_all(statement.operation, query).await?)
+    }
+
+    async fn record_heartbeat(&self, beat: &HostHeartbeat, tzdata_version: Option<&str>) -> Result<Fleet, StoreError> {
+        self.write_heartbeat(beat, tzdata_version).await
+    }
+
+    async fn store_output(&self, writes: &[OutputWrite]) -> Result<(), StoreError> {
+        self.write_chunks(writes).await
+    }
+}
+
+pub(super) fn bound(text: String, parameters: Vec<Parameter<'_>>) -> Statement<'static> {
+    parameters.into_iter().fold(sqlx::query(AssertSqlSafe(text)), bind)
+}
+
+fn bind(query: Statement<'static>, parameter: Parameter<'_>) -> Statement<'static> {
+    match parameter {
+        Parameter::Text(text) => query.bind(text.map(String::from)),
+        Parameter::Bigint(number) => query.bind(number),
+        Parameter::Boolean(flag) => query.bind(flag),
+        Parameter::Time(time) => query.bind(time.map(timestamp)),
+        Parameter::Uuid(uuid) => query.bind(uuid.map(String::from)),
+        Parameter::List(list) => query.bind(json(&values(list))),
+        Parameter::Table(columns) => query.bind(json(&rows(columns))),
+    }
+}
+
+fn values(list: List<'_>) -> Vec<Value> {
+    match list {
+        List::Texts(texts) => texts.into_iter().map(Value::from).collect(),
+        List::Bigints(numbers) => numbers.into_iter().map(Value::from).collect(),
+        List::Booleans(flags) => flags.into_iter().map(Value::from).collect(),
+        List::Times(times) => times.into_iter().map(|time| timestamp(time).into()).collect(),
+        List::Uuids(uuids) => uuids.into_iter().map(|uuid| uuid.to_string().into()).collect(),
+    }
+}
+
+fn rows(columns: Vec<List<'_>>) -> Vec<Vec<Value>> {
+    let mut rows: Vec<Vec<Value>> = Vec::new();
+    for column in columns.into_iter().map(values) {
+        rows.resize(column.len(), Vec::new());
+        rows.iter_mut().zip(column).for_each(|(row, value)| row.push(value));
+    }
+    rows
+}
