@@ -21,6 +21,7 @@ mod lock;
 mod million;
 mod mutants;
 mod operator;
+mod own_store;
 mod pooler;
 mod protocol;
 mod reports;

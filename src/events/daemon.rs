@@ -18,6 +18,14 @@ pub fn daemon_started(version: &str, jobs: usize, database: &str, schedule_diges
     }, "Started cronlatch {version} with {}. Database: {database}", counted(jobs, "job"));
 }
 
+/// The daemon runs on a library user's own store, with which these features do not work.
+pub(crate) fn database_limited(features: &[&str]) {
+    let features = features.join(", ");
+    event!(warn, "database.limited", {
+        features = features.as_str(),
+    }, "This program's own store does not support: {features}. To have these, use a store from cronlatch::store::open.");
+}
+
 /// A daemon task panicked, which is a bug.
 pub fn daemon_panicked(what: &str) {
     event!(error, "daemon.panicked", {

@@ -9,7 +9,7 @@ use super::run_details::describe_command;
 use super::timestamp;
 use crate::lock::{Resource, split_slot};
 use crate::store::queues::{Limits, Waiter, Waiting};
-use crate::store::{LockRow, SharedStore, StoreError};
+use crate::store::{Extensions, LockRow, SharedStore, StoreError};
 
 pub(crate) struct LockListing {
     /// Ordered by lock and slot.
@@ -31,10 +31,8 @@ impl LockListing {
             (lock.to_owned(), slot)
         };
         rows.sort_by_cached_key(key);
-        let (mut waiters, limits) = match store.queues() {
-            Some(queues) => (queues.waiters().await?, queues.limits().await?),
-            None => Default::default(),
-        };
+        let queues = Extensions::of(store).queues();
+        let (mut waiters, limits) = (queues.waiters().await?, queues.limits().await?);
         waiters.retain(|waiter| is_selected(&waiter.lock));
         Ok(Self { held: HeldLock::read(store, rows).await?, waiters, limits })
     }

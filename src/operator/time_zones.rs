@@ -10,7 +10,7 @@ use chrono_tz::Tz;
 use crate::fleet::InstanceId;
 use crate::job::Job;
 use crate::job::tzdata::{self, History, Version, Zone, released};
-use crate::store::{HostTzdata, SharedStore, StoreError, zone_histories};
+use crate::store::{Extensions, HostTzdata, SharedStore, StoreError, zone_histories};
 
 /// A job is affected if one of its triggers moves within this time.
 const LOOKAHEAD: TimeDelta = TimeDelta::days(366);
@@ -39,16 +39,13 @@ pub(crate) struct TzdataReport {
 
 /// Loads the cluster's rules into this process, for commands that compute past or future triggers.
 pub(crate) async fn load_shared_rules(store: &SharedStore) -> Result<(), StoreError> {
-    if let Some(store) = store.time_zones() {
-        tzdata::set_cluster_histories(zone_histories(store).await?);
-    }
+    tzdata::set_cluster_histories(zone_histories(Extensions::of(store).time_zones()).await?);
     Ok(())
 }
 
 /// The tzdata versions of the live daemons.
 pub(crate) async fn host_versions(store: &SharedStore) -> Result<TzdataReport, StoreError> {
-    let Some(store) = store.time_zones() else { return Ok(TzdataReport::default()) };
-    Ok(TzdataReport { hosts: store.host_tzdata().await?, ..TzdataReport::default() })
+    Ok(TzdataReport { hosts: Extensions::of(store).time_zones().host_tzdata().await?, ..TzdataReport::default() })
 }
 
 impl TzdataReport {

@@ -17,6 +17,12 @@
 //!    and the token, so a delayed call from an earlier holder cannot affect the current one.
 //! 5. **Recovery.** If the host dies, its lock expires and [`Runs::recover`] on another host marks the run as lost.
 //!
+//! # Implementing `Store`
+//!
+//! A daemon can run on another implementation of the traits, but features that were added after release 0.1.0 need one
+//! of the two built-in stores. They include webhooks, stored output, lock queues and slots. A daemon on another store
+//! lists them at startup, in the event `database.limited`.
+//!
 //! # Errors and cancel safety
 //!
 //! Expected outcomes, such as a held lock, are enum results; a [`StoreError`] means that the call itself failed. A
@@ -45,6 +51,7 @@ mod connect;
 mod contention;
 mod drains;
 mod error;
+mod extensions;
 mod fleet;
 mod forced_release;
 mod health;
@@ -87,6 +94,7 @@ pub use compat::*;
 pub use contention::tally;
 pub use drains::{DrainRequest, Drained, Drains, HostDrain};
 pub use error::{SchemaError, StoreError};
+pub(crate) use extensions::Extensions;
 pub use fleet::{Fleet, HostHeartbeat, Hosts};
 pub use forced_release::{Evicted, Forced, ForcedRelease, ForcedReleaseMode, Forcing};
 pub use history::{MissedRow, Pruned, Retention, RunFilter, RunRow};

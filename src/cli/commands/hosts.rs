@@ -15,7 +15,7 @@ use crate::fleet::{HostName, HostRow};
 use crate::job::RunOn;
 use crate::operator::host_listing::{HostJson, HostState, read_hosts};
 use crate::operator::{did_you_mean, parse_reason};
-use crate::store::{DrainRequest, Drained};
+use crate::store::{DrainRequest, Drained, Extensions};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -156,19 +156,13 @@ fn undrain(db: &Database, host: &HostName) -> Result<(), Failure> {
 fn forget(db: &Database, host: &HostName) -> Result<(), Failure> {
     let known = db.query_checked(read_hosts)?;
     // A host that was stopped has no daemon, but its jobs are still recorded.
-    let recorded = db.query(async |store| match store.health_records() {
-        Some(records) => Ok(records.host_jobs().await?.0),
-        None => Ok(Vec::new()),
-    })?;
+    let (recorded, _) = db.query(async |store| Extensions::of(store).health().host_jobs().await)?;
     let state = known.iter().find(|known| known.name == *host);
     if state.is_none() && recorded.iter().all(|recorded| recorded.host != *host) {
         let stopped = recorded.iter().filter(|recorded| !recorded.is_forgotten).map(|recorded| &recorded.host);
         return Err(unknown_host(host, known.iter().map(|known| &known.name).chain(stopped)));
     }
-    let is_forgotten = db.query(async |store| match store.health_records() {
-        Some(records) => records.forget_host(host).await,
-        None => Ok(false),
-    })?;
+    let is_forgotten = db.query(async |store| Extensions::of(store).health().forget_host(host).await)?;
     if !is_forgotten {
         return Err(Failure::nothing_to_do(format!(
             "cannot forget host {host} because it is alive; stop its daemon first, \

@@ -14,6 +14,7 @@ use crate::clock::{counted, human};
 use crate::config::{self, Destination, Loaded, is_webhook_problem};
 use crate::operator::did_you_mean;
 use crate::run::webhook::post_webhook;
+use crate::store::Extensions;
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -77,7 +78,7 @@ fn send_test(path: &Path, name: &str) -> Result<(), Failure> {
 
 fn discard(path: &Path, is_selected: impl Fn(&String) -> bool) -> Result<(), Failure> {
     let count = Database::open(path)?.query_checked(async |store| {
-        let Some(outbox) = store.outbox() else { return Ok(0) };
+        let outbox = Extensions::of(store).outbox();
         let mut count = 0;
         for queue in outbox.undelivered().await?.iter().filter(|queue| is_selected(&queue.job)) {
             count += outbox.discard(&queue.job, &queue.destination).await?;

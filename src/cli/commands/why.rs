@@ -19,7 +19,7 @@ use crate::operator::history::chain::Graph;
 use crate::operator::overdue;
 use crate::operator::time_zones::load_shared_rules;
 use crate::operator::why::{ChainEvidence, Evidence, Finding, JobContext, local, queue_finding};
-use crate::store::{Attempt, Silence};
+use crate::store::{Attempt, Extensions, Silence};
 
 /// The most triggers that are explained at once.
 const MAX_TRIGGERS: usize = 50;
@@ -76,10 +76,7 @@ impl Why {
         let is_truncated = times.len() > MAX_TRIGGERS || chain.failure_times.iter().any(|at| !times.contains(at));
         times.truncate(MAX_TRIGGERS);
         db.query(async |store| chain.load(store, &times).await)?;
-        let waiters = db.query(async |store| match store.queues() {
-            Some(queues) => queues.waiters().await,
-            None => Ok(Vec::new()),
-        })?;
+        let waiters = db.query(async |store| Extensions::of(store).queues().waiters().await)?;
         let mut all = Vec::with_capacity(times.len());
         for at in times {
             let mut attempts = attempts.remove(&at).unwrap_or_default();

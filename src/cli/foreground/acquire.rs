@@ -16,7 +16,7 @@ use crate::fleet::InstanceId;
 use crate::lease::Deadline;
 use crate::lock::{LeaseTiming, Owner, Resource};
 use crate::store::queues::{CommandTurn, HeldInTurn, LockQueues, PRESENCE};
-use crate::store::{Acquire, Acquired, CommandHolder, Grant, Holder, Listener, SharedStore, StoreError};
+use crate::store::{Acquire, Acquired, CommandHolder, Extensions, Grant, Holder, Listener, SharedStore, StoreError};
 
 /// The time between attempts, each of which confirms the place in the queue. A release ends the pause early.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -85,9 +85,7 @@ impl LockRequest {
     /// Retries until the lock is granted, the wait ends, or a termination signal arrives. This process holds the lock
     /// only if the outcome is `Granted`.
     pub(super) async fn acquire(&self, signals: &mut mpsc::Receiver<ReceivedSignal>) -> AcquireOutcome {
-        let Some(queues) = self.store.queues() else {
-            return AcquireOutcome::Failed(StoreError::Unusable("the store has no lock queues".to_owned()));
-        };
+        let queues = Extensions::of(&self.store).queues();
         let outcome = self.retry(queues, signals).await;
         let may_be_granted = matches!(outcome, AcquireOutcome::Failed(_) | AcquireOutcome::Interrupted(_));
         let give_up = async {

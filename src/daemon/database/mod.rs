@@ -12,7 +12,7 @@ mod token_record;
 use std::sync::Arc;
 
 use super::context::Context;
-use crate::store::{Outage, SharedStore, StoreError};
+use crate::store::{Extensions, Outage, SharedStore, StoreError};
 pub(crate) use health::DatabaseHealth;
 use restore_guard::RestoreGuard;
 use token_record::TokenRecord;
@@ -31,6 +31,10 @@ impl Database {
         let record = TokenRecord::new(ctx.options.state_dir.clone(), ctx.options.database.clone());
         let restore = RestoreGuard::new(store.clone(), health.clone(), ctx.clock.clone(), record);
         Self { store, health, restore, ctx }
+    }
+
+    pub(crate) fn extensions(&self) -> Extensions<'_> {
+        Extensions::of(&self.store)
     }
 
     /// Whether deadlines in the database may be treated as expired: not after a clock step, nor after lost commits.

@@ -110,13 +110,14 @@ impl WaitingRuns {
 
     /// Releases are not reported by lock, so the pause keeps the polls that they cause to a third of the time.
     async fn until_released(&self, poll_duration: Duration) {
-        let Some(queues) = self.db.store.queues() else { return std::future::pending().await };
-        tokio::join!(queues.released(), tokio::time::sleep(poll_duration * 2));
+        tokio::join!(self.db.extensions().queues().released(), tokio::time::sleep(poll_duration * 2));
     }
 
     async fn keep_places(&self, places: &[Place]) -> Result<(), StoreError> {
-        let Some(queues) = self.db.store.queues().filter(|_| !places.is_empty()) else { return Ok(()) };
-        queues.keep_places(places).await.or_else(|error| match error {
+        if places.is_empty() {
+            return Ok(());
+        }
+        self.db.extensions().queues().keep_places(places).await.or_else(|error| match error {
             StoreError::Busy { .. } => Ok(()),
             error => Err(error),
         })

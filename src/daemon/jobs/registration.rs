@@ -31,18 +31,12 @@ impl Registrar {
         self.zones.synchronize().await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
-        if let Some(chains) = self.db.store.chains() {
-            chains.register_upstreams(&new.upstreams()).await?;
-        }
-        if let Some(queues) = self.db.store.queues() {
-            queues.set_limits(*instance, &new.settings.lock_slots).await?;
-        }
-        subscribe(&self.db.store, new).await?;
-        if let Some(records) = self.db.store.health_records() {
-            let jobs = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));
-            let outlines = jobs.collect();
-            records.set_host_jobs(&host.name, &new.digest, &outlines).await?;
-        }
+        let extensions = self.db.extensions();
+        extensions.chains().register_upstreams(&new.upstreams()).await?;
+        extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
+        subscribe(extensions.outbox(), new).await?;
+        let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));
+        extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
         self.db.store.watch(&new.watched(host)).await?;
         // The arguments above take megabytes for thousands of jobs.
         shim::trim_heap();

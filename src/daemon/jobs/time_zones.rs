@@ -68,8 +68,11 @@ impl ZoneRules {
         let mut own = self.own.lock().await;
         // A panic was logged by the hook, and the rules read before stay in use.
         tokio::task::spawn_blocking(tzdata::refresh).await.unwrap_or_default();
-        let zones: HashSet<Tz> = self.jobs.current().jobs().filter_map(|job| job.schedule.rules_zone()).collect();
-        let Some(store) = self.db.store.time_zones().filter(|_| !zones.is_empty()) else { return Ok(Vec::new()) };
+        let zones: HashSet<Tz> = self.jobs.current().jobs().filter_map(|job| self.shared_zone(job)).collect();
+        if zones.is_empty() {
+            return Ok(Vec::new());
+        }
+        let store = self.db.extensions().time_zones();
         let mut others = store.host_tzdata().await?;
         others.retain(|host| host.instance != self.ctx.instance);
         self.read(store, &mut *self.known.lock().await).await?;
@@ -87,7 +90,7 @@ impl ZoneRules {
 
     /// Whether a trigger exists under the cluster's rules; `None` if that cannot be determined now.
     pub(crate) async fn confirm_trigger(&self, job: &Job, scheduled_at: DateTime<Utc>) -> Option<bool> {
-        let Some(zone) = job.schedule.rules_zone().filter(|_| self.db.store.time_zones().is_some()) else {
+        let Some(zone) = self.shared_zone(job) else {
             return Some(true);
         };
         self.settle(scheduled_at).await?;
@@ -99,12 +102,17 @@ impl ZoneRules {
 
     /// Whether the triggers of `job` up to `through` are certain to be those of the cluster.
     pub(crate) async fn has_final_triggers(&self, job: &Job, through: DateTime<Utc>) -> bool {
-        job.schedule.rules_zone().is_none()
+        self.shared_zone(job).is_none()
             || self.settle(through).await.is_some() && job.schedule.with_cluster_rules().is_none()
     }
 
+    /// The zone of a job whose triggers depend on the cluster's rules.
+    fn shared_zone(&self, job: &Job) -> Option<Tz> {
+        job.schedule.rules_zone().filter(|_| self.db.extensions().shares_time_zones())
+    }
+
     async fn settle(&self, through: DateTime<Utc>) -> Option<()> {
-        let Some(store) = self.db.store.time_zones() else { return Some(()) };
+        let store = self.db.extensions().time_zones();
         let asked_at = BootInstant::now();
         let mut known = self.known.lock().await;
         // Callers that waited for a failed read do not each wait for another timeout.

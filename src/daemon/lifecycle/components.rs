@@ -20,7 +20,7 @@ use crate::events;
 use crate::lease::RenewerHandle;
 use crate::run::{HostLocks, Notifier, OfflineRuns, Runner};
 use crate::shim::Spawner;
-use crate::store::SharedStore;
+use crate::store::{Extensions, SharedStore};
 
 /// Only `lifecycle` sees this struct. Each component holds just the handles that it is given below.
 pub(super) struct Components {
@@ -58,12 +58,14 @@ impl Components {
     ) -> Self {
         events::set_identity(&ctx.host.name, ctx.instance);
         events::set_metric_jobs(jobs.names());
+        let missing_features = Extensions::of(&store).missing_features();
+        if !missing_features.is_empty() {
+            events::database_limited(&missing_features);
+        }
         let (scheduler, heartbeat) = (LoopWatchdog::new(), LoopWatchdog::new());
         let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.watchdog().clone() };
         let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
-        if store.stored_output().is_some() {
-            runner.outputs.recordings.configure(jobs.settings.output);
-        }
+        runner.outputs.recordings.configure(jobs.settings.output);
 
         let ctx = Arc::new(ctx);
         let db = Arc::new(Database::new(ctx.clone(), store.clone()));

@@ -25,7 +25,7 @@ use crate::fleet::InstanceId;
 use crate::lease::LeaseRenewer;
 use crate::run::{LiveOutputs, Runner, StopLevel};
 use crate::shim::{Executable, InheritedState, Spawner};
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Extensions, SharedStore, StoreError};
 
 /// How much longer a shutdown waits for output to be stored. It overlaps with the wait for notifications.
 const OUTPUT_WAIT: Duration = Duration::from_secs(3);
@@ -175,7 +175,7 @@ impl Daemon {
 
 /// Writes job output to the database, with the settings of the latest reload.
 async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>>) {
-    let (Some(store), recordings) = (runner.store.stored_output(), &runner.outputs.recordings) else { return };
+    let (store, recordings) = (Extensions::of(&runner.store).output(), &runner.outputs.recordings);
     let apply_reloads = async {
         while jobs.changed().await.is_ok() {
             recordings.configure(jobs.borrow().settings.output);

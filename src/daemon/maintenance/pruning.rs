@@ -38,9 +38,7 @@ pub(crate) async fn prune_history(ctx: &Context, db: &Database, jobs: &JobRegist
             }
             resume_after = pruned.next;
         }
-        if let Some(queues) = db.store.queues() {
-            db.health.on_error(queues.prune_queues().await);
-        }
+        db.health.on_error(db.extensions().queues().prune_queues().await);
     }
 }
 
@@ -53,7 +51,7 @@ pub(crate) async fn prune_stored_output(
     membership: &Membership,
     mut uploaded: watch::Receiver<u64>,
 ) {
-    let Some(store) = db.store.stored_output() else { return };
+    let store = db.extensions().output();
     let (mut last, mut uploaded_before, mut reloads) = (None::<OutputPruned>, 0, jobs.watch());
     let mut settings = jobs.current().settings.output;
     loop {

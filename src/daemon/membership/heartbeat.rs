@@ -108,12 +108,7 @@ impl Heartbeat {
             stale_after: ctx.options.heartbeat * 3,
             highest_token: token_floor,
         };
-        let fleet = match db.store.time_zones() {
-            Some(store) => {
-                store.beat_with_tzdata(&beat, Some(&tzdata::host_data().version_in_use().to_string())).await?
-            }
-            None => db.store.beat(&beat).await?,
-        };
+        let fleet = db.extensions().beat(&beat, &tzdata::host_data().version_in_use().to_string()).await?;
         db.health.record_success();
         let longest_ttl = jobs.longest_ttl(ctx.options.heartbeat);
         if let Trust::Stepped(step_ms) = ctx.clock.sample(fleet.sample, longest_ttl) {

@@ -135,7 +135,7 @@ impl Deliveries {
 
     /// Makes one try, unless another host is faster. If the future is dropped, the row is due again after its lease.
     pub(super) async fn handle(self: Arc<Self>, head: QueueHead, action: Action) {
-        let Some(outbox) = self.db.store.outbox() else { return };
+        let outbox = self.db.extensions().outbox();
         let slots = self.gate(&head.destination).slots;
         let _slot = slots.acquire().await;
         if self.gate(&head.destination).closed_until > Instant::now() {

@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep};
 
 use super::jobs::JobSet;
 use crate::job::{AlertEvent, Job};
+use crate::store::StoreError;
 use crate::store::outbox::{Outbox, QueueHead};
-use crate::store::{SharedStore, StoreError};
 pub(crate) use delivery::Deliveries;
 pub(crate) use watchdog::watch_jobs;
 
@@ -34,7 +34,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(20);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Has the database queue the outcomes of the jobs that have notifications.
-pub(crate) async fn subscribe(store: &SharedStore, jobs: &JobSet) -> Result<(), StoreError> {
+pub(crate) async fn subscribe(outbox: &dyn Outbox, jobs: &JobSet) -> Result<(), StoreError> {
     let needs_successes = |job: &Job| {
         let (keys, webhooks) = (job.extra_keys(), &jobs.settings.webhooks);
         let wants_success = |name| webhooks.get(name).is_some_and(|webhook| webhook.wants(AlertEvent::Success));
@@ -44,10 +44,7 @@ pub(crate) async fn subscribe(store: &SharedStore, jobs: &JobSet) -> Result<(), 
     let entries: Vec<_> = with_alerts
         .filter_map(|job| Some((job.name.as_str(), jobs.digest_of(&job.name)?.as_str(), needs_successes(job))))
         .collect();
-    match store.outbox() {
-        Some(outbox) if !entries.is_empty() => outbox.subscribe(&entries).await,
-        _ => Ok(()),
-    }
+    if entries.is_empty() { Ok(()) } else { outbox.subscribe(&entries).await }
 }
 
 pub(crate) struct OutboxWorker {
@@ -90,7 +87,7 @@ impl OutboxWorker {
     /// Serves the outbox until dropped. Cancel safe.
     pub(crate) async fn run(&self) {
         let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
-        let (Some(outbox), Some(signal)) = (db.store.outbox(), notifier.outbox_signal()) else { return };
+        let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
         let (mut active, mut reloads, mut pruned_at) = (self.active.lock().await, jobs.watch(), Instant::now());
         let mut registered = None;
         loop {
@@ -130,7 +127,7 @@ impl OutboxWorker {
     /// Handles rows until none is due, for shutdown. What is left stays in the outbox. Cancel safe.
     pub(crate) async fn flush(&self) {
         let Deliveries { db, jobs, notifier, .. } = &*self.deliveries;
-        let (Some(outbox), Some(signal)) = (db.store.outbox(), notifier.outbox_signal()) else { return };
+        let (outbox, Some(signal)) = (db.extensions().outbox(), notifier.outbox_signal()) else { return };
         if !jobs.current().jobs().any(|job| job.has_alerts()) && signal.last_definitions.lock().is_empty() {
             return;
         }

@@ -101,7 +101,8 @@ impl Check<'_> {
     }
 
     fn sink<'a>(&'a self, job: &'a Job) -> Option<OutboxSink<'a>> {
-        Some(OutboxSink { outbox: self.db.store.outbox()?, job, webhooks: &self.jobs.settings.webhooks })
+        let (outbox, webhooks) = (self.db.extensions().outbox(), &self.jobs.settings.webhooks);
+        self.notifier.outbox_signal().map(|_| OutboxSink { outbox, job, webhooks })
     }
 
     fn wake_worker(&self) {

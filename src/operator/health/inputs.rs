@@ -6,10 +6,9 @@ use super::placement::jobs_of_stopped_hosts;
 use super::starvation::{STREAK, is_displaced};
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
-use crate::operator::JobOutcomes;
 use crate::operator::time_zones::host_versions;
 use crate::store::outbox::Undelivered;
-use crate::store::{Attempt, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
+use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
 
 /// What health needs besides [`ClusterStatus`](crate::operator::ClusterStatus). Reading it takes a fixed number of
 /// queries, which return a few rows for each job.
@@ -41,10 +40,8 @@ pub(crate) struct HealthInputs {
 impl HealthInputs {
     /// Cancel safe.
     pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
-        let Some(records) = store.health_records() else {
-            let JobOutcomes { names, outcomes } = JobOutcomes::read(store).await?;
-            return Ok(Self { read_at: Utc::now(), names, outcomes, ..Self::default() });
-        };
+        let extensions = Extensions::of(store);
+        let records = extensions.health();
         let (mut names, mut former) = (store.job_names().await?, store.former_jobs().await?);
         let (host_jobs, read_at) = records.host_jobs().await?;
         let left_behind = jobs_of_stopped_hosts(&former, &host_jobs, &store.known_hosts().await?);
@@ -60,10 +57,10 @@ impl HealthInputs {
         let mut missed = records.latest_missed_ranges().await?;
         missed.retain(|range| is_current(&range.job));
         let tzdata = host_versions(store).await?.hosts;
-        let dependencies = if let Some(chains) = store.chains() { chains.dependencies().await? } else { Vec::new() };
+        let dependencies = extensions.chains().dependencies().await?;
         let dependencies =
             dependencies.into_iter().filter(|it| is_current(&it.job)).map(|it| (it.job, it.upstream)).collect();
-        let undelivered = if let Some(outbox) = store.outbox() { outbox.undelivered().await? } else { Vec::new() };
+        let undelivered = extensions.outbox().undelivered().await?;
         Ok(Self {
             read_at,
             names,

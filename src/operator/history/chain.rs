@@ -10,7 +10,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::job::schedule::Schedule;
 use crate::job::{Job, JobName};
-use crate::store::{MissedRow, OpenStart, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, MissedRow, OpenStart, RunRow, SharedStore, StoreError};
 use crate::trigger::{MissedReason, RangeKind, RunState};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
@@ -31,8 +31,7 @@ impl Graph {
     /// Reads the dependencies that daemons have registered. Cancel safe.
     pub(crate) async fn read(store: &SharedStore) -> Result<Self, StoreError> {
         let mut graph = Self::default();
-        let Some(chains) = store.chains() else { return Ok(graph) };
-        for row in chains.dependencies().await? {
+        for row in Extensions::of(store).chains().dependencies().await? {
             graph.add(&row.job, &row.upstream);
             let since = graph.since.entry(row.job.clone()).or_default();
             *since = row.since.max(*since);
@@ -202,12 +201,11 @@ impl Records {
         jobs: &[&str],
         within: &Range<DateTime<Utc>>,
     ) -> Result<Self, StoreError> {
-        let Some(chains) = store.chains() else { return Ok(Self::default()) };
         let parse = |(range, stored): (MissedRow, Option<String>)| {
             let job = JobName::new(range.job.as_str()).ok();
             UnrunRange { schedule: stored.zip(job).and_then(|(text, job)| Schedule::from_stored(&text, &job)), range }
         };
-        let ranges = chains.unrun_ranges(jobs, within).await?.into_iter().map(parse).collect();
+        let ranges = Extensions::of(store).chains().unrun_ranges(jobs, within).await?.into_iter().map(parse).collect();
         // Requests are read before runs, so that a rerun that is claimed in between is seen.
         Ok(Self { runs: BTreeMap::new(), ranges, requests: store.open_starts().await? })
     }
@@ -226,8 +224,7 @@ impl Records {
         store: &SharedStore,
         triggers: &[(&str, DateTime<Utc>)],
     ) -> Result<(), StoreError> {
-        let Some(chains) = store.chains() else { return Ok(()) };
-        let mut runs = chains.runs_for(triggers).await?;
+        let mut runs = Extensions::of(store).chains().runs_for(triggers).await?;
         runs.sort_by_key(|(_, run)| (run.scheduled_at, run.attempt));
         self.runs.clear();
         for (at, run) in runs {
@@ -246,8 +243,7 @@ impl Records {
         (limit, per_range): (u32, usize),
     ) -> Result<BTreeMap<DateTime<Utc>, Vec<String>>, StoreError> {
         let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        let Some(chains) = store.chains() else { return Ok(failures) };
-        let failed = chains.failed_triggers(jobs, within, limit).await?;
+        let failed = Extensions::of(store).chains().failed_triggers(jobs, within, limit).await?;
         let missed = self.ranges.iter().filter(|it| is_failure(&it.range));
         let missed = missed.flat_map(|it| it.times(within).take(per_range).map(|at| (it.range.job.clone(), at)));
         for (job, at) in failed.into_iter().chain(missed.take(limit as usize)) {

@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::Entry;
 use super::blocked::blocked_triggers;
 use crate::job::JobName;
-use crate::store::{MissedRow, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, MissedRow, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
 /// How many runs of a job are read. The next size is tried only for jobs that have no ended run among them.
@@ -64,11 +64,9 @@ pub(crate) async fn read_latest(
             break;
         }
     }
-    if let Some(records) = store.health_records() {
-        for range in records.latest_missed_ranges().await? {
-            if let Some(job) = latest.get_mut(&range.job) {
-                job.add_range(range);
-            }
+    for range in Extensions::of(store).health().latest_missed_ranges().await? {
+        if let Some(job) = latest.get_mut(&range.job) {
+            job.add_range(range);
         }
     }
     add_blocked(store, &mut latest, now).await?;
@@ -81,10 +79,9 @@ async fn add_blocked(
     latest: &mut HashMap<String, Latest>,
     now: DateTime<Utc>,
 ) -> Result<(), StoreError> {
-    let Some(chains) = store.chains() else { return Ok(()) };
     // A trigger matters only if it is later than the job's own last one.
     let mut pending: HashMap<String, DateTime<Utc>> = HashMap::new();
-    for dependency in chains.dependencies().await? {
+    for dependency in Extensions::of(store).chains().dependencies().await? {
         if let Some(job) = latest.get(&dependency.job) {
             pending.insert(dependency.job, job.scheduled_at().unwrap_or(DateTime::UNIX_EPOCH));
         }

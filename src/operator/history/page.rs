@@ -15,7 +15,7 @@ use super::blocked::blocked_triggers;
 use super::{END_OF_TIME, Entry, StateFilter};
 use crate::fleet::HostName;
 use crate::job::{JobName, RunOn};
-use crate::store::{MissedRow, PageQuery, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, MissedRow, PageQuery, RunRow, SharedStore, StoreError};
 use crate::trigger::{RangeKind, RunState};
 
 /// Selects one page of the history.
@@ -105,8 +105,7 @@ impl FromStr for Position {
 impl PageFilter {
     /// Reads the page. Cancel safe.
     pub(crate) async fn read(&self, store: &SharedStore) -> Result<Page, StoreError> {
-        let pages =
-            store.pages().ok_or_else(|| StoreError::Unusable("this store cannot page the history".to_owned()))?;
+        let pages = Extensions::of(store).pages()?;
         let storable = |at: DateTime<Utc>| at.clamp(DateTime::UNIX_EPOCH, END_OF_TIME);
         let (cursor, until) = (self.cursor.unwrap_or(Position::TOP), self.until.map_or(END_OF_TIME, storable));
         let top = cursor.min(Position { at: until, ..Position::TOP });
@@ -172,9 +171,9 @@ fn narrow(lines: &mut [(Position, Entry)], query: &mut PageQuery<'_>) {
 /// Returns the blocked triggers below `top`.
 async fn read_blocked(store: &SharedStore, query: PageQuery<'_>, top: Position) -> Result<Vec<MissedRow>, StoreError> {
     // Only a job that runs on every host has triggers that belong to one host.
-    let outlines = match (query.host, store.health_records()) {
-        (Some(host), Some(records)) => records.host_jobs().await?.0.into_iter().find(|jobs| jobs.host == *host),
-        _ => None,
+    let outlines = match query.host {
+        Some(host) => Extensions::of(store).health().host_jobs().await?.0.into_iter().find(|jobs| jobs.host == *host),
+        None => None,
     };
     let runs_on_every_host = |job: &str| {
         outlines.as_ref().and_then(|host| host.jobs.get(job)).is_some_and(|job| job.placement.run_on == RunOn::Every)

@@ -11,7 +11,7 @@ use uuid::{Builder, Uuid};
 
 use super::RunRequest;
 use crate::fleet::HostName;
-use crate::store::{SharedStore, StoreError, StoredStart};
+use crate::store::{Extensions, SharedStore, StoreError, StoredStart};
 
 /// The identity of one call.
 #[derive(Clone, Copy, Debug)]
@@ -64,9 +64,10 @@ impl Submission {
         let requests = all.iter().map(|(id, host)| (*id, host.as_ref().map(HostName::to_string))).collect();
         let receipt = Receipt { fingerprint: self.fingerprint, requests, warnings };
         let text = serde_json::json!(receipt).to_string();
-        let (Some(submissions), [(id, host), others @ ..]) = (store.submissions(), all.as_slice()) else {
-            return Err(StoreError::Unusable("this store cannot record the request".to_owned()));
+        let [(id, host), others @ ..] = all.as_slice() else {
+            return Err(StoreError::Unusable("the request has no target".to_owned()));
         };
+        let submissions = Extensions::of(store).submissions();
         let at = submissions.request_starts_once(&request.record(*id, host.clone()), others, &text).await?;
         Ok(at.map(|at| Accepted { request: self.request, job: request.job.to_string(), at, receipt }))
     }
@@ -87,10 +88,7 @@ impl Submission {
 
 /// Reads a request, open or closed. Cancel safe.
 pub(crate) async fn stored_request(store: &SharedStore, request: Uuid) -> Result<Option<StoredStart>, StoreError> {
-    match store.submissions() {
-        Some(submissions) => submissions.stored_start(request).await,
-        None => Ok(None),
-    }
+    Extensions::of(store).submissions().stored_start(request).await
 }
 
 /// Returns a version 8 UUID, which cannot equal a generated ID. Every release must compute the same value.

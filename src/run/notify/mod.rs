@@ -28,7 +28,7 @@ use crate::events;
 use crate::fleet::HostName;
 use crate::job::{Command, Job, JobName};
 use crate::shim::Spawner;
-use crate::store::{RunResult, SharedStore, Silence, SilenceAlert};
+use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
 pub(crate) use command::COMMAND_TIMEOUT;
 use direct::{DirectWorker, Subject};
@@ -101,7 +101,7 @@ impl Notifier {
 
     /// Leaves outcomes to the outbox, if the store has one. The caller must then subscribe the jobs and serve it.
     pub(crate) fn with_outbox(self) -> Self {
-        Self { outbox: self.reporter.store.outbox().map(|_| Arc::default()), ..self }
+        Self { outbox: Extensions::of(&self.reporter.store).has_outbox().then(Arc::default), ..self }
     }
 
     pub(crate) fn outbox_signal(&self) -> Option<&OutboxSignal> {

@@ -20,7 +20,7 @@ use crate::operator::held_locks::HeldLock;
 use crate::operator::history::newest;
 use crate::operator::redaction::{Visibility, redact_health};
 use crate::store::queues::Waiter;
-use crate::store::{LockRow, RunFilter, RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, LockRow, RunFilter, RunRow, SharedStore, StoreError};
 use crate::trigger::RunState;
 
 /// The maximum age of a snapshot that is used for a page without refreshing it.
@@ -218,10 +218,7 @@ impl Snapshot {
         let reruns = PendingRerun::read(store, &situation, &problems).await?;
         withdraw_advice(&mut problems, &reruns);
         let is_any_waiting = situation.open.iter().any(|run| run.state == RunState::Waiting);
-        let waiters = match store.queues().filter(|_| is_any_waiting) {
-            Some(queues) => queues.waiters().await?,
-            None => Vec::new(),
-        };
+        let waiters = if is_any_waiting { Extensions::of(store).queues().waiters().await? } else { Vec::new() };
         Ok(Self { at, version, situation, locks, blocked, jobs, problems, reruns, waiters, redacted: OnceLock::new() })
     }
 

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::Session;
 use super::key::Key;
-use crate::store::{SharedStore, StoreError};
+use crate::store::{Extensions, SharedStore, StoreError};
 
 /// How long a request waits for the database before it uses the last result.
 const MAX_WAIT: Duration = Duration::from_millis(500);
@@ -89,15 +89,7 @@ impl SignOuts {
 
     async fn sync(&self, store: &SharedStore) -> Result<(), StoreError> {
         let pending = self.state.borrow().pending.clone();
-        let shared = match store.ui_sessions() {
-            Some(table) => {
-                for (session, expires_at) in &pending {
-                    table.sign_out(*session, *expires_at).await?;
-                }
-                Some(table.shared_sessions().await?)
-            }
-            None => None,
-        };
+        let shared = Extensions::of(store).sync_sign_outs(&pending).await?;
         self.state.send_modify(|state| {
             if let Some(shared) = shared {
                 (state.stored, state.cluster_key) = (shared.signed_out, Some(Key::new(&shared.identity)));

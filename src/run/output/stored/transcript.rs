@@ -9,7 +9,7 @@ use crate::run::output::escape::escape_line;
 use crate::run::output::is_whole_tail;
 use crate::run::output::stderr_end::Piece;
 use crate::store::output::{CHUNKS_PER_READ, Chunk, OutputState};
-use crate::store::{RunRow, SharedStore, StoreError};
+use crate::store::{Extensions, RunRow, SharedStore, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// A position in a run's output. Each byte is rendered at most once and in order, and each gap is marked with its size.
@@ -62,7 +62,7 @@ impl Transcript {
 
     /// Adds the next stored chunks, and returns whether more are available at once. Cancel safe.
     pub(crate) async fn read(&mut self, store: &SharedStore, run: RunId) -> Result<bool, StoreError> {
-        let Some(store) = store.stored_output() else { return Ok(false) };
+        let store = Extensions::of(store).output();
         let Some((state, chunks)) = store.read_output(run, self.position).await? else { return Ok(false) };
         let (mut next, has_more) = (self.clone(), chunks.len() == CHUNKS_PER_READ);
         let rendering = spawn_blocking(move || {

@@ -1,0 +1,227 @@
+//! The parts of a store that were added after release 0.1.0, and what replaces them in a store that lacks them.
+//!
+//! A library user can implement [`Store`](super::Store) with only the methods of that release. The later parts are
+//! reached through hidden methods that then return `None`. Only this module calls those methods.
+//!
+//! A missing part behaves like empty tables that discard every write, unless this module gives it other behavior.
+
+use std::collections::{BTreeMap, HashMap};
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+use sqlx::sqlite::SqliteRow;
+use uuid::Uuid;
+
+use super::backend::{Backend, Statement};
+use super::health::HealthRecords;
+use super::manual::Submissions;
+use super::outbox::Outbox;
+use super::output::{OutputWrite, StoredOutput};
+use super::pages::HistoryPages;
+use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
+use super::runs::chains::Chains;
+use super::sessions::SharedSessions;
+use super::{
+    Acquire, Attempt, CommandHolder, Fleet, HostHeartbeat, ManualRequest, MissedRow, SharedStore, StoreError,
+    StoredStart, TimeZones,
+};
+use crate::fleet::{HostName, InstanceId};
+use crate::job::outline::{HostJobs, JobOutlines};
+use crate::lock::Resource;
+
+/// The later parts of a store, each of which is the store's own or a fallback.
+#[derive(Clone, Copy)]
+pub(crate) struct Extensions<'a>(&'a SharedStore);
+
+impl<'a> Extensions<'a> {
+    pub(crate) fn of(store: &'a SharedStore) -> Self {
+        Self(store)
+    }
+
+    /// Names the features that do not work with this store.
+    pub(crate) fn missing_features(self) -> Vec<&'static str> {
+        let features = [
+            (self.0.outbox().is_none(), "webhooks and notification retries"),
+            (self.0.stored_output().is_none(), "stored output"),
+            (self.0.queues().is_none(), "lock queues and slots"),
+            (self.0.time_zones().is_none(), "shared time zone rules"),
+            (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
+            (self.0.chains().is_none(), "the history of blocked downstream jobs"),
+            (self.0.pages().is_none(), "run listings through the API"),
+            (self.0.submissions().is_none(), "triggers through the API"),
+            (self.0.ui_sessions().is_none(), "shared sign-outs"),
+        ];
+        features.into_iter().filter_map(|(is_missing, name)| is_missing.then_some(name)).collect()
+    }
+
+    /// Without an outbox, the caller must send notifications itself, or they are lost.
+    pub(crate) fn has_outbox(self) -> bool {
+        self.0.outbox().is_some()
+    }
+
+    /// Without shared rules, the caller must keep the rules that its jobs were read with.
+    pub(crate) fn shares_time_zones(self) -> bool {
+        self.0.time_zones().is_some()
+    }
+
+    pub(crate) fn outbox(self) -> &'a dyn Outbox {
+        self.0.outbox().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn output(self) -> &'a dyn StoredOutput {
+        self.0.stored_output().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn time_zones(self) -> &'a dyn TimeZones {
+        self.0.time_zones().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn chains(self) -> &'a dyn Chains {
+        self.0.chains().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn queues(self) -> &'a dyn LockQueues {
+        self.0.queues().unwrap_or(self.0)
+    }
+
+    pub(crate) fn health(self) -> &'a dyn HealthRecords {
+        self.0.health_records().unwrap_or(self.0)
+    }
+
+    pub(crate) fn submissions(self) -> &'a dyn Submissions {
+        self.0.submissions().unwrap_or(self.0)
+    }
+
+    /// Fails for a store without pages, because an empty page would claim that nothing ran.
+    pub(crate) fn pages(self) -> Result<&'a dyn HistoryPages, StoreError> {
+        self.0.pages().ok_or_else(|| unsupported("page the history"))
+    }
+
+    /// Records a heartbeat, with the tzdata version if the store keeps it.
+    pub(crate) async fn beat(self, beat: &HostHeartbeat, tzdata_version: &str) -> Result<Fleet, StoreError> {
+        match self.0.time_zones() {
+            Some(zones) => zones.beat_with_tzdata(beat, Some(tzdata_version)).await,
+            None => self.0.beat(beat).await,
+        }
+    }
+
+    /// Records the sessions that were signed out here, and returns those of all daemons if the store shares them.
+    pub(crate) async fn sync_sign_outs(
+        self,
+        expiry_by_session: &HashMap<Uuid, DateTime<Utc>>,
+    ) -> Result<Option<SharedSessions>, StoreError> {
+        let Some(sessions) = self.0.ui_sessions() else { return Ok(None) };
+        for (session, expires_at) in expiry_by_session {
+            sessions.sign_out(*session, *expires_at).await?;
+        }
+        sessions.shared_sessions().await.map(Some)
+    }
+}
+
+fn unsupported(operation: &str) -> StoreError {
+    StoreError::Unusable(format!("this store cannot {operation}; use one from cronlatch::store::open"))
+}
+
+/// A database in which every statement returns no rows.
+struct NoTables;
+
+impl Backend for NoTables {
+    /// Any type will do.
+    type Row = SqliteRow;
+
+    async fn fetch(&self, _: Statement<'_>) -> Result<Vec<SqliteRow>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn record_heartbeat(&self, _: &HostHeartbeat, _: Option<&str>) -> Result<Fleet, StoreError> {
+        Err(unsupported("record a tzdata version"))
+    }
+
+    async fn store_output(&self, _: &[OutputWrite]) -> Result<(), StoreError> {
+        Ok(())
+    }
+}
+
+/// Each lock has one slot and no queue, so the first attempt after a release gets it.
+#[async_trait]
+impl LockQueues for SharedStore {
+    async fn hold_in_turn(
+        &self,
+        acquire: &Acquire,
+        holder: &CommandHolder,
+        _: &CommandTurn,
+    ) -> Result<HeldInTurn, StoreError> {
+        let acquired = Some(self.hold(acquire, holder).await?);
+        Ok(HeldInTurn { acquired, resource: acquire.resource.clone(), is_near_the_front: true })
+    }
+
+    async fn leave_queue(&self, _: &Resource, _: Uuid) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn keep_places(&self, _: &[Place]) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn released(&self) {
+        std::future::pending().await
+    }
+
+    async fn waiters(&self) -> Result<Vec<Waiter>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn set_limits(&self, _: InstanceId, _: &BTreeMap<Resource, u32>) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn limits(&self) -> Result<BTreeMap<String, Limits>, StoreError> {
+        Ok(BTreeMap::new())
+    }
+
+    async fn prune_queues(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+}
+
+/// Health is judged only from [`Reports::last_outcomes`](super::Reports::last_outcomes).
+#[async_trait]
+impl HealthRecords for SharedStore {
+    async fn set_host_jobs(&self, _: &HostName, _: &str, _: &JobOutlines) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError> {
+        Ok((Vec::new(), Utc::now()))
+    }
+
+    async fn latest_runs(&self, _: u32) -> Result<Vec<Attempt>, StoreError> {
+        let outcomes = self.last_outcomes().await?.into_iter();
+        Ok(outcomes.map(|row| Attempt { created_at: row.scheduled_at, row, instance: None, held: None }).collect())
+    }
+
+    async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn forget_host(&self, _: &HostName) -> Result<bool, StoreError> {
+        Err(unsupported("forget a host"))
+    }
+}
+
+/// Requests are refused, because they could neither be followed nor be repeated safely.
+#[async_trait]
+impl Submissions for SharedStore {
+    async fn request_starts_once(
+        &self,
+        _: &ManualRequest,
+        _: &[(Uuid, Option<HostName>)],
+        _: &str,
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
+        Err(unsupported("record a request from the API"))
+    }
+
+    async fn stored_start(&self, _: Uuid) -> Result<Option<StoredStart>, StoreError> {
+        Ok(None)
+    }
+}
