@@ -1,9 +1,11 @@
 //! The parts of a store that were added after release 0.1.0, and what replaces them in a store that lacks them.
 //!
 //! A library user can implement [`Store`](super::Store) with only the methods of that release. The later parts are
-//! reached through hidden methods that then return `None`. Only this module calls those methods.
+//! reached through hidden methods that then return `None`. Only this module calls those methods. A missing part
+//! behaves like empty tables that discard every write, unless this module gives it other behavior.
 //!
-//! A missing part behaves like empty tables that discard every write, unless this module gives it other behavior.
+//! A few single methods that were added later, such as [`Runs::claim_slot`](super::Runs::claim_slot), have their
+//! fallback as a default body instead.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -44,6 +46,8 @@ impl<'a> Extensions<'a> {
             (self.0.outbox().is_none(), "webhooks and notification retries"),
             (self.0.stored_output().is_none(), "stored output"),
             (self.0.queues().is_none(), "lock queues and slots"),
+            // `Jobs::all_hosts_have` cannot be detected, but only the built-in stores have either.
+            (self.0.queues().is_none(), "cancellation of waiting runs that a reload made obsolete"),
             (self.0.time_zones().is_none(), "shared time zone rules"),
             (self.0.health_records().is_none(), "health checks for missed and skipped triggers"),
             (self.0.chains().is_none(), "the history of blocked downstream jobs"),
@@ -57,6 +61,11 @@ impl<'a> Extensions<'a> {
     /// Without an outbox, the caller must send notifications itself, or they are lost.
     pub(crate) fn has_outbox(self) -> bool {
         self.0.outbox().is_some()
+    }
+
+    /// Without stored output, the caller should not record any.
+    pub(crate) fn stores_output(self) -> bool {
+        self.0.stored_output().is_some()
     }
 
     /// Without shared rules, the caller must keep the rules that its jobs were read with.
@@ -81,7 +90,7 @@ impl<'a> Extensions<'a> {
     }
 
     pub(crate) fn queues(self) -> &'a dyn LockQueues {
-        self.0.queues().unwrap_or(self.0)
+        self.0.queues().unwrap_or(&NoTables)
     }
 
     pub(crate) fn health(self) -> &'a dyn HealthRecords {
@@ -89,7 +98,7 @@ impl<'a> Extensions<'a> {
     }
 
     pub(crate) fn submissions(self) -> &'a dyn Submissions {
-        self.0.submissions().unwrap_or(self.0)
+        self.0.submissions().unwrap_or(&NoTables)
     }
 
     /// Fails for a store without pages, because an empty page would claim that nothing ran.
@@ -122,7 +131,7 @@ fn unsupported(operation: &str) -> StoreError {
     StoreError::Unusable(format!("this store cannot {operation}; use one from cronlatch::store::open"))
 }
 
-/// A database in which every statement returns no rows.
+/// A database in which every statement returns no rows. A query that needs a row, such as `rules_stamp`, fails.
 struct NoTables;
 
 impl Backend for NoTables {
@@ -144,15 +153,9 @@ impl Backend for NoTables {
 
 /// Each lock has one slot and no queue, so the first attempt after a release gets it.
 #[async_trait]
-impl LockQueues for SharedStore {
-    async fn hold_in_turn(
-        &self,
-        acquire: &Acquire,
-        holder: &CommandHolder,
-        _: &CommandTurn,
-    ) -> Result<HeldInTurn, StoreError> {
-        let acquired = Some(self.hold(acquire, holder).await?);
-        Ok(HeldInTurn { acquired, resource: acquire.resource.clone(), is_near_the_front: true })
+impl LockQueues for NoTables {
+    async fn hold_in_turn(&self, _: &Acquire, _: &CommandHolder, _: &CommandTurn) -> Result<HeldInTurn, StoreError> {
+        Err(unsupported("queue a command for a lock"))
     }
 
     async fn leave_queue(&self, _: &Resource, _: Uuid) -> Result<(), StoreError> {
@@ -184,7 +187,8 @@ impl LockQueues for SharedStore {
     }
 }
 
-/// Health is judged only from [`Reports::last_outcomes`](super::Reports::last_outcomes).
+/// Health is judged only from [`Reports::last_outcomes`](super::Reports::last_outcomes). The trait cannot be imported
+/// outside `store`, so no caller can reach this by mistake on a built-in store.
 #[async_trait]
 impl HealthRecords for SharedStore {
     async fn set_host_jobs(&self, _: &HostName, _: &str, _: &JobOutlines) -> Result<(), StoreError> {
@@ -211,7 +215,7 @@ impl HealthRecords for SharedStore {
 
 /// Requests are refused, because they could neither be followed nor be repeated safely.
 #[async_trait]
-impl Submissions for SharedStore {
+impl Submissions for NoTables {
     async fn request_starts_once(
         &self,
         _: &ManualRequest,

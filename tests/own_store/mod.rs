@@ -56,15 +56,14 @@ impl Fixture {
         });
     }
 
-    /// Stops the daemon, and checks that the fallbacks wrote nothing and failed nowhere.
+    /// Stops the daemon, and checks that no fallback was mistaken for a failure.
     #[track_caller]
     fn stop(mut self) {
         self.daemon.signal(Signal::TERM);
         assert!(self.daemon.wait_exit(WAIT_TIMEOUT).success());
-        for table in ["subscriptions", "run_outputs", "lock_waiters", "host_jobs", "job_upstreams", "time_zone_rules"] {
-            assert_eq!(self.database.rows(table), [] as [Value; 0], "{table}");
+        for event in ["database.lost", "database.not_reached", "daemon.panicked", "run.output_unstored"] {
+            assert_eq!(self.daemon.log().events(event), [] as [Value; 0]);
         }
-        assert_eq!(self.daemon.log().events("database.lost"), [] as [Value; 0]);
     }
 }
 

@@ -65,7 +65,9 @@ impl Components {
         let (scheduler, heartbeat) = (LoopWatchdog::new(), LoopWatchdog::new());
         let watchdogs = Watchdogs { scheduler, heartbeat, renewer: renewer.watchdog().clone() };
         let runner = Arc::new(new_runner(&ctx, &store, spawner, renewer));
-        runner.outputs.recordings.configure(jobs.settings.output);
+        if Extensions::of(&store).stores_output() {
+            runner.outputs.recordings.configure(jobs.settings.output);
+        }
 
         let ctx = Arc::new(ctx);
         let db = Arc::new(Database::new(ctx.clone(), store.clone()));

@@ -175,7 +175,10 @@ impl Daemon {
 
 /// Writes job output to the database, with the settings of the latest reload.
 async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>>) {
-    let (store, recordings) = (Extensions::of(&runner.store).output(), &runner.outputs.recordings);
+    let (extensions, recordings) = (Extensions::of(&runner.store), &runner.outputs.recordings);
+    if !extensions.stores_output() {
+        return;
+    }
     let apply_reloads = async {
         while jobs.changed().await.is_ok() {
             recordings.configure(jobs.borrow().settings.output);
@@ -183,7 +186,7 @@ async fn store_output(runner: Arc<Runner>, mut jobs: watch::Receiver<Arc<JobSet>
     };
     tokio::select! {
         () = apply_reloads => {}
-        never = recordings.upload(store, &runner.handover) => match never {},
+        never = recordings.upload(extensions.output(), &runner.handover) => match never {},
     }
 }
 

@@ -4,13 +4,14 @@
 ///
 /// Statements read the database's clock with `cronlatch_now_v1()`. SQLite has no stored functions, so there each call is
 /// replaced by a read of the view with that name.
+///
+/// A write for SQLite can be several statements. They share the parameters, and return their rows one after another.
 #[derive(Clone, Copy)]
 pub enum Sql {
     Same(&'static str),
     /// A statement that differs only in some expressions.
     Composed(fn(Dialect) -> String),
-    /// A statement that differs in structure. Several statements for SQLite share the parameters, and return their rows
-    /// one after another.
+    /// A statement that differs in structure.
     Separate {
         postgres: &'static str,
         sqlite: &'static str,
