@@ -1,0 +1,43 @@
+//! Patched copies of a built program.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use super::root;
+use crate::support::output::CommandOutput;
+use crate::support::scratch::{CleanupSignal, Scratch};
+
+/// Replaces a string in a program with another of the same length.
+pub struct Patch {
+    pub old: String,
+    pub new: String,
+}
+
+/// A copy of a program. Dropping it removes the copy and kills the processes in its directory.
+pub struct Program {
+    scratch: Scratch,
+}
+
+impl Program {
+    /// Another process writes the copy. If this one did, a concurrent fork could inherit the descriptor, and executing
+    /// the copy would fail with ETXTBSY.
+    pub fn patched(original: &Path, patches: &[Patch]) -> Self {
+        let program = Self { scratch: Scratch::new("mutant", CleanupSignal::Kill) };
+        let mut command = Command::new("python3");
+        command.arg(root().join("tests/mutants/patch.py")).arg(original).arg(program.path());
+        command.args(patches.iter().flat_map(|patch| [&patch.old, &patch.new]));
+        let output = CommandOutput::from(command.output().unwrap());
+        assert_eq!(output.code, 0, "cannot patch {}: {}", original.display(), output.stderr);
+        program
+    }
+
+    pub fn command(&self) -> Command {
+        let mut command = Command::new(self.path());
+        command.current_dir(self.scratch.path()).stdin(Stdio::null());
+        command
+    }
+
+    fn path(&self) -> PathBuf {
+        self.scratch.path().join("cronlatch")
+    }
+}
