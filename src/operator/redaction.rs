@@ -1,6 +1,6 @@
 //! Removes job output, commands and parameters, for HTTP clients that may not see them.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::health::HealthInputs;
 use super::held_locks::HeldLock;
@@ -8,9 +8,14 @@ use super::history::Entry;
 use super::run_details::RunContext;
 use crate::store::queues::{Waiter, Waiting};
 use crate::store::{Attempt, CommandHolder, HeldBy, RunRow, Timeline};
+use crate::trigger::RunState;
 
 /// Replaces the program of a command that holds or awaits a lock.
 const HIDDEN_COMMAND: &str = "(hidden)";
+
+/// These replace the error message in a run's reason.
+const NOT_STARTED: &str = "cannot start the job";
+const PANICKED: &str = "the daemon panicked";
 
 /// How much of the database's records a client may see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -48,7 +53,7 @@ impl<T: Redact> Redact for Option<T> {
 
 impl Redact for RunRow {
     fn redact(&mut self) {
-        redact_reason(&mut self.reason);
+        redact_reason(self.state, &mut self.reason);
         self.output_tail = None;
     }
 }
@@ -105,7 +110,7 @@ impl Redact for RunContext {
 impl Redact for Timeline {
     fn redact(&mut self) {
         for run in &mut self.uses {
-            redact_reason(&mut run.reason);
+            redact_reason(run.state, &mut run.reason);
             run.held.redact();
         }
         self.holds.iter_mut().for_each(|hold| hold.holding.redact());
@@ -117,45 +122,62 @@ impl Redact for Timeline {
     }
 }
 
-fn redact_reason(reason: &mut Option<String>) {
-    if let Some(public) = reason.as_deref().and_then(public_reason) {
-        *reason = Some(public.to_owned());
+fn redact_reason(state: RunState, reason: &mut Option<String>) {
+    if let Some(reason) = reason.as_mut().filter(|_| !quotes_operators(state)) {
+        hide_error_message(reason);
     }
 }
 
-/// Returns the replacement for a run's reason, if it needs one. The reason for a failed start quotes the job's program,
-/// directory or other settings.
-fn public_reason(reason: &str) -> Option<&'static str> {
-    reason.starts_with("cannot ").then_some("cannot start the job")
+/// Returns whether a run in this state has as its reason a code or the words of an operator who stopped it. In any
+/// other state, the reason may be the error of a failed start, which stays with a requeued run until it ends.
+fn quotes_operators(state: RunState) -> bool {
+    matches!(state, RunState::Cancelled | RunState::Lost)
+}
+
+/// Replaces everything but a code, such as `lock_held`. An error can quote the job's program, directory or other
+/// settings, and its wording depends on the release that recorded it.
+fn hide_error_message(reason: &mut String) {
+    if !reason.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_') {
+        let summary = if reason.starts_with(PANICKED) { PANICKED } else { NOT_STARTED };
+        summary.clone_into(reason);
+    }
 }
 
 /// Sets the private fields to null at any depth. They are found by name, so that a field that is added to a shared
 /// object is covered too.
 pub(crate) fn redact_json(value: &mut Value) {
+    redact_field("", value);
+}
+
+fn redact_field(name: &str, value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(redact_json),
+        _ if matches!(name, "output_tail" | "parameters" | "error") || name.ends_with("command") => {
+            *value = Value::Null
+        }
+        Value::String(reason) if name == "reason" => hide_error_message(reason),
+        Value::Array(items) => items.iter_mut().for_each(|item| redact_field(name, item)),
         Value::Object(fields) => {
-            // Other objects have a reason that an operator gave.
-            let is_run = fields.contains_key("attempt") || fields.contains_key("run");
-            for (name, field) in fields {
-                if matches!(name.as_str(), "output_tail" | "parameters" | "error") || name.ends_with("command") {
-                    *field = Value::Null;
-                } else if is_run && name == "reason" {
-                    if let Some(reason) = field.as_str().and_then(public_reason) {
-                        *field = reason.into();
-                    }
-                } else {
-                    redact_json(field);
-                }
+            let keeps_reason = has_operators_reason(name, fields);
+            for (name, field) in fields.iter_mut().filter(|(name, _)| !(keeps_reason && *name == "reason")) {
+                redact_field(name, field);
             }
         }
         _ => {}
     }
 }
 
+/// Returns whether the object is a pause, a drain, or a run whose state [`quotes_operators`]. `parent` is the name of
+/// the field that contains it.
+fn has_operators_reason(parent: &str, fields: &Map<String, Value>) -> bool {
+    let text = |name| fields.get(name).and_then(Value::as_str);
+    let state = text("state").or(text("became")).and_then(RunState::from_column);
+    matches!(text("kind"), Some("pause" | "drain")) || parent == "lost_runs" || state.is_some_and(quotes_operators)
+}
+
 /// Removes what the messages about problems would quote.
 pub(crate) fn redact_health(inputs: &mut HealthInputs) {
     inputs.outcomes.redact();
+    inputs.displaced.redact();
     inputs.displaced.iter_mut().filter_map(|run| run.held.as_mut()).for_each(|held| held.holding = None);
     for error in inputs.undelivered.iter_mut().filter_map(|queue| queue.error.as_mut()) {
         "the error is shown only to clients with a token".clone_into(error);
@@ -182,5 +204,23 @@ mod tests {
             {"kind": "pause", "reason": "cannot reach the disk"},
         ]);
         assert_eq!(value, expected);
+    }
+
+    #[test]
+    fn a_reason_in_json_stays_only_if_it_is_a_code_or_from_an_operator() {
+        const WORDS: &str = "cancelled by anna: cannot read /srv";
+        for (mut value, expected) in [
+            (json!({"state": "failed", "reason": "timeout"}), "timeout"),
+            (json!({"state": "failed", "reason": "/opt/x"}), NOT_STARTED),
+            (json!({"state": "failed", "reason": "the daemon panicked, which is a bug: /opt/x"}), PANICKED),
+            (json!({"became": "failed", "reason": WORDS}), NOT_STARTED),
+            (json!({"kind": "a new kind of object", "reason": WORDS}), NOT_STARTED),
+            (json!({"state": "cancelled", "reason": WORDS}), WORDS),
+            (json!({"became": "cancelled", "reason": WORDS}), WORDS),
+            (json!({"kind": "drain", "reason": WORDS}), WORDS),
+        ] {
+            redact_json(&mut value);
+            assert_eq!(value["reason"], expected, "{value}");
+        }
     }
 }

@@ -21,6 +21,7 @@ mod metrics;
 mod openapi;
 mod pages;
 mod proxied;
+mod redaction;
 mod renewal_margin;
 mod signing_in;
 mod timeline;
