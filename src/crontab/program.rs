@@ -1,6 +1,7 @@
 //! Finds the main program of a shell command line, skipping setup commands, wrappers and interpreters.
 
 use super::shell_words;
+use crate::job::Command;
 
 /// A program that runs another command, such as `nice` or `sudo`.
 struct Wrapper {
@@ -36,7 +37,6 @@ const SHELL_LINE_WRAPPERS: [&str; 3] = ["flock", "su", "runuser"];
 /// Tools that run the command that follows the given subcommand.
 const LAUNCHERS: [(&str, &str); 4] = [("bundle", "exec"), ("poetry", "run"), ("pipenv", "run"), ("uv", "run")];
 
-const SHELLS: [&str; 9] = ["sh", "bash", "dash", "ash", "ksh", "mksh", "zsh", "csh", "tcsh"];
 /// Script interpreters and their options that take a separate argument.
 const INTERPRETERS: [(&str, &[&str]); 9] = [
     ("python", &["-W", "-X", "-Q"]),
@@ -70,7 +70,7 @@ pub(super) fn find(line: &str) -> Option<String> {
 pub(super) fn runs_another(name: &str) -> bool {
     WRAPPERS.iter().any(|wrapper| wrapper.names.contains(&name))
         || LAUNCHERS.iter().any(|(launcher, _)| *launcher == name)
-        || SHELLS.contains(&name)
+        || Command::SHELLS.contains(&name)
         || interpreter(name).is_some()
         || matches!(name, "java" | "run-parts")
 }
@@ -115,7 +115,7 @@ fn find_in_command(words: &[String], depth: u32) -> Option<String> {
     let inner = match name {
         "run-parts" => rest.iter().rfind(|word| !word.starts_with('-')).map(|directory| directory_name(directory)),
         "java" => jar_argument(rest),
-        name if SHELLS.contains(&name) => unwrap_shell(rest, depth),
+        name if Command::SHELLS.contains(&name) => unwrap_shell(rest, depth),
         _ => unwrap_wrapper(name, rest, depth)
             .or_else(|| unwrap_launcher(name, rest, depth))
             .or_else(|| unwrap_interpreter(name, rest)),
@@ -227,6 +227,7 @@ mod tests {
             ("nice -n 10 ionice -c3 tar czf /b.tgz /srv", "tar"),
             ("nice -19 du", "du"),
             ("sh -c 'cd /x && make'", "make"),
+            ("fish -c 'make'", "make"),
             ("bash -lc \"rake jobs:work\"", "rake"),
             ("/bin/bash /opt/run.sh arg", "/opt/run.sh"),
             ("timeout -k 5 1h rsync -a a b", "rsync"),

@@ -142,6 +142,9 @@ pub enum Command {
 }
 
 impl Command {
+    /// The programs that run a shell command line given after `-c`.
+    pub(crate) const SHELLS: [&str; 10] = ["sh", "bash", "dash", "ash", "ksh", "mksh", "zsh", "csh", "tcsh", "fish"];
+
     /// Returns the program followed by its arguments.
     pub fn argv(&self) -> Vec<String> {
         match self {

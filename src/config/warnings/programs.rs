@@ -1,7 +1,8 @@
 //! What well-known programs do with their arguments. Shell syntax is a mistake only where no program interprets it.
 
+use crate::job::Command;
+
 /// Run a script that follows an option such as `-c`.
-const SHELLS: [&str; 9] = ["sh", "bash", "dash", "ash", "ksh", "zsh", "csh", "tcsh", "fish"];
 const INTERPRETERS: [&str; 27] = [
     "python",
     "perl",
@@ -89,7 +90,7 @@ pub enum Program {
 impl Program {
     pub fn of(word: &str) -> Self {
         let kinds: [(&[&str], Self); 5] = [
-            (&SHELLS, Self::Shell),
+            (&Command::SHELLS, Self::Shell),
             (&INTERPRETERS, Self::Interpreter),
             (&EVALUATORS, Self::Evaluator),
             (&FILTERS, Self::Filter),
