@@ -66,7 +66,7 @@ impl Validator<'_> {
         let upstream = self.keys.schedule.upstream();
         let runs_automatically = |schedule: &Schedule| !schedule.is_manual() || !upstream.is_empty();
         if schedule.as_ref().is_some_and(runs_automatically) {
-            self.problems.extend(missing_default(&self.keys.parameters));
+            self.problems.extend(missing_default(&self.keys.process.parameters));
         }
         let (Some(schedule), Some(command), Some(timing), true) = (schedule, command, timing, self.problems.is_empty())
         else {
@@ -85,8 +85,8 @@ impl Validator<'_> {
             overlap,
             timeout: keys.timeout.value(),
             env,
-            parameters: keys.parameters.value_or(Vec::new()),
-            directory: keys.directory.value(),
+            parameters: keys.process.parameters.value_or(Vec::new()),
+            directory: keys.process.directory.value(),
             process: keys.process.resolve(),
             success_codes: keys.outcome.success_codes.value_or(SuccessCodes::default()),
             retries: keys.outcome.retries(),
@@ -116,7 +116,7 @@ impl Validator<'_> {
             job: &self.job.name,
             own: &self.job.keys.schedule,
             keys: &self.keys.schedule,
-            zone: self.keys.schedule.timezone.or(&self.inherited.zone).value_or(Tz::UTC),
+            zone: self.keys.schedule.timezone.with_defaults(&self.inherited.zone).value_or(Tz::UTC),
             cache: &self.inherited.cache,
         };
         builder.build().map_err(|problems| self.problems.extend(problems)).ok()
@@ -205,15 +205,18 @@ impl Validator<'_> {
 
 /// Returns `env` together with the entries that carry `linger`, `pass_env` and the [`ExtraKeys`].
 fn variables(keys: &RawJob, lock_slots: Option<u32>) -> BTreeMap<String, String> {
-    let pass_env = keys.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
+    let pass_env = keys.process.pass_env.located().and_then(|names| Job::pass_env_entry(&names.value));
     let extra = ExtraKeys {
         notify: keys.notices.webhook_names(),
         expect_duration: keys.expect_duration.value().flatten(),
         store_output: keys.output.store.value(),
         lock_slots,
     };
-    let settings = [keys.process.linger_variable(), pass_env, extra.entry()];
-    keys.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()
+    // The default has no entry, so jobs without the key keep their digest.
+    let linger = keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER);
+    let linger = linger.map(|linger| (Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()));
+    let settings = [linger, pass_env, extra.entry()];
+    keys.process.env.value_or(BTreeMap::new()).into_iter().chain(settings.into_iter().flatten()).collect()
 }
 
 /// A job without scheduled times has no start delay, even if `[defaults]` sets `splay`.

@@ -48,17 +48,17 @@ impl<T> Field<T> {
 
 impl<T: Clone> Field<T> {
     /// Returns `other` if this key is absent.
-    pub fn or(&self, other: &Self) -> Self {
+    pub fn with_defaults(&self, other: &Self) -> Self {
         if self.is_absent() { other.clone() } else { self.clone() }
     }
 
-    /// Like [`Self::or`], but calls `merge(self, other)` if both are set.
+    /// Like [`Self::with_defaults`], but calls `merge(self, other)` if both are set.
     pub fn merged(&self, other: &Self, merge: impl FnOnce(&T, &T) -> T) -> Self {
         match (self, other) {
             (Self::Set(own), Self::Set(others)) => {
                 Self::Set(Located { value: merge(&own.value, &others.value), location: own.location.clone() })
             }
-            _ => self.or(other),
+            _ => self.with_defaults(other),
         }
     }
 

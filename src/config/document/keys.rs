@@ -1,5 +1,12 @@
 //! The valid keys of each table, and suggestions for unknown keys.
 
+use std::sync::LazyLock;
+
+use super::Section;
+use crate::config::job_keys::output::RawOutputKeep;
+use crate::config::job_keys::process::RawLimits;
+use crate::config::raw_job::RawJob;
+
 #[derive(Debug)]
 pub struct Keys {
     /// Completes the sentence "It belongs ...".
@@ -52,36 +59,18 @@ pub static NOTIFY: Keys = Keys {
     known: &["url", "url_file", "headers", "headers_file", "events", "body"],
 };
 
-/// The keys of a job and of `[defaults]`, one topic per line.
-#[rustfmt::skip]
-pub static JOB: Keys = Keys {
-    context: "in a job",
-    known: &[
-        "description", "enabled",
-        "schedule", "every", "offset", "at", "after",
-        "timezone", "dst_gap", "dst_fold", "splay", "active_from", "active_until", "blackouts",
-        "command", "shell",
-        "lock", "ttl", "heartbeat", "kill_grace", "linger",
-        "overlap", "wait_for", "timeout", "expect_duration",
-        "retries", "retry_delay", "retry_max_delay", "success_codes", "on_lease_lost",
-        "user", "group", "env", "env_file", "pass_env", "parameters", "directory", "umask", "stdin", "nice", "limits",
-        "output", "output_keep", "store_output",
-        "on_failure", "on_recovery", "notify", "failures_before_notice", "alert_if_no_success", "ping_url",
-        "run_on", "when_unreachable", "hosts", "labels",
-        "on_crash", "max_reruns", "start_deadline",
-        "catch_up", "catch_up_max_age", "catch_up_max_runs", "catch_up_spacing",
-    ],
-};
+/// The keys of a job and of `[defaults]`.
+pub static JOB: LazyLock<Keys> = LazyLock::new(|| Keys::read_by(RawJob::read, "in a job"));
 
 pub static BLACKOUT: Keys =
     Keys { context: "in an entry of a job's `blackouts`", known: &["from", "until", "schedule", "lasts"] };
 
 pub static EXPECT_DURATION: Keys = Keys { context: "in a job's `expect_duration`", known: &["min", "max"] };
 
-pub static LIMITS: Keys =
-    Keys { context: "in a job's `limits`", known: &["memory", "cpu_time", "open_files", "processes"] };
+pub static LIMITS: LazyLock<Keys> = LazyLock::new(|| Keys::read_by(RawLimits::read, "in a job's `limits`"));
 
-pub static OUTPUT_KEEP: Keys = Keys { context: "in a job's `output_keep`", known: &["size", "files", "age"] };
+pub static OUTPUT_KEEP: LazyLock<Keys> =
+    LazyLock::new(|| Keys::read_by(RawOutputKeep::read, "in a job's `output_keep`"));
 
 pub static PARAMETER: Keys =
     Keys { context: "in an entry of a job's `parameters`", known: &["description", "default", "values", "pattern"] };
@@ -89,25 +78,27 @@ pub static PARAMETER: Keys =
 pub static STDIN: Keys = Keys { context: "in a job's `stdin`", known: &["file"] };
 
 /// Every kind of table, with its path as written in the documentation.
-pub static ALL: &[(&str, &Keys)] = &[
-    ("", &MAIN_FILE),
-    ("database", &DATABASE),
-    ("daemon", &DAEMON),
-    ("lock", &LOCK),
-    ("locks.NAME", &LOCKS),
-    ("history", &HISTORY),
-    ("output", &OUTPUT),
-    ("log", &LOG),
-    ("http", &HTTP),
-    ("notify.NAME", &NOTIFY),
-    ("jobs.NAME", &JOB),
-    ("jobs.NAME.blackouts", &BLACKOUT),
-    ("jobs.NAME.expect_duration", &EXPECT_DURATION),
-    ("jobs.NAME.limits", &LIMITS),
-    ("jobs.NAME.output_keep", &OUTPUT_KEEP),
-    ("jobs.NAME.parameters.NAME", &PARAMETER),
-    ("jobs.NAME.stdin", &STDIN),
-];
+pub static ALL: LazyLock<Vec<(&str, &Keys)>> = LazyLock::new(|| {
+    vec![
+        ("", &MAIN_FILE),
+        ("database", &DATABASE),
+        ("daemon", &DAEMON),
+        ("lock", &LOCK),
+        ("locks.NAME", &LOCKS),
+        ("history", &HISTORY),
+        ("output", &OUTPUT),
+        ("log", &LOG),
+        ("http", &HTTP),
+        ("notify.NAME", &NOTIFY),
+        ("jobs.NAME", &JOB),
+        ("jobs.NAME.blackouts", &BLACKOUT),
+        ("jobs.NAME.expect_duration", &EXPECT_DURATION),
+        ("jobs.NAME.limits", &LIMITS),
+        ("jobs.NAME.output_keep", &OUTPUT_KEEP),
+        ("jobs.NAME.parameters.NAME", &PARAMETER),
+        ("jobs.NAME.stdin", &STDIN),
+    ]
+});
 
 /// Names that other schedulers use, for which the most similar key is not the intended one.
 const SYNONYMS: [(&str, &str); 11] = [
@@ -125,6 +116,11 @@ const SYNONYMS: [(&str, &str); 11] = [
 ];
 
 impl Keys {
+    /// Returns the keys that `read` asks for, in that order. For use in a static, because the list is never freed.
+    fn read_by<T>(read: fn(&mut Section<'_>) -> T, context: &'static str) -> Self {
+        Self { context, known: Section::keys_read_by(read).leak() }
+    }
+
     /// Returns a message and a remedy for an unknown key.
     pub fn explain_unknown(&self, key: &str) -> (String, String) {
         const UNKNOWN: &str = "Unknown key.";

@@ -6,6 +6,7 @@
 
 mod budget;
 mod field;
+mod group;
 mod headers;
 mod keys;
 mod lexer;
@@ -18,6 +19,8 @@ mod value;
 
 pub use budget::Budget;
 pub use field::{Field, Located};
+pub(crate) use group::key_group;
+pub use group::{key, secret_key};
 pub use keys::{
     ALL, BLACKOUT, DAEMON, DATABASE, EXPECT_DURATION, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOCKS, LOG,
     MAIN_FILE, NOTIFY, OUTPUT, OUTPUT_KEEP, PARAMETER, STDIN, closest_match,

@@ -1,5 +1,6 @@
 //! Reads the keys of one TOML table and collects their problems.
 
+use std::path::Path;
 use std::rc::Rc;
 
 use toml::de::{DeTable, DeValue};
@@ -7,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 use super::headers::{take_dotted_jobs, unnamed_jobs};
 use super::value::type_name;
 use super::{Field, InvalidValue, Keys, Located, Location, Source, TableEntry, Value};
-use crate::config::problem::{MAX_PROBLEMS, Problem};
+use crate::config::problem::{MAX_PROBLEMS, Problem, Scope};
 
 pub struct Section<'a> {
     keys: &'static Keys,
@@ -19,6 +20,8 @@ pub struct Section<'a> {
     /// Known keys that an unknown key resembles. They count as invalid, so they are not also reported as missing.
     misspelled: Vec<&'static str>,
     problems: Vec<Problem>,
+    /// The keys that were read, for [`Self::keys_read_by`].
+    recorded: Option<Vec<&'static str>>,
 }
 
 impl<'a> Section<'a> {
@@ -39,7 +42,16 @@ impl<'a> Section<'a> {
                 }
             }
         }
-        Self { keys, table, location, present, misspelled, problems: Vec::new() }
+        Self { keys, table, location, present, misspelled, problems: Vec::new(), recorded: None }
+    }
+
+    /// Calls `read` on an absent table and returns the keys that it asks for.
+    pub(super) fn keys_read_by<T>(read: fn(&mut Section<'_>) -> T) -> Vec<&'static str> {
+        let source = Source::from_text(Path::new(""), Scope::Settings, String::new(), &Rc::default());
+        let mut section = Self::new(&Keys { context: "", known: &[] }, None, Location::file(&source));
+        section.recorded = Some(Vec::new());
+        read(&mut section);
+        section.recorded.unwrap_or_default()
     }
 
     pub fn location(&self) -> &Location {
@@ -81,7 +93,11 @@ impl<'a> Section<'a> {
         value: Option<Value<'a>>,
         read: impl FnOnce(&Value<'a>) -> Result<T, InvalidValue>,
     ) -> Field<T> {
-        debug_assert!(self.keys.known.contains(&key), "{key} is read but not listed as known");
+        match &mut self.recorded {
+            Some(recorded) if recorded.contains(&key) => {}
+            Some(recorded) => recorded.push(key),
+            None => debug_assert!(self.keys.known.contains(&key), "{key} is read but not listed as known"),
+        }
         let Some(value) = value else {
             return if self.misspelled.contains(&key) { Field::Invalid } else { Field::Absent };
         };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use crate::config::document::{Field, Section};
+use crate::config::document::{Field, InvalidValue, Value, key, key_group};
 use crate::config::duration::DAY;
 use crate::config::problem::Problem;
 use crate::config::schedule_keys::{SCHEDULE_KEYS, ScheduleCache, periods};
@@ -20,12 +20,15 @@ const MAX_RUNS: u32 = 1_000;
 /// A shorter `catch_up_max_age` is certainly a mistake.
 const MIN_AGE: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug, Default)]
-pub struct RawCatchUp {
-    pub policy: Field<Policy>,
-    pub max_age: Field<Duration>,
-    pub max_runs: Field<u32>,
-    pub spacing: Field<Duration>,
+const POLICIES: [(&str, Policy); 3] = [("latest", Policy::Latest), ("none", Policy::None), ("all", Policy::All)];
+
+key_group! {
+    pub struct RawCatchUp {
+        pub policy: Field<Policy> = key("catch_up", |value| value.keyword(&POLICIES)),
+        pub max_age: Field<Duration> = key("catch_up_max_age", |value| value.duration(MIN_AGE)),
+        pub max_runs: Field<u32> = key("catch_up_max_runs", |value| value.integer(1..=MAX_RUNS)),
+        pub spacing: Field<Duration> = key("catch_up_spacing", read_spacing),
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,34 +39,6 @@ pub enum Policy {
 }
 
 impl RawCatchUp {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const POLICIES: [(&str, Policy); 3] =
-            [("latest", Policy::Latest), ("none", Policy::None), ("all", Policy::All)];
-        Self {
-            policy: section.field("catch_up", |value| value.keyword(&POLICIES)),
-            max_age: section.field("catch_up_max_age", |value| value.duration(MIN_AGE)),
-            max_runs: section.field("catch_up_max_runs", |value| value.integer(1..=MAX_RUNS)),
-            spacing: section.field("catch_up_spacing", |value| {
-                let spacing = value.duration(Duration::ZERO)?;
-                let remedy = "Use a value such as `catch_up_spacing = \"30s\"`.";
-                // Runs that are further apart would not be catching up.
-                if spacing > DAY {
-                    return Err(value.reject("The duration must be at most 1 day.", remedy));
-                }
-                Ok(spacing)
-            }),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            policy: self.policy.or(&defaults.policy),
-            max_age: self.max_age.or(&defaults.max_age),
-            max_runs: self.max_runs.or(&defaults.max_runs),
-            spacing: self.spacing.or(&defaults.spacing),
-        }
-    }
-
     pub fn resolve(&self) -> CatchUp {
         match self.policy.value_or(Policy::Latest) {
             Policy::Latest => CatchUp::Latest,
@@ -90,6 +65,16 @@ impl RawCatchUp {
         }
         found.into_iter().flatten().collect()
     }
+}
+
+fn read_spacing(value: &Value<'_>) -> Result<Duration, InvalidValue> {
+    let spacing = value.duration(Duration::ZERO)?;
+    let remedy = "Use a value such as `catch_up_spacing = \"30s\"`.";
+    // Runs that are further apart would not be catching up.
+    if spacing > DAY {
+        return Err(value.reject("The duration must be at most 1 day.", remedy));
+    }
+    Ok(spacing)
 }
 
 /// Returns the default for `catch_up_max_age`.

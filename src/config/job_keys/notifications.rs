@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::command::{read_argv, read_shell};
-use crate::config::document::{Field, InvalidValue, Located, Section, Value};
+use crate::config::document::{Field, InvalidValue, Located, Value, key, key_group, secret_key};
 use crate::config::problem::Problem;
 use crate::config::webhooks::{parse_http_url, validate_name};
 use crate::job::{Command, JobNotifications, PingUrl};
@@ -18,43 +18,22 @@ const MAX_WEBHOOKS_PER_JOB: usize = 32;
 /// No cron job has to succeed more often than this.
 const MIN_ALERT_INTERVAL: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug, Default)]
-pub struct RawNotifications {
-    pub on_failure: Field<NotifyCommand>,
-    pub on_recovery: Field<NotifyCommand>,
-    pub notify: Field<Vec<Located<String>>>,
-    pub failures_before_notice: Field<u32>,
-    pub ping_url: Field<PingUrl>,
-    pub alert_if_no_success: Field<Option<Duration>>,
+key_group! {
+    pub struct RawNotifications {
+        pub on_failure: Field<NotifyCommand> = key("on_failure", read_notify_command),
+        pub on_recovery: Field<NotifyCommand> = key("on_recovery", read_notify_command),
+        /// Secret because a URL is a likely mistake here.
+        pub notify: Field<Vec<Located<String>>> = secret_key("notify", read_webhook_names),
+        pub failures_before_notice: Field<u32> = key("failures_before_notice", |value| value.integer(1..=MAX_FAILURES)),
+        pub alert_if_no_success: Field<Option<Duration>> = key("alert_if_no_success", read_alert),
+        pub ping_url: Field<PingUrl> = secret_key("ping_url", read_ping_url),
+    }
 }
 
 /// A notification command. `None`, written as `[]`, disables one inherited from `[defaults]`.
 pub type NotifyCommand = Option<Command>;
 
 impl RawNotifications {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        Self {
-            on_failure: section.field("on_failure", read_notify_command),
-            on_recovery: section.field("on_recovery", read_notify_command),
-            // A URL is a likely mistake here.
-            notify: section.secret_field("notify", read_webhook_names),
-            failures_before_notice: section.field("failures_before_notice", |value| value.integer(1..=MAX_FAILURES)),
-            ping_url: section.secret_field("ping_url", read_ping_url),
-            alert_if_no_success: section.field("alert_if_no_success", read_alert),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            on_failure: self.on_failure.or(&defaults.on_failure),
-            on_recovery: self.on_recovery.or(&defaults.on_recovery),
-            notify: self.notify.or(&defaults.notify),
-            failures_before_notice: self.failures_before_notice.or(&defaults.failures_before_notice),
-            ping_url: self.ping_url.or(&defaults.ping_url),
-            alert_if_no_success: self.alert_if_no_success.or(&defaults.alert_if_no_success),
-        }
-    }
-
     /// Returns `None` if the job has no notification command, webhook or ping URL.
     pub fn resolve(&self) -> Option<Box<JobNotifications>> {
         let notices = JobNotifications {

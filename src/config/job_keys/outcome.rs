@@ -3,45 +3,26 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::config::document::{Field, InvalidValue, Section, Value};
+use crate::config::document::{Field, InvalidValue, Value, key, key_group};
 use crate::config::problem::Problem;
 use crate::job::{OnLeaseLost, Retries, SuccessCodes};
 
 /// More retries would hold the lock almost indefinitely.
 const MAX_RETRIES: u32 = 1_000;
 
-#[derive(Clone, Debug, Default)]
-pub struct RawOutcome {
-    pub success_codes: Field<SuccessCodes>,
-    pub retries: Field<u32>,
-    pub retry_delay: Field<Duration>,
-    pub retry_max_delay: Field<Duration>,
-    pub on_lease_lost: Field<OnLeaseLost>,
+const ON_LEASE_LOST: [(&str, OnLeaseLost); 2] = [("kill", OnLeaseLost::Kill), ("continue", OnLeaseLost::Continue)];
+
+key_group! {
+    pub struct RawOutcome {
+        pub retries: Field<u32> = key("retries", |value| value.integer(0..=MAX_RETRIES)),
+        pub retry_delay: Field<Duration> = key("retry_delay", |value| value.duration(Duration::ZERO)),
+        pub retry_max_delay: Field<Duration> = key("retry_max_delay", |value| value.duration(Duration::ZERO)),
+        pub success_codes: Field<SuccessCodes> = key("success_codes", read_codes),
+        pub on_lease_lost: Field<OnLeaseLost> = key("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
+    }
 }
 
 impl RawOutcome {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const ON_LEASE_LOST: [(&str, OnLeaseLost); 2] =
-            [("kill", OnLeaseLost::Kill), ("continue", OnLeaseLost::Continue)];
-        Self {
-            success_codes: section.field("success_codes", read_codes),
-            retries: section.field("retries", |value| value.integer(0..=MAX_RETRIES)),
-            retry_delay: section.field("retry_delay", |value| value.duration(Duration::ZERO)),
-            retry_max_delay: section.field("retry_max_delay", |value| value.duration(Duration::ZERO)),
-            on_lease_lost: section.field("on_lease_lost", |value| value.keyword(&ON_LEASE_LOST)),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            success_codes: self.success_codes.or(&defaults.success_codes),
-            retries: self.retries.or(&defaults.retries),
-            retry_delay: self.retry_delay.or(&defaults.retry_delay),
-            retry_max_delay: self.retry_max_delay.or(&defaults.retry_max_delay),
-            on_lease_lost: self.on_lease_lost.or(&defaults.on_lease_lost),
-        }
-    }
-
     /// If only one of the two delays is set, the default of the other is adjusted so that they stay in order.
     pub fn retries(&self) -> Retries {
         let defaults = Retries::default();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Section, Value};
+use crate::config::document::{Field, InvalidValue, OUTPUT_KEEP, Value, key, key_group};
 use crate::config::duration::SECOND;
 use crate::config::problem::Problem;
 use crate::job::{OutputFile, OutputRetention, OutputTo};
@@ -12,12 +12,14 @@ const PLACEHOLDERS: [&str; 5] = ["job", "host", "run", "date", "time"];
 const MIN_SIZE: u64 = 1024;
 const MAX_FILES: u32 = 10_000;
 
-#[derive(Clone, Debug, Default)]
-pub struct RawOutput {
-    pub to: Field<Destination>,
-    pub store: Field<bool>,
-    /// Boxed because few jobs set it.
-    pub keep: Field<Box<RawOutputKeep>>,
+key_group! {
+    pub struct RawOutput {
+        pub to: Field<Destination> = key("output", read_destination),
+        /// Boxed because few jobs set it.
+        #[merge(|own, defaults| Box::new(own.with_defaults(defaults)))]
+        pub keep: Field<Box<RawOutputKeep>> = key("output_keep", read_keep),
+        pub store: Field<bool> = key("store_output", Value::boolean),
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,32 +29,15 @@ pub enum Destination {
     Files(String),
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct RawOutputKeep {
-    size: Field<u64>,
-    files: Field<u32>,
-    age: Field<Duration>,
+key_group! {
+    pub struct RawOutputKeep {
+        size: Field<u64> = key("size", |value| value.size(MIN_SIZE)),
+        files: Field<u32> = key("files", |value| value.integer(0..=MAX_FILES)),
+        age: Field<Duration> = key("age", |value| value.duration(SECOND)),
+    }
 }
 
 impl RawOutput {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const REMEDY: &str = "Use a value such as `output_keep = { size = \"10M\", files = 5 }`.";
-        Self {
-            to: section.field("output", read_destination),
-            store: section.field("store_output", Value::boolean),
-            keep: section
-                .field("output_keep", |value| value.record(&OUTPUT_KEEP, REMEDY, RawOutputKeep::read).map(Box::new)),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            to: self.to.or(&defaults.to),
-            store: self.store.or(&defaults.store),
-            keep: self.keep.merged(&defaults.keep, |own, others| Box::new(own.with_defaults(others))),
-        }
-    }
-
     pub fn resolve(&self) -> OutputTo {
         match self.to.value_or(Destination::Log) {
             Destination::Log => OutputTo::Log,
@@ -75,22 +60,6 @@ impl RawOutput {
 }
 
 impl RawOutputKeep {
-    fn read(section: &mut Section<'_>) -> Self {
-        Self {
-            size: section.field("size", |value| value.size(MIN_SIZE)),
-            files: section.field("files", |value| value.integer(0..=MAX_FILES)),
-            age: section.field("age", |value| value.duration(SECOND)),
-        }
-    }
-
-    fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            size: self.size.or(&defaults.size),
-            files: self.files.or(&defaults.files),
-            age: self.age.or(&defaults.age),
-        }
-    }
-
     fn resolve(&self) -> OutputRetention {
         let defaults = OutputRetention::default();
         OutputRetention {
@@ -99,6 +68,11 @@ impl RawOutputKeep {
             age: self.age.value().or(defaults.age),
         }
     }
+}
+
+fn read_keep(value: &Value<'_>) -> Result<Box<RawOutputKeep>, InvalidValue> {
+    const REMEDY: &str = "Use a value such as `output_keep = { size = \"10M\", files = 5 }`.";
+    value.record(&OUTPUT_KEEP, REMEDY, RawOutputKeep::read).map(Box::new)
 }
 
 fn read_destination(value: &Value<'_>) -> Result<Destination, InvalidValue> {

@@ -2,41 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::document::{Field, InvalidValue, Located, Location, Section, Value};
+use crate::config::document::{Field, InvalidValue, Located, Location, Value, key, key_group};
 use crate::config::problem::Problem;
 use crate::fleet::{HostName, HostPattern, InvalidHostPattern, Label};
 use crate::job::{Placement, RunOn, WhenUnreachable};
 use crate::lock::Resource;
 
-#[derive(Clone, Debug, Default)]
-pub struct RawPlacement {
-    pub run_on: Field<RunOn>,
-    pub hosts: Field<Vec<HostPattern>>,
-    pub labels: Field<BTreeSet<Label>>,
-    pub when_unreachable: Field<WhenUnreachable>,
+const RUN_ON: [(&str, RunOn); 2] = [("one", RunOn::One), ("every", RunOn::Every)];
+const UNREACHABLE: [(&str, WhenUnreachable); 2] = [("wait", WhenUnreachable::Wait), ("run", WhenUnreachable::Run)];
+
+key_group! {
+    pub struct RawPlacement {
+        pub run_on: Field<RunOn> = key("run_on", |value| value.keyword(&RUN_ON)),
+        pub when_unreachable: Field<WhenUnreachable> = key("when_unreachable", |value| value.keyword(&UNREACHABLE)),
+        pub hosts: Field<Vec<HostPattern>> = key("hosts", |value| value.one_or_more(read_pattern).map(values)),
+        pub labels: Field<BTreeSet<Label>> = key("labels", read_labels),
+    }
 }
 
 impl RawPlacement {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const WHEN_UNREACHABLE: [(&str, WhenUnreachable); 2] =
-            [("wait", WhenUnreachable::Wait), ("run", WhenUnreachable::Run)];
-        Self {
-            run_on: section.field("run_on", |value| value.keyword(&[("one", RunOn::One), ("every", RunOn::Every)])),
-            hosts: section.field("hosts", |value| value.one_or_more(read_pattern).map(values)),
-            labels: section.field("labels", |value| value.one_or_more(|label| label.checked(Label::new)).map(values)),
-            when_unreachable: section.field("when_unreachable", |value| value.keyword(&WHEN_UNREACHABLE)),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            run_on: self.run_on.or(&defaults.run_on),
-            hosts: self.hosts.or(&defaults.hosts),
-            labels: self.labels.or(&defaults.labels),
-            when_unreachable: self.when_unreachable.or(&defaults.when_unreachable),
-        }
-    }
-
     /// Returns whether the job runs while the database is unreachable. `when_unreachable` in `[defaults]` applies only
     /// to jobs that run on every host.
     pub fn runs_offline(&self) -> bool {
@@ -80,6 +64,10 @@ impl RawPlacement {
 
 fn values<T, C: FromIterator<T>>(items: Vec<Located<T>>) -> C {
     items.into_iter().map(|item| item.value).collect()
+}
+
+fn read_labels(value: &Value<'_>) -> Result<BTreeSet<Label>, InvalidValue> {
+    value.one_or_more(|label| label.checked(Label::new)).map(values)
 }
 
 fn read_pattern(value: &Value<'_>) -> Result<HostPattern, InvalidValue> {

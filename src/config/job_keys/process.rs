@@ -1,28 +1,41 @@
-//! The keys that set up a job's process: user, group, umask, input, priority and resource limits.
+//! The keys that set up a job's process: user, group, environment, directory, umask, input, priority and limits.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::document::{Field, InvalidValue, LIMITS, Located, Location, STDIN, Section, Value};
+use super::command::read_env;
+use super::parameters::read_parameters;
+use super::pass_env::read_pass_env;
+use crate::config::document::{
+    Field, InvalidValue, LIMITS, Located, Location, STDIN, Value, key, key_group, secret_key,
+};
 use crate::config::duration::SECOND;
-use crate::job::{Job, Limits, ProcessSetup, Stdin, Umask};
+use crate::job::{Job, Limits, Parameter, ProcessSetup, Stdin, Umask};
 
 /// No program can be loaded into a smaller address space.
 const MIN_MEMORY: u64 = 1024 * 1024;
 /// Three for the standard streams, and a few more to load a program.
 const MIN_OPEN_FILES: u32 = 8;
 
-#[derive(Clone, Debug, Default)]
-pub struct RawProcess {
-    pub user: Field<User>,
-    pub group: Field<String>,
-    pub umask: Field<Umask>,
-    pub env_file: Field<PathBuf>,
-    pub stdin: Field<Stdin>,
-    pub nice: Field<i8>,
-    pub linger: Field<Duration>,
-    /// Boxed because few jobs set it.
-    pub limits: Field<Box<RawLimits>>,
+key_group! {
+    pub struct RawProcess {
+        pub user: Field<User> = key("user", read_user),
+        pub group: Field<String> = key("group", |value| read_name(value, "group", "www-data")),
+        #[merge(|own, defaults| defaults.clone().into_iter().chain(own.clone()).collect())]
+        pub env: Field<BTreeMap<String, String>> = key("env", read_env),
+        pub env_file: Field<PathBuf> = key("env_file", Value::absolute_path),
+        pub pass_env: Field<BTreeSet<String>> = key("pass_env", read_pass_env),
+        pub parameters: Field<Vec<Parameter>> = key("parameters", read_parameters),
+        pub directory: Field<PathBuf> = key("directory", Value::absolute_path),
+        pub umask: Field<Umask> = key("umask", read_umask),
+        /// Secret because the text may contain a password.
+        pub stdin: Field<Stdin> = secret_key("stdin", read_stdin),
+        pub nice: Field<i8> = key("nice", |value| value.integer(-20..=19)),
+        /// Boxed because few jobs set it.
+        #[merge(|own, defaults| Box::new(own.with_defaults(defaults)))]
+        pub limits: Field<Box<RawLimits>> = key("limits", read_limits),
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,53 +45,20 @@ pub enum User {
     Named(String),
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct RawLimits {
-    memory: Field<u64>,
-    cpu_time: Field<Duration>,
-    open_files: Field<u32>,
-    processes: Field<u32>,
+key_group! {
+    pub struct RawLimits {
+        memory: Field<u64> = key("memory", |value| value.size(MIN_MEMORY)),
+        cpu_time: Field<Duration> = key("cpu_time", |value| value.whole_seconds(SECOND)),
+        open_files: Field<u32> = key("open_files", |value| value.integer(MIN_OPEN_FILES..=u32::MAX)),
+        processes: Field<u32> = key("processes", |value| value.integer(1..=u32::MAX)),
+    }
 }
 
 impl RawProcess {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const NICE: std::ops::RangeInclusive<i8> = -20..=19;
-        Self {
-            user: section.field("user", read_user),
-            group: section.field("group", |value| read_name(value, "group", "www-data")),
-            umask: section.field("umask", read_umask),
-            env_file: section.field("env_file", Value::absolute_path),
-            // The text may contain a password, so messages never show it.
-            stdin: section.secret_field("stdin", read_stdin),
-            nice: section.field("nice", |value| value.integer(NICE)),
-            linger: section.field("linger", read_linger),
-            limits: section.field("limits", read_limits),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            user: self.user.or(&defaults.user),
-            group: self.group.or(&defaults.group),
-            umask: self.umask.or(&defaults.umask),
-            env_file: self.env_file.or(&defaults.env_file),
-            stdin: self.stdin.or(&defaults.stdin),
-            nice: self.nice.or(&defaults.nice),
-            linger: self.linger.or(&defaults.linger),
-            limits: self.limits.merged(&defaults.limits, |own, others| Box::new(own.with_defaults(others))),
-        }
-    }
-
     /// Returns `None` if `user` is not set or is `"@daemon"`.
     pub fn named_user(&self) -> Option<(&str, &Location)> {
         let Located { value: User::Named(name), location } = self.user.located()? else { return None };
         Some((name, location))
-    }
-
-    /// Returns the variable that carries `linger`. The default has none, so jobs without the key keep their digest.
-    pub fn linger_variable(&self) -> Option<(String, String)> {
-        let linger = self.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER)?;
-        Some((Job::LINGER_VARIABLE.to_owned(), linger.as_millis().to_string()))
     }
 
     pub fn resolve(&self) -> ProcessSetup {
@@ -95,24 +75,6 @@ impl RawProcess {
 }
 
 impl RawLimits {
-    fn read(section: &mut Section<'_>) -> Self {
-        Self {
-            memory: section.field("memory", |value| value.size(MIN_MEMORY)),
-            cpu_time: section.field("cpu_time", |value| value.whole_seconds(SECOND)),
-            open_files: section.field("open_files", |value| value.integer(MIN_OPEN_FILES..=u32::MAX)),
-            processes: section.field("processes", |value| value.integer(1..=u32::MAX)),
-        }
-    }
-
-    fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            memory: self.memory.or(&defaults.memory),
-            cpu_time: self.cpu_time.or(&defaults.cpu_time),
-            open_files: self.open_files.or(&defaults.open_files),
-            processes: self.processes.or(&defaults.processes),
-        }
-    }
-
     fn resolve(&self) -> Limits {
         Limits {
             memory: self.memory.value(),
@@ -127,7 +89,7 @@ fn read_limits(value: &Value<'_>) -> Result<Box<RawLimits>, InvalidValue> {
     value.record(&LIMITS, "Use a value such as `limits = { memory = \"512M\" }`.", RawLimits::read).map(Box::new)
 }
 
-fn read_linger(value: &Value<'_>) -> Result<Duration, InvalidValue> {
+pub fn read_linger(value: &Value<'_>) -> Result<Duration, InvalidValue> {
     let linger = value.duration(Duration::ZERO)?;
     if linger > Job::MAX_LINGER {
         let remedy = "Start long-running processes with `systemd-run`.";

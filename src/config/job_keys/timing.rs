@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use crate::config::document::{Field, Located, Location, Section};
+use crate::config::document::{Field, Located, Location, key, key_group};
 use crate::config::problem::Problem;
 use crate::lock::{InvalidTiming, LeaseTiming};
 
-#[derive(Clone, Debug, Default)]
-pub struct RawTiming {
-    ttl: Field<Duration>,
-    heartbeat: Field<Duration>,
-    kill_grace: Field<Duration>,
+key_group! {
+    pub struct RawTiming {
+        ttl: Field<Duration> = key("ttl", |value| value.duration(Duration::ZERO)),
+        heartbeat: Field<Duration> = key("heartbeat", |value| value.duration(Duration::ZERO)),
+        kill_grace: Field<Duration> = key("kill_grace", |value| value.duration(Duration::ZERO)),
+    }
 }
 
 /// With these defaults, jobs survive a database outage of 110 s, which covers a managed failover.
@@ -19,19 +20,6 @@ const DEFAULT_HEARTBEAT: Duration = Duration::from_secs(30);
 const DEFAULT_KILL_GRACE: Duration = Duration::from_secs(15);
 
 impl RawTiming {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        let mut duration = |key| section.field(key, |value| value.duration(Duration::ZERO));
-        Self { ttl: duration("ttl"), heartbeat: duration("heartbeat"), kill_grace: duration("kill_grace") }
-    }
-
-    pub fn with_defaults(&self, others: &Self) -> Self {
-        Self {
-            ttl: self.ttl.or(&others.ttl),
-            heartbeat: self.heartbeat.or(&others.heartbeat),
-            kill_grace: self.kill_grace.or(&others.kill_grace),
-        }
-    }
-
     /// Returns whether all three keys are absent.
     pub fn is_absent(&self) -> bool {
         self.fields().iter().all(|(_, field)| field.is_absent())

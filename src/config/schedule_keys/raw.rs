@@ -7,7 +7,7 @@ use chrono::{Datelike, Timelike};
 use chrono_tz::Tz;
 
 use super::blackouts::{RawBlackout, read_blackouts};
-use crate::config::document::{Field, InvalidValue, Located, Section, Value};
+use crate::config::document::{Field, InvalidValue, Located, Section, Value, key, key_group};
 use crate::config::duration::SECOND;
 use crate::job::schedule::{FoldRule, GapRule, parse_zone};
 use crate::job::{JobName, Moment};
@@ -15,18 +15,23 @@ use crate::job::{JobName, Moment};
 /// The range that schedule arithmetic supports.
 const YEARS: std::ops::RangeInclusive<i32> = 1970..=2100;
 
-#[derive(Clone, Debug, Default)]
-pub struct RawSchedule {
-    /// Whichever of `schedule`, `every`, `at` and `after` is set.
-    pub trigger: Field<TriggerKey>,
-    pub offset: Field<Duration>,
-    pub timezone: Field<Tz>,
-    pub dst_gap: Field<GapRule>,
-    pub dst_fold: Field<FoldRule>,
-    pub splay: Field<Duration>,
-    pub active_from: Field<Moment>,
-    pub active_until: Field<Moment>,
-    pub blackouts: Field<Vec<Located<RawBlackout>>>,
+const GAPS: [(&str, GapRule); 2] = [("run", GapRule::Run), ("skip", GapRule::Skip)];
+const FOLDS: [(&str, FoldRule); 3] =
+    [("first", FoldRule::First), ("second", FoldRule::Second), ("both", FoldRule::Both)];
+
+key_group! {
+    pub struct RawSchedule {
+        /// Whichever of `schedule`, `every`, `at` and `after` is set.
+        pub trigger: Field<TriggerKey> = read_trigger,
+        pub offset: Field<Duration> = key("offset", |value| value.duration(Duration::ZERO)),
+        pub timezone: Field<Tz> = key("timezone", read_zone),
+        pub dst_gap: Field<GapRule> = key("dst_gap", |value| value.keyword(&GAPS)),
+        pub dst_fold: Field<FoldRule> = key("dst_fold", |value| value.keyword(&FOLDS)),
+        pub splay: Field<Duration> = key("splay", |value| value.whole_seconds(Duration::ZERO)),
+        pub active_from: Field<Moment> = key("active_from", read_moment),
+        pub active_until: Field<Moment> = key("active_until", read_moment),
+        pub blackouts: Field<Vec<Located<RawBlackout>>> = key("blackouts", read_blackouts),
+    }
 }
 
 /// What triggers a job.
@@ -41,37 +46,6 @@ pub enum TriggerKey {
 }
 
 impl RawSchedule {
-    pub fn read(section: &mut Section<'_>) -> Self {
-        const GAPS: [(&str, GapRule); 2] = [("run", GapRule::Run), ("skip", GapRule::Skip)];
-        const FOLDS: [(&str, FoldRule); 3] =
-            [("first", FoldRule::First), ("second", FoldRule::Second), ("both", FoldRule::Both)];
-        Self {
-            trigger: read_trigger(section),
-            offset: section.field("offset", |value| value.duration(Duration::ZERO)),
-            timezone: section.field("timezone", read_zone),
-            dst_gap: section.field("dst_gap", |value| value.keyword(&GAPS)),
-            dst_fold: section.field("dst_fold", |value| value.keyword(&FOLDS)),
-            splay: section.field("splay", |value| value.whole_seconds(Duration::ZERO)),
-            active_from: section.field("active_from", read_moment),
-            active_until: section.field("active_until", read_moment),
-            blackouts: section.field("blackouts", read_blackouts),
-        }
-    }
-
-    pub fn with_defaults(&self, defaults: &Self) -> Self {
-        Self {
-            trigger: self.trigger.or(&defaults.trigger),
-            offset: self.offset.or(&defaults.offset),
-            timezone: self.timezone.or(&defaults.timezone),
-            dst_gap: self.dst_gap.or(&defaults.dst_gap),
-            dst_fold: self.dst_fold.or(&defaults.dst_fold),
-            splay: self.splay.or(&defaults.splay),
-            active_from: self.active_from.or(&defaults.active_from),
-            active_until: self.active_until.or(&defaults.active_until),
-            blackouts: self.blackouts.or(&defaults.blackouts),
-        }
-    }
-
     pub fn upstream(&self) -> &[Located<JobName>] {
         match &self.trigger {
             Field::Set(Located { value: TriggerKey::After(names), .. }) => names,
@@ -96,12 +70,13 @@ pub fn read_zone(value: &Value<'_>) -> Result<Tz, InvalidValue> {
 
 /// Parses `schedule`, `every`, `at` and `after`, which are mutually exclusive.
 fn read_trigger(section: &mut Section<'_>) -> Field<TriggerKey> {
-    let found = [
-        ("schedule", section.field("schedule", |value| value.one_or_more(Value::string).map(TriggerKey::Expressions))),
-        ("every", section.field("every", |value| value.duration(SECOND).map(TriggerKey::Every))),
-        ("at", section.field("at", |value| read_moment(value).map(TriggerKey::At))),
-        ("after", section.field("after", |value| read_names(value).map(TriggerKey::After))),
-    ];
+    let schedule = section.field("schedule", |value| value.one_or_more(Value::string).map(TriggerKey::Expressions));
+    let every = section.field("every", |value| value.duration(SECOND).map(TriggerKey::Every));
+    // Messages list the keys in the order in which they are first read, and `offset` belongs next to `every`.
+    section.field("offset", |_| Ok(()));
+    let at = section.field("at", |value| read_moment(value).map(TriggerKey::At));
+    let after = section.field("after", |value| read_names(value).map(TriggerKey::After));
+    let found = [("schedule", schedule), ("every", every), ("at", at), ("after", after)];
     let mut present = found.into_iter().filter(|(_, field)| !field.is_absent());
     let Some((key, first)) = present.next() else { return Field::Absent };
     let others: Vec<_> = present.collect();

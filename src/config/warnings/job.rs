@@ -21,7 +21,7 @@ pub fn warnings(job: &Job, keys: &RawJob) -> Vec<Problem> {
 
 /// The `env` entry may come from `[defaults]`, where it is easy to overlook.
 fn overridden_pass_env(job: &Job, keys: &RawJob) -> Option<Problem> {
-    let names = keys.pass_env.located()?;
+    let names = keys.process.pass_env.located()?;
     let name = names.value.iter().find(|name| job.env.contains_key(*name))?;
     let message =
         format!("`env` also sets {name} and takes precedence, so job {} does not get the daemon's value.", job.name);

@@ -45,8 +45,11 @@ fn checkable(file: &Field<PathBuf>) -> Option<&Located<PathBuf>> {
 /// Warns about missing paths. A path that cannot be inspected may exist, so it is not reported.
 pub fn warnings(keys: &RawJob) -> Vec<Problem> {
     const REMEDY: &str = "Create it before the job is due, or correct the path.";
-    let directory =
-        keys.directory.located().and_then(|dir| Some(dir.location.problem(check_directory(&dir.value)?, REMEDY)));
+    let directory = keys
+        .process
+        .directory
+        .located()
+        .and_then(|dir| Some(dir.location.problem(check_directory(&dir.value)?, REMEDY)));
     let env_file = keys.process.env_file.located().map(|file| (&file.value, &file.location));
     let stdin = keys.process.stdin.located().and_then(|stdin| match &stdin.value {
         Stdin::File(file) => Some((file, &stdin.location)),
