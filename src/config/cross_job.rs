@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::document::{Located, Location, closest_match};
+use super::document::{Located, Location};
 use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
 use crate::job::{JobName, RunOn};
 use crate::lock::Resource;
+use crate::text::spelling::closest_match;
 
 /// Limits how many unknown names get a suggestion, because each is compared with every job.
 const MAX_SUGGESTIONS: usize = 20;

@@ -1,6 +1,9 @@
 //! Suggests a known name for a misspelled one.
 
+use std::collections::BTreeSet;
+
 use crate::job::JobName;
+use crate::text::spelling::{closest_by, distance_within, max_typos, overlap};
 
 /// Longer input is not close to any name and would be slow to compare.
 const MAX_INPUT_LEN: usize = 128;
@@ -15,21 +18,18 @@ pub fn did_you_mean<'a>(input: &str, known: impl IntoIterator<Item = &'a str>) -
 
 /// Returns the closest name among those that differ in at most a third of the letters or match as a substring.
 fn nearest<'a>(input: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let letters = input.chars().count();
-    if letters > MAX_INPUT_LEN {
+    if input.chars().count() > MAX_INPUT_LEN {
         return None;
     }
     let lower = input.to_lowercase();
-    let max_distance = letters.div_ceil(3);
-    let is_substring = |part: &str, whole: &str| part.chars().count() >= MIN_SUBSTRING_LEN && whole.contains(part);
-    let distance = |known: &'a str| {
+    // Sorted, so that a tie does not depend on the caller's order.
+    let others: BTreeSet<_> = known.into_iter().filter(|known| *known != input).collect();
+    closest_by(others, |known| {
         let name = known.to_lowercase();
         let bare = name.strip_prefix(JobName::LOCK_PREFIX).unwrap_or(&name);
-        let edits = strsim::osa_distance(&name, &lower).min(strsim::osa_distance(bare, &lower));
-        let overlaps = is_substring(&lower, bare) || is_substring(bare, &lower);
-        (edits <= max_distance || overlaps).then_some((edits, known))
-    };
-    known.into_iter().filter(|known| *known != input).filter_map(distance).min().map(|(_, near)| near)
+        let max = if overlap(&lower, bare, MIN_SUBSTRING_LEN) { usize::MAX } else { max_typos(input) };
+        [&name, bare].into_iter().filter_map(|form| distance_within(form, &lower, max)).min()
+    })
 }
 
 #[cfg(test)]

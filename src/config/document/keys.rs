@@ -6,6 +6,7 @@ use super::Section;
 use crate::config::job_keys::output::RawOutputKeep;
 use crate::config::job_keys::process::RawLimits;
 use crate::config::raw_job::RawJob;
+use crate::text::spelling::{closest_match, overlap};
 
 #[derive(Debug)]
 pub struct Keys {
@@ -146,24 +147,9 @@ impl Keys {
             return Some(known);
         }
         const MIN_SUBSTRING: usize = 5;
-        // A very long key is not a typo, and would be slow to compare.
-        const MAX_KEY_BYTES: usize = 64;
-        let known = self.known.iter().copied().filter(|_| key.len() <= MAX_KEY_BYTES);
-        let is_substring = |part: &str, whole: &str| part.len() >= MIN_SUBSTRING && whole.contains(part);
-        let overlapping =
-            || self.known.iter().copied().find(|known| is_substring(key, known) || is_substring(known, key));
-        closest_match(key, known).or_else(overlapping)
+        let known = || self.known.iter().copied();
+        closest_match(key, known()).or_else(|| known().find(|known| overlap(key, known, MIN_SUBSTRING)))
     }
-}
-
-/// Returns the first candidate with the smallest edit distance, if at most a third of the characters of `name` differ.
-pub fn closest_match<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let length = name.chars().count();
-    let max_distance = length.div_ceil(3);
-    let candidates = candidates.filter(|candidate| candidate.chars().count().abs_diff(length) <= max_distance);
-    let distances = candidates.map(|candidate| (strsim::osa_distance(candidate, name), candidate));
-    let (distance, closest) = distances.min_by_key(|(distance, _)| *distance)?;
-    (distance <= max_distance).then_some(closest)
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(crate) use group::key_group;
 pub use group::{key, secret_key};
 pub use keys::{
     ALL, BLACKOUT, DAEMON, DATABASE, EXPECT_DURATION, HISTORY, HTTP, JOB, JOB_FILE, Keys, LIMITS, LOCK, LOCKS, LOG,
-    MAIN_FILE, NOTIFY, OUTPUT, OUTPUT_KEEP, PARAMETER, STDIN, closest_match,
+    MAIN_FILE, NOTIFY, OUTPUT, OUTPUT_KEEP, PARAMETER, STDIN,
 };
 pub use location::Location;
 pub use lookalikes::{Expansion, describe_lookalike, find_expansion, is_job_variable};

@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 
 use super::{Diagnostic, url};
-use crate::config::document::closest_match;
+use crate::text::spelling::closest_match;
 
 /// Looks up an environment variable.
 pub(in crate::config) type Environment<'a> = dyn Fn(&str) -> Option<String> + 'a;
@@ -91,8 +91,7 @@ pub(in crate::config) fn unknown_parameter_remedy(name: &str) -> String {
         "statementtimeout" => "use `options=-cstatement_timeout%3DMILLISECONDS`",
         "sslaccept" | "sslfactory" | "sslverify" => "use `sslmode=verify-full` to verify the server",
         "unixsocket" | "socket" => "use `host=/DIRECTORY`",
-        // A very long name is not a typo, and would be slow to compare.
-        _ => match closest_match(name, PARAMETERS.iter().map(|(known, _)| *known).filter(|_| name.len() <= 64)) {
+        _ => match closest_match(name, PARAMETERS.iter().map(|(known, _)| *known)) {
             Some(near) => return format!("Did you mean `{near}`?"),
             None => return "Remove it. cronlatch accepts the connection parameters of libpq.".to_owned(),
         },

@@ -8,12 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::document::{
-    Field, InvalidValue, Located, Location, NOTIFY, Section, Value, all, closest_match, find_expansion,
-};
+use super::document::{Field, InvalidValue, Located, Location, NOTIFY, Section, Value, all, find_expansion};
 use super::problem::{Problem, Scope};
 use crate::job::AlertEvent;
 use crate::job::webhook::{BodyTemplate, Headers, InvalidTemplate, UrlSource, Webhook, Webhooks};
+use crate::text::spelling::closest_match;
 pub(crate) use destination::Destination;
 use destination::{add_header, header_name, parse_webhook_url};
 pub(super) use destination::{parse_http_url, read_headers_file, read_url_file};

@@ -4,6 +4,8 @@ use std::str::FromStr;
 
 use chrono_tz::{TZ_VARIANTS, Tz};
 
+use crate::text::spelling::{closest_by, distance_within};
+
 /// The reason why a time zone name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidZone {
@@ -118,12 +120,9 @@ fn suggest(name: &str) -> InvalidZone {
     // Edit distance would not find `Europe/Berlin` for `Berlin`.
     let city = format!("/{normalized}");
     let city = known().find(|known| known.to_ascii_lowercase().ends_with(&city));
-    // Filter by length first. Edit distance is slow, and every line of a file may contain an invalid name.
-    let (length, max_distance) = (normalized.chars().count(), 1 + normalized.len() / 5);
-    let may_be_near = |known: &&str| normalized.len() <= 64 && known.len().abs_diff(length) <= max_distance;
-    let distance = |known: &str| strsim::osa_distance(&known.to_ascii_lowercase(), &normalized);
-    let nearest = || known().filter(may_be_near).map(|known| (distance(known), known)).min();
-    let near = || nearest().filter(|(distance, _)| *distance <= max_distance).map(|(_, known)| known);
+    let distance = |known: &str| distance_within(&known.to_ascii_lowercase(), &normalized, 1 + normalized.len() / 5);
+    // A very long name is not a typo.
+    let near = || closest_by(known().filter(|_| normalized.len() <= 64), distance);
     match city.or_else(near) {
         Some(nearest) => InvalidZone::Misspelt { name: given, nearest },
         None => InvalidZone::Unknown(given),
