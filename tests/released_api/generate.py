@@ -16,6 +16,7 @@ FORMAT_VERSION = 57
 # rustdoc gives the defining path of a foreign item, which is often private. By default the public path is
 # `std::MODULE::Name` or `CRATE::Name`; these modules are the exceptions.
 PUBLIC_MODULES = {
+    "futures_core::future": "futures_util::future",
     "http::header": "axum::http",
     "nix::sys::signal": "nix::sys::signal",
     "rustix": "rustix::process",
@@ -144,8 +145,11 @@ class Generator:
     def walk(self, module: Node, prefix: str) -> Iterator[tuple[str, int]]:
         for entry in self.items(module["inner"]["module"]["items"]):
             export = entry["inner"].get("use", entry)
-            yield prefix + export["name"], export["id"]
             target = self.index.get(str(export["id"]))
+            if export.get("is_glob"):
+                yield from self.walk(self.index[str(export["id"])], prefix)
+                continue
+            yield prefix + export["name"], export["id"]
             if target and "module" in target["inner"]:
                 yield from self.walk(target, f"{prefix}{export['name']}::")
 
@@ -181,10 +185,13 @@ class Generator:
         qualifiers = "const " * function["header"]["is_const"] + "async " * function["header"]["is_async"]
         return f"{qualifiers}fn {name}{generics}({inputs}) -> {self.syntax.type(function['sig']['output'])}{where}"
 
+    def has_unnamed_type(self, function: Node) -> bool:
+        return re.search(r"(?<!')\b_\b", self.signature("f", function)) is not None
+
     def call(self, path: str, function: Node, *outer: Node) -> str:
         """Wraps a function in one with the released signature."""
-        if re.search(r"(?<!')\b_\b", self.signature("f", function)):
-            return f"let _ = {path};"  # The signature has a type that cannot be named.
+        if self.has_unnamed_type(function):
+            return f"let _ = {path};"
         arguments = [name for name, _ in function["sig"]["inputs"]]
         body = f"{{ {path}({', '.join(arguments)}){'.await' * function['header']['is_async']} }}"
         if "self" not in arguments:
@@ -250,7 +257,9 @@ class Generator:
         yield f"fn f(x: impl {path}) -> impl {self.syntax.bounds(definition['bounds']) or 'Sized'} {{ x }}"
         self.syntax.self_type = f"(dyn {path} + 'static)" if definition["is_dyn_compatible"] else "Implementor"
         yield f"fn f(x: &{self.syntax.self_type}) {{}}"
-        yield from (self.call(f"{path}::{name}", f) for name, f in methods.items() if f["has_body"])
+        # No program can override a method whose signature it cannot write, so such a method is internal to the crate.
+        provided = {name: f for name, f in methods.items() if f["has_body"] and not self.has_unnamed_type(f)}
+        yield from (self.call(f"{path}::{name}", f) for name, f in provided.items())
 
 
 def main() -> None:

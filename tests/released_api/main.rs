@@ -1,22 +1,30 @@
-//! A program written against the release. It uses every public item, so it compiles only while the API is compatible.
+//! A program for each release that uses every public item of it, and so compiles only while the API is compatible.
 //!
 //! Compiling it is the check; it has no tests to run. See `docs/compatibility.md`.
 
-#[allow(warnings, clippy::all, rust_2018_idioms, reason = "generated code that is never executed")]
-mod release_238661b {
-    use std::marker::PhantomData as Type;
+/// Declares a module with the code that `generate.py` wrote for a release, and the items that this code expects.
+macro_rules! release {
+    ($module:ident, $file:literal) => {
+        #[allow(warnings, clippy::all, rust_2018_idioms, reason = "generated code that is never executed")]
+        mod $module {
+            use std::marker::PhantomData as Type;
 
-    /// Implements every public trait with only the methods that the release required.
-    #[derive(Debug)]
-    struct Implementor;
+            /// Implements every public trait with only the methods that the release required.
+            #[derive(Debug)]
+            struct Implementor;
 
-    /// Names the exact type of a value, without the coercions that an assignment allows.
-    fn type_of<T>(_: &T) -> Type<T> {
-        Type
-    }
+            /// Names the exact type of a value, without the coercions that an assignment allows.
+            fn type_of<T>(_: &T) -> Type<T> {
+                Type
+            }
 
-    include!("238661b.rs");
+            include!($file);
+        }
+    };
 }
+
+release!(release_238661b, "238661b.rs");
+release!(release_6a52312, "6a52312.rs");
 
 /// The generated code does not check the futures of `async fn`. Programs spawn this one.
 #[expect(dead_code, reason = "compiling it is the check")]
