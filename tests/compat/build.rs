@@ -1,14 +1,12 @@
-//! The two builds that are compared: the release and the working tree.
+//! The builds that are compared: a release and the working tree.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::release::Release;
 use crate::support::daemon::{BINARY, Daemon};
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
-
-/// The commit of the current release.
-pub const RELEASE: &str = "238661b";
 
 pub struct Build {
     pub binary: PathBuf,
@@ -21,9 +19,9 @@ impl Build {
     }
 
     /// Compiles the release on first use, which takes minutes.
-    pub fn released() -> Self {
+    pub fn released(release: &Release) -> Self {
         let script = Self::current().sources.join("tests/compat/build-release");
-        let answer = CommandOutput::from(Command::new(script).arg(RELEASE).output().unwrap());
+        let answer = CommandOutput::from(Command::new(script).arg(release.commit).output().unwrap());
         assert_eq!(answer.code, 0, "{}", answer.stderr);
         let sources = PathBuf::from(answer.stdout.trim_end());
         Self { binary: sources.join("cronlatch"), sources }

@@ -1,75 +1,144 @@
-//! Reads the release's fixtures and restores its databases.
+//! Restores the databases and the state directory that a release wrote.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use chrono::{TimeDelta, Utc};
 use serde_json::Value;
 
-use super::build::{Build, RELEASE};
-use super::scenario::{MAIN_HOST, render};
-use crate::support::database::Database;
+use super::build::Build;
+use super::release::Release;
+use super::scenario::{MAIN_HOST, render, socket_of};
+use crate::support::client::Endpoint;
+use crate::support::database::{Database, parse_timestamp};
 use crate::support::fleet::Fleet;
 use crate::support::machine::libfaketime;
 use crate::support::output::CommandOutput;
+use crate::support::receiver::Receiver;
 
-pub fn directory() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(RELEASE)
-}
-
-pub fn read(name: &str) -> String {
-    fs::read_to_string(directory().join(name)).unwrap_or_else(|error| panic!("fixture {name}: {error}"))
-}
+/// How long after the end of the recording a daemon resumes. By then the leases of the scenario's runs have expired and
+/// its notifications are due, while its HTTP locks and waiting runs have most of their hour left.
+pub const DOWNTIME: TimeDelta = TimeDelta::minutes(10);
 
 pub fn copy_directory(from: &Path, to: &Path) {
     assert!(Command::new("cp").args(["-rT", "--no-preserve=mode"]).args([from, to]).status().unwrap().success());
 }
 
+/// Copies the release's state directory to where the fleet's main host uses it, and returns that path.
+pub fn restore_state_directory(release: &Release, fleet: &Fleet) -> PathBuf {
+    let state = fleet.folder().join(format!("{MAIN_HOST}/state-{MAIN_HOST}"));
+    fs::create_dir_all(&state).unwrap();
+    copy_directory(&release.fixtures.join("state"), &state);
+    state
+}
+
 /// A private copy of a recorded database, with the configuration and the log that belong to it.
-pub struct Restored {
+pub struct Restored<'a> {
+    pub release: &'a Release,
+    pub backend: &'a str,
     pub fleet: Fleet,
     pub database: Database,
     pub config: PathBuf,
+    /// The configuration's webhook, which accepts every request.
+    pub webhook: Receiver,
 }
 
-impl Restored {
+impl<'a> Restored<'a> {
     /// `backend` is `sqlite` or `postgres`.
-    pub fn new(fixtures: &Path, backend: &str) -> Self {
-        let (fleet, source) = (Fleet::new(), fixtures.join(backend));
+    pub fn new(release: &'a Release, backend: &'a str) -> Self {
+        let (fleet, source) = (Fleet::new(), release.fixtures.join(backend));
         let database = if backend == "sqlite" {
             fs::write(fleet.folder().join("cronlatch.db"), fs::read(source.join("cronlatch.db")).unwrap()).unwrap();
             Database::sqlite_in(fleet.folder())
         } else {
             let database = Database::postgres();
-            database.execute(&fs::read_to_string(source.join("dump.sql")).unwrap());
+            database.execute(&release.read("postgres/dump.sql"));
             database
         };
-        let template = fs::read_to_string(fixtures.join("scenario.toml")).unwrap();
-        fleet.configure(MAIN_HOST, &render(&template, &fleet, database.url(), MAIN_HOST));
+        let webhook = Receiver::start(|_, _| 200);
+        let text = render(&release.read("scenario.toml"), &fleet, database.url(), &webhook, MAIN_HOST);
+        fleet.configure(MAIN_HOST, &text);
         let config = fleet.config_path(MAIN_HOST);
         fs::copy(source.join("log.jsonl"), config.with_file_name("log.jsonl")).unwrap();
-        Self { fleet, database, config }
+        Self { release, backend, fleet, database, config, webhook }
+    }
+
+    /// Reads one of the fixtures that each backend has.
+    pub fn json_lines(&self, name: &str) -> Vec<Value> {
+        self.release.json_lines(&format!("{}/{name}", self.backend))
+    }
+
+    /// When the recording ended.
+    pub fn ended_at(&self) -> Value {
+        self.json_lines("answers.jsonl")[0]["at"].take()
+    }
+
+    /// Starts the current daemon with the database clock set to [`DOWNTIME`] after the recording. That clock decides
+    /// every expiry, so the daemon finds the same situation on any day.
+    pub fn resume(&mut self) {
+        let offset = (parse_timestamp(&self.ended_at()).unwrap() + DOWNTIME - Utc::now()).num_seconds();
+        self.set_database_clock(
+            &format!("clock_timestamp() + interval '{offset} seconds'"),
+            &format!("strftime('%Y-%m-%dT%H:%M:%fZ', 'now', '{offset} seconds')"),
+        );
+        self.fleet.launch(MAIN_HOST);
+        self.fleet.wait_until_up();
+    }
+
+    /// The listener of the daemon that [`Self::resume`] started.
+    pub fn http(&self) -> Endpoint {
+        socket_of(&self.fleet, MAIN_HOST)
     }
 
     /// Runs a `--json` command with the host and database clocks stopped, so its output is the same on any day.
     pub fn query(&self, build: &Build, at: &str, arguments: &str) -> Value {
-        self.freeze_database_clock(at);
-        let mut command = build.command(&self.config, arguments);
-        command.env("LD_PRELOAD", libfaketime()).env("FAKETIME", at.replace('T', " ").trim_end_matches('Z'));
-        let answer =
-            CommandOutput::from(command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("TZ", "UTC").output().unwrap());
+        let answer = CommandOutput::from(self.command_at(build, at, arguments).output().unwrap());
         assert_eq!(answer.code, 0, "cronlatch {arguments}: {answer:?}");
         answer.objects().into()
     }
 
-    fn freeze_database_clock(&self, at: &str) {
+    /// Stops the database clock, and returns a command whose own clock is stopped at the same time.
+    pub fn command_at(&self, build: &Build, at: &str, arguments: &str) -> Command {
+        self.set_database_clock(&format!("timestamptz '{at}'"), &format!("'{at}'"));
+        let mut command = build.command(&self.config, arguments);
+        command.env("LD_PRELOAD", libfaketime()).env("FAKETIME", at.replace('T', " ").trim_end_matches('Z'));
+        command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("TZ", "UTC");
+        command
+    }
+
+    /// Takes the expression for the current time in each dialect.
+    fn set_database_clock(&self, postgres: &str, sqlite: &str) {
         self.database.execute(&if self.database.is_postgres() {
             format!(
                 "CREATE OR REPLACE FUNCTION cronlatch_now_v1() RETURNS timestamptz LANGUAGE sql VOLATILE \
-                 AS $$ SELECT timestamptz '{at}' $$"
+                 AS $$ SELECT {postgres} $$"
             )
         } else {
-            format!("DROP VIEW cronlatch_now_v1; CREATE VIEW cronlatch_now_v1(now) AS SELECT '{at}'")
+            format!("DROP VIEW cronlatch_now_v1; CREATE VIEW cronlatch_now_v1(now) AS SELECT {sqlite}")
         });
+    }
+
+    /// The names of all tables except the one that holds the schema version.
+    pub fn tables(&self) -> Vec<String> {
+        let mut tables = self.database.query(if self.database.is_postgres() {
+            "SELECT tablename::text FROM pg_tables WHERE schemaname = 'public'"
+        } else {
+            "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'"
+        });
+        tables.retain(|table| table != "cronlatch_schema");
+        tables
+    }
+
+    /// Like [`Database::rows`], but also for a table with binary values, which SQLite's JSON functions reject.
+    pub fn rows(&self, table: &str) -> Vec<Value> {
+        if self.database.is_postgres() {
+            return self.database.rows(table);
+        }
+        let columns = self.database.query(&format!("SELECT name FROM pragma_table_info('{table}')"));
+        let pair = |name: &String| format!("'{name}', iif(typeof({name}) = 'blob', hex({name}), {name})");
+        let pairs: Vec<_> = columns.iter().map(pair).collect();
+        let rows = self.database.query(&format!("SELECT json_object({}) FROM {table}", pairs.join(", ")));
+        rows.iter().map(|row| serde_json::from_str(row).unwrap()).collect()
     }
 }

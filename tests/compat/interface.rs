@@ -1,4 +1,4 @@
-//! The release's configuration keys, commands, flags, JSON fields, routes, events and metrics still exist.
+//! Each release's configuration keys, commands, flags, JSON fields, routes, events and metrics still exist.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,17 +10,18 @@ use regex::Regex;
 use siphasher::sip::SipHasher13;
 
 use super::build::Build;
-use super::fixture;
+use super::release::for_each_release;
 use super::scenario::Scenario;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
 
 #[track_caller]
 fn assert_still_present(listing: &str, current: &BTreeSet<String>) {
-    let released = fixture::read(listing);
-    assert!(!released.is_empty(), "{listing} is empty");
-    let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).map(str::to_owned).collect();
-    super::assert_compatible(&format!("the interface recorded in {listing}"), &missing);
+    for_each_release(|release| {
+        let released = release.read(listing);
+        let missing: Vec<_> = released.lines().filter(|line| !current.contains(*line)).map(str::to_owned).collect();
+        release.assert_compatible(&format!("the interface recorded in {listing}"), &missing);
+    });
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Records fixtures with the released binary into `target/tmp/COMMIT`. The checked-in copy is never overwritten.
+//! Records fixtures with the binary of the latest release into `target/tmp/COMMIT`, never over the checked-in copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,11 +6,14 @@ use std::path::Path;
 use std::process::Command;
 
 use chrono::{SecondsFormat, Utc};
+use regex::Regex;
 use serde_json::json;
 
-use super::build::{Build, RELEASE};
+use super::build::Build;
 use super::fixture::{Restored, copy_directory};
 use super::interface::{commands, events, files_below, migrations, names};
+use super::pending_work::assert_is_taken_up;
+use super::release::Release;
 use super::scenario::{CONFIG, MAIN_HOST, Scenario};
 use super::stored_data::assert_opens_whole;
 use crate::support::daemon::Daemon;
@@ -19,13 +22,15 @@ use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
 use crate::support::postgres::Cluster;
 use crate::support::proxy::{Mode, Proxy};
+use crate::support::schedule::{NEVER, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 #[test]
 #[ignore = "needs --long"]
 fn newly_recorded_fixtures_open_whole() {
-    let release = Build::released();
-    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(RELEASE);
+    let latest = Release::all().pop().unwrap();
+    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join(latest.commit);
+    let (build, release) = (Build::released(&latest), Release { fixtures: output.clone(), ..latest });
     if output.exists() {
         fs::remove_dir_all(&output).unwrap();
     }
@@ -33,32 +38,67 @@ fn newly_recorded_fixtures_open_whole() {
         fs::create_dir_all(output.join(backend)).unwrap();
     }
     fs::write(output.join("scenario.toml"), CONFIG).unwrap();
-    fs::copy(release.sources.join("config/cronlatch.toml"), output.join("sample.toml")).unwrap();
-    write_lines(&output.join("commands.txt"), commands(&release));
-    write_lines(&output.join("events.txt"), events(&release));
-    write_lines(&output.join("migrations.txt"), migrations(&release));
+    fs::copy(build.sources.join("config/cronlatch.toml"), output.join("sample.toml")).unwrap();
+    write_lines(&output.join("commands.txt"), commands(&build));
+    write_lines(&output.join("events.txt"), events(&build));
+    write_lines(&output.join("migrations.txt"), migrations(&build));
     write_lines(&output.join("names.txt"), names());
-    record_sqlite(&release, &output);
-    record_postgres(&release, &output);
-    assert_opens_whole(&output, "sqlite");
-    assert_opens_whole(&output, "postgres");
+    record_shim_messages(&build, &output);
+    record_sqlite(&build, &release);
+    record_postgres(&build, &release);
+    for backend in ["sqlite", "postgres"] {
+        assert_opens_whole(&release, backend);
+        assert_is_taken_up(&release, backend);
+    }
 }
 
-fn record_sqlite(release: &Build, output: &Path) {
+/// Traces a daemon and its shims, and saves one message of each kind. Requests to start a job are left out: they hold
+/// the daemon's environment, and a shim that was adopted in an upgrade never receives one.
+fn record_shim_messages(build: &Build, output: &Path) {
     let fleet = Fleet::new();
+    let (database, trace) = (Database::sqlite_in(fleet.folder()), fleet.folder().join("trace"));
+    let schedule = Schedule::new(&fleet, &database)
+        .timing(60_000, 2_000, 500)
+        .job("fails", NEVER, "exit 3", &[])
+        .job("leaves-a-process", NEVER, "sleep 600 &", &["linger = '0s'"])
+        .job("lingers", NEVER, "sleep 600 &", &["linger = '1h'", "timeout = '5s'"])
+        .job("times-out", NEVER, "exec sleep 600", &["timeout = '5s'"])
+        .table("cannot-start", NEVER, &["command = ['/nonexistent']"]);
+    fleet.configure("a", &schedule.on("a"));
+    let mut strace = Command::new("strace");
+    strace.args(["--follow-forks", "--trace=sendmsg", "--string-limit=8192", "--output"]).arg(&trace);
+    strace.arg(&build.binary).args(["daemon", "--config"]).arg(fleet.config_path("a")).current_dir(fleet.folder());
+    let daemon = Daemon::from_command("a", &strace);
+    daemon.wait_for_event("daemon.started", |_| true);
+    for job in ["fails", "leaves-a-process", "lingers", "times-out", "cannot-start"] {
+        build.run(&fleet.config_path("a"), &format!("trigger {job}"));
+        database.wait_for_run(job, "ends", |run| run.is_final());
+    }
+    let message = Regex::new(r#"iov_base="(\{\\"version.*?\})", iov_len"#).unwrap();
+    let (number, trace) = (Regex::new("[0-9]+").unwrap(), fs::read_to_string(trace).unwrap());
+    let escape = Regex::new(r"\\(.)").unwrap();
+    let messages = message.captures_iter(&trace).map(|found| escape.replace_all(&found[1], "$1").into_owned());
+    // A bare `cause` goes from a job's process to its own shim, which is always the same version.
+    let kinds = messages.filter(|text| !text.contains(r#""Spawn""#) && !text.contains(r#""message":{"cause""#));
+    let kinds: BTreeMap<_, _> = kinds.map(|text| (number.replace_all(&text, "").into_owned(), text)).collect();
+    write_lines(&output.join("shim.jsonl"), kinds.values());
+}
+
+fn record_sqlite(build: &Build, release: &Release) {
+    let (fleet, output) = (Fleet::new(), &release.fixtures);
     let database = Database::sqlite_in(fleet.folder());
-    let mut scenario = Scenario::play(release, &fleet, &database, database.url());
+    let mut scenario = Scenario::play(build, &fleet, &database, database.url());
     scenario.daemons.iter_mut().for_each(Daemon::kill9);
     database.execute("PRAGMA wal_checkpoint(TRUNCATE)");
     fs::copy(fleet.folder().join("cronlatch.db"), output.join("sqlite/cronlatch.db")).unwrap();
-    record_answers(release, output, "sqlite", &scenario, &now());
+    record_answers(build, release, "sqlite", &scenario, &now());
 }
 
 /// Ends in a database outage, so that the state directory holds a run that the database does not know.
-fn record_postgres(release: &Build, output: &Path) {
+fn record_postgres(build: &Build, release: &Release) {
     let (fleet, database, proxy) = (Fleet::new(), Database::postgres(), Proxy::to_port(Cluster::shared().port()));
-    let url = proxy.url(database.url());
-    let mut scenario = Scenario::play(release, &fleet, &database, &url);
+    let (url, output) = (proxy.url(database.url()), &release.fixtures);
+    let mut scenario = Scenario::play(build, &fleet, &database, &url);
     proxy.set(Mode::Reset);
     let ended_at = now();
     let state = fleet.folder().join(format!("state-{MAIN_HOST}"));
@@ -72,6 +112,7 @@ fn record_postgres(release: &Build, output: &Path) {
     });
     scenario.daemons.iter_mut().for_each(Daemon::kill9);
     copy_directory(&state, &output.join("state"));
+    fs::copy(fleet.config_path(MAIN_HOST), output.join("loaded.toml")).unwrap();
     fs::copy(fleet.folder().join("handover.json"), output.join("handover.json")).unwrap();
     // A line with a type implies the line without one.
     let typed: BTreeSet<_> = scenario.observed.iter().filter_map(|line| Some(line.rsplit_once(": ")?.0)).collect();
@@ -82,17 +123,20 @@ fn record_postgres(release: &Build, output: &Path) {
     assert_eq!(dump.code, 0, "{}", dump.stderr);
     let is_for_psql = |line: &str| line.starts_with("\\restrict") || line.starts_with("\\unrestrict");
     write_lines(&output.join("postgres/dump.sql"), dump.stdout.lines().filter(|line| !is_for_psql(line)));
-    record_answers(release, output, "postgres", &scenario, &ended_at);
+    record_answers(build, release, "postgres", &scenario, &ended_at);
 }
 
-/// Saves the log, and what the release's commands report about the saved database and log.
-fn record_answers(release: &Build, output: &Path, backend: &str, scenario: &Scenario<'_>, ended_at: &str) {
+/// Saves the log, the API calls, and what the release's commands report about the saved database and log.
+fn record_answers(build: &Build, release: &Release, backend: &str, scenario: &Scenario<'_>, ended_at: &str) {
+    let output = &release.fixtures;
     let log = scenario.daemons.iter().flat_map(|daemon| daemon.log().lines());
     write_lines(&output.join(backend).join("log.jsonl"), log);
-    let restored = Restored::new(output, backend);
+    write_lines(&output.join(backend).join("api.jsonl"), scenario.repeatable_calls.iter().map(|call| json!(call)));
+    let restored = Restored::new(release, backend);
     let runs = restored.database.runs();
     let since = (runs[0].scheduled_at - chrono::TimeDelta::minutes(1)).to_rfc3339();
-    let mut queries = Vec::from(["status", "hosts", "locks", "locks deploy", "runs -n 1000"].map(str::to_owned));
+    let mut queries =
+        Vec::from(["status", "hosts", "locks", "locks deploy", "locks pool", "runs -n 1000"].map(str::to_owned));
     queries.push(format!("contention --since {since}"));
     queries.push(format!("contention --since {since} --from-log log.jsonl"));
     queries.push(format!("why ticks {}", restored.database.missed_ranges("ticks")[0].from.to_rfc3339()));
@@ -103,7 +147,7 @@ fn record_answers(release: &Build, output: &Path, backend: &str, scenario: &Scen
     }
     let answers = queries.iter().map(|query| {
         let command = format!("{query} --json");
-        json!({"at": ended_at, "output": restored.query(release, ended_at, &command), "command": command})
+        json!({"at": ended_at, "output": restored.query(build, ended_at, &command), "command": command})
     });
     write_lines(&output.join(backend).join("answers.jsonl"), answers);
 }

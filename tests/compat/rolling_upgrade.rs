@@ -1,4 +1,4 @@
-//! The released daemon shares a database with the current one, then upgrades in place while a job runs.
+//! A released daemon shares a database with the current one, then upgrades in place while a job runs.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -7,6 +7,7 @@ use chrono::Utc;
 use rustix::process::Signal;
 
 use super::build::Build;
+use super::release::{Release, for_each_release};
 use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::database::Database;
@@ -19,18 +20,20 @@ use crate::support::wait::{WAIT_TIMEOUT, stays};
 #[test]
 #[ignore = "needs --long"]
 fn no_trigger_is_duplicated_or_lost_on_postgres() {
-    upgrade(&Fleet::new(), &Database::postgres());
+    for_each_release(|release| upgrade(release, &Fleet::new(), &Database::postgres()));
 }
 
 #[test]
 #[ignore = "needs --long"]
 fn no_trigger_is_duplicated_or_lost_on_sqlite() {
-    let fleet = Fleet::new();
-    upgrade(&fleet, &Database::sqlite_in(fleet.folder()));
+    for_each_release(|release| {
+        let fleet = Fleet::new();
+        upgrade(release, &fleet, &Database::sqlite_in(fleet.folder()));
+    });
 }
 
-fn upgrade(fleet: &Fleet, database: &Database) {
-    let (released, current) = (Build::released(), Build::current());
+fn upgrade(release: &Release, fleet: &Fleet, database: &Database) {
+    let (released, current) = (Build::released(release), Build::current());
     let long_job = format!("echo before; {}; echo after", first_run_holds(fleet, "long"));
     let schedule = Schedule::new(fleet, database)
         .timing(12_000, 3_000, 500)
@@ -53,7 +56,8 @@ fn upgrade(fleet: &Fleet, database: &Database) {
 
     fleet.install("old", &current.binary);
     old.signal(Signal::USR2);
-    old.wait_for_event("daemon.upgraded", |event| event["runs"].as_u64() >= Some(1));
+    let upgraded = old.wait_for_event("daemon.upgraded", |event| event["runs"].as_u64() >= Some(1));
+    assert_eq!([&upgraded["from"], &upgraded["to"]], [release.version, env!("CARGO_PKG_VERSION")]);
     let executing = fs::metadata(format!("/proc/{}/exe", old.pid())).unwrap();
     assert_eq!(executing.ino(), fs::metadata(fleet.program("old")).unwrap().ino());
     both_hosts_work();
@@ -62,6 +66,8 @@ fn upgrade(fleet: &Fleet, database: &Database) {
     let ended = database.wait_for_run("long", "ends", |run| run.id == running.run && run.is_final());
     assert_eq!((ended.state.as_str(), ended.token), ("succeeded", Some(running.token)));
     assert_eq!(ended.row["output_tail"], "before\nafter\n");
+    let logs = current.succeed(&fleet.config_path("new"), &format!("logs -f {}", ended.id));
+    assert_eq!(logs.stdout, "before\nafter\n");
     let until = Utc::now();
     for job in ["long", "tick"] {
         let without_run = wait_until_accounted(database, job, until);

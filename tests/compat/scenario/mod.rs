@@ -1,25 +1,32 @@
 //! Drives one build through a short history that leaves runs in every state.
 //!
-//! Run with the release, it produces the fixtures. Run with the working tree, it shows what that version prints,
-//! logs and serves in the same situations.
+//! Run with the latest release, it produces the fixtures. Run with the working tree, it shows what that version prints,
+//! logs and serves in the same situations. Steps are only ever added, because earlier releases observed them.
+
+mod api;
+mod pending;
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use chrono::{SecondsFormat, TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+pub use self::api::ApiCall;
 use super::build::Build;
 use super::json::shape;
+use crate::http::browser::Browser;
 use crate::support::client::Endpoint;
 use crate::support::daemon::Daemon;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;
+use crate::support::receiver::Receiver;
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
-pub const CONFIG: &str = include_str!("scenario.toml");
+pub const CONFIG: &str = include_str!("../scenario.toml");
 
 /// The host that runs most of the scenario, and whose state directory is kept.
 pub const MAIN_HOST: &str = "web-2";
@@ -33,8 +40,14 @@ int main(void) {
 "#;
 
 /// Fills in the placeholders of a configuration.
-pub fn render(template: &str, fleet: &Fleet, url: &str, host: &str) -> String {
-    template.replace("HOST", host).replace("URL", url).replace("DIRECTORY", fleet.folder().to_str().unwrap())
+pub fn render(template: &str, fleet: &Fleet, url: &str, webhook: &Receiver, host: &str) -> String {
+    let text = template.replace("HOST", host).replace("WEBHOOK", &webhook.url).replace("URL", url);
+    text.replace("DIRECTORY", fleet.folder().to_str().unwrap())
+}
+
+/// The listener that the configuration gives a host.
+pub fn socket_of(fleet: &Fleet, host: &str) -> Endpoint {
+    Endpoint::Unix(fleet.folder().join(format!("{host}.sock")))
 }
 
 pub struct Scenario<'a> {
@@ -42,26 +55,45 @@ pub struct Scenario<'a> {
     fleet: &'a Fleet,
     database: &'a Database,
     url: &'a str,
+    /// Refuses every request.
+    webhook: Receiver,
     /// In start order. Steps use the last one.
     pub daemons: Vec<Daemon>,
     /// One line for each field, status code and metric that was seen.
     pub observed: BTreeSet<String>,
+    /// The calls whose response depends only on what the database holds at the end.
+    pub repeatable_calls: Vec<ApiCall>,
 }
 
 impl<'a> Scenario<'a> {
     /// `url` is how the daemons reach `database`.
     pub fn play(build: &'a Build, fleet: &'a Fleet, database: &'a Database, url: &'a str) -> Self {
-        let mut scenario = Self { build, fleet, database, url, daemons: Vec::new(), observed: BTreeSet::new() };
+        let mut scenario = Self {
+            build,
+            fleet,
+            database,
+            url,
+            webhook: Receiver::start(|_, _| 503),
+            daemons: Vec::new(),
+            observed: BTreeSet::new(),
+            repeatable_calls: Vec::new(),
+        };
         scenario.start("web-1", &CONFIG.replace("[daemon]", "[daemon]\nmax_running_jobs = 2"));
         scenario.crash_during_upgrade();
         scenario.start(MAIN_HOST, CONFIG);
         scenario.finish_runs();
+        scenario.request_runs_over_http();
+        scenario.read_output_over_http();
         scenario.leave_runs_open();
+        scenario.leave_notifications_undelivered();
         scenario.use_local_commands();
         scenario.use_http_locks();
+        scenario.leave_waiters_queued();
+        scenario.leave_slots_taken();
         scenario.use_other_routes();
+        scenario.use_other_api_routes();
         scenario.read_metrics();
-        scenario.start("web-3", &CONFIG.replace("exit 3", "exit 4"));
+        scenario.sign_out_on_a_host_with_other_jobs();
         scenario.command("hosts drain web-3 --reason maintenance");
         scenario
     }
@@ -101,12 +133,8 @@ impl<'a> Scenario<'a> {
         self.events("fails", &["run.failed", "notice.sent"]);
         self.events("holds", &["run.cancelled"]);
         self.events("crashes", &["run.lost"]);
-        for process in ["job", "on_failure"] {
-            let environment = fs::read_to_string(self.fleet.folder().join(format!("{process}.env"))).unwrap();
-            let names =
-                environment.lines().filter_map(|line| Some(line.strip_prefix("CRONLATCH_")?.split_once('=')?.0));
-            self.observed.extend(names.map(|name| format!("environment of {process} CRONLATCH_{name}")));
-        }
+        self.environment("job");
+        self.environment("on_failure");
         let notification = fs::read(self.fleet.folder().join("notification.json")).unwrap();
         self.observed.extend(shape("on_failure ", &serde_json::from_slice(&notification).unwrap()));
         eventually("missed triggers are recorded", WAIT_TIMEOUT, || !self.database.missed_ranges("ticks").is_empty());
@@ -130,7 +158,7 @@ impl<'a> Scenario<'a> {
         let crontab = "MAILTO=ops\n# Backup\n15 2 * * 1-5 /bin/true\n*/7 1-3 */2 * 1 date +%F\n@reboot /bin/true\n";
         fs::write(self.fleet.folder().join(MAIN_HOST).join("crontab"), crontab).unwrap();
         self.json("import crontab --user nobody --timezone Europe/Berlin --from 2026-01-01");
-        for arguments in ["check", "next", "next --expr @daily", "env succeeds", "doctor"] {
+        for arguments in ["check", "next", "next --expr @daily", "env succeeds", "doctor", "jobs", "status --check"] {
             self.json(arguments);
         }
         // On a machine without any problem, this field is always null.
@@ -182,7 +210,13 @@ impl<'a> Scenario<'a> {
         let mut text = String::new();
         eventually("the metrics include those from the database", WAIT_TIMEOUT, || {
             text = String::from_utf8(self.http().ask("GET", "/metrics", None).body).unwrap();
+            let has_problem = |kind: &str| {
+                text.lines().any(|line| {
+                    line.starts_with("cronlatch_job_problem{") && line.contains(&format!("kind=\"{kind}\""))
+                })
+            };
             text.contains("\ncronlatch_last_success_timestamp_seconds{")
+                && ["failed", "missed", "overdue", "undelivered"].into_iter().all(has_problem)
         });
         let varying_labels = regex::Regex::new(r#"\b(job_name|le|version)="[^"]*""#).unwrap();
         for line in text.lines() {
@@ -196,8 +230,29 @@ impl<'a> Scenario<'a> {
         }
     }
 
+    fn sign_out_on_a_host_with_other_jobs(&mut self) {
+        let (file, token) = (self.fleet.folder().join("tokens"), "a-token-for-this-scenario-only");
+        fs::write(&file, format!("write {token}\n")).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
+        let http = "[http]\ntoken_file = 'DIRECTORY/tokens'\npublic_url = 'http://localhost/'";
+        self.start("web-3", &CONFIG.replace("exit 3", "exit 4").replace("[http]", http));
+        let mut browser = Browser::signed_in(&socket_of(self.fleet, "web-3"), token);
+        let form = regex::Regex::new(r#"(?s)id="sign-out".*?name="form" value="([^"]*)""#).unwrap();
+        let page = browser.read("/").text;
+        assert_eq!(browser.send("/sign-out", &[("form", &form.captures(&page).unwrap()[1])]).reply.status, 303);
+        eventually("the sign-out is stored", WAIT_TIMEOUT, || !self.database.rows("sign_outs").is_empty());
+    }
+
+    /// Observes the variables that a process has saved in `PROCESS.env`.
+    fn environment(&mut self, process: &str) {
+        let environment = fs::read_to_string(self.fleet.folder().join(format!("{process}.env"))).unwrap();
+        let names = environment.lines().filter_map(|line| Some(line.strip_prefix("CRONLATCH_")?.split_once('=')?.0));
+        self.observed.extend(names.map(|name| format!("environment of {process} CRONLATCH_{name}")));
+    }
+
     fn start(&mut self, host: &str, template: &str) {
-        self.daemons.push(self.build.start(self.fleet, host, &render(template, self.fleet, self.url, host)));
+        let config = render(template, self.fleet, self.url, &self.webhook, host);
+        self.daemons.push(self.build.start(self.fleet, host, &config));
     }
 
     fn daemon(&self) -> &Daemon {
@@ -205,7 +260,7 @@ impl<'a> Scenario<'a> {
     }
 
     fn http(&self) -> Endpoint {
-        Endpoint::Unix(self.fleet.folder().join(format!("{MAIN_HOST}.sock")))
+        socket_of(self.fleet, MAIN_HOST)
     }
 
     #[track_caller]

@@ -1,0 +1,169 @@
+//! What a release leaves on its host stays readable: the state directory, the handover state, the messages of running
+//! shims and the sample configuration.
+
+use std::fs;
+use std::hash::Hasher;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use cronlatch::daemon::HandoverState;
+use cronlatch::run::{HostLockOutcome, HostLocks};
+use cronlatch::store::Claim;
+use rustix::fs::{FlockOperation, flock};
+use serde_json::{Value, json};
+use siphasher::sip::SipHasher13;
+
+use super::build::Build;
+use super::fixture::{Restored, restore_state_directory};
+use super::interface::files_below;
+use super::json::differences;
+use super::release::{Release, for_each_release, for_each_release_since};
+use super::scenario::{MAIN_HOST, render};
+use crate::support::database::Database;
+use crate::support::fleet::Fleet;
+use crate::support::output::CommandOutput;
+use crate::support::receiver::Receiver;
+
+/// The claim of the last run that the release started without its database.
+pub fn offline_claim(release: &Release) -> Claim {
+    let file = files_below(&release.fixtures.join("state/unrecorded")).into_iter().max().unwrap();
+    let mut first: Value = serde_json::from_str(fs::read_to_string(file).unwrap().lines().next().unwrap()).unwrap();
+    serde_json::from_value(first["claim"].take()).unwrap()
+}
+
+fn file_starting_with(directory: &Path, prefix: &str) -> PathBuf {
+    let has_prefix = |file: &PathBuf| file.file_name().unwrap().as_bytes().starts_with(prefix.as_bytes());
+    files_below(directory).into_iter().find(has_prefix).unwrap_or_else(|| panic!("the fixture has no {prefix}*"))
+}
+
+#[test]
+fn a_host_lock_still_remembers_its_last_trigger() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    for_each_release(|release| {
+        let (fleet, claim) = (Fleet::new(), offline_claim(release));
+        let locks = HostLocks::new(Some(&restore_state_directory(release, &fleet)));
+        let answer = runtime.block_on(locks.take(&claim.claimant.resource, &claim.trigger, false)).unwrap();
+        assert!(matches!(answer, HostLockOutcome::RanBefore), "{answer:?}");
+    });
+}
+
+#[test]
+fn the_token_record_still_detects_an_older_database() {
+    let webhook = Receiver::start(|_, _| 200);
+    for_each_release(|release| {
+        let (mut fleet, database) = (Fleet::new(), Database::postgres());
+        let record = file_starting_with(&restore_state_directory(release, &fleet), "highest-token-");
+        let record = fs::read_to_string(record).unwrap();
+        let [token, identity, ..] = record.lines().collect::<Vec<_>>()[..] else { panic!("{record}") };
+        let config = render(&release.read("scenario.toml"), &fleet, database.url(), &webhook, MAIN_HOST);
+        fleet.configure(MAIN_HOST, &config);
+        Build::current().succeed(&fleet.config_path(MAIN_HOST), "migrate");
+        database.execute(&format!("UPDATE database_identity SET identity = '{identity}'"));
+        fleet.launch(MAIN_HOST);
+        let event = fleet[MAIN_HOST].wait_for_event("database.behind", |_| true);
+        assert_eq!(event["highest_token"], token.parse::<i64>().unwrap(), "{event}");
+    });
+}
+
+/// Between the installation of a new binary and the upgrade, its `status` reads the record of the released daemon.
+#[test]
+fn the_load_record_still_shows_which_settings_changed() {
+    for_each_release_since("0.2.0", |release| {
+        let (restored, current) = (Restored::new(release, "sqlite"), Build::current());
+        current.succeed(&restored.config, "migrate");
+        // The record is named after the path of the configuration, and counts only while its daemon locks it.
+        let (state, mut hasher) = (restore_state_directory(release, &restored.fleet), SipHasher13::new());
+        hasher.write(restored.config.as_os_str().as_bytes());
+        let path = state.join(format!("loaded-config-{:016x}", hasher.finish()));
+        fs::rename(file_starting_with(&state, "loaded-config-"), &path).unwrap();
+        let record = fs::File::open(path).unwrap();
+        flock(&record, FlockOperation::LockExclusive).unwrap();
+
+        let drift = |config: &str| {
+            restored.fleet.configure(MAIN_HOST, config);
+            let mut status = restored.command_at(&current, restored.ended_at().as_str().unwrap(), "status --json");
+            status.env("STATE_DIRECTORY", &state).env("CRONLATCH_DATABASE_URL", restored.database.url());
+            let objects = CommandOutput::from(status.output().unwrap()).objects();
+            let host = objects.iter().find(|object| object["kind"] == "host" && object["host"] == MAIN_HOST);
+            host.unwrap()["config_drift"].clone()
+        };
+        let loaded = release.read("loaded.toml");
+        assert_eq!(drift(&loaded), Value::Null, "the hash of a setting or a job has changed");
+        let edited = drift(&loaded.replace(r#"labels = ["web"]"#, r#"labels = ["db"]"#));
+        assert_eq!(edited["settings"], json!(["daemon.labels"]), "{edited}");
+    });
+}
+
+#[test]
+fn handover_state_is_accepted_and_survives_a_round_trip() {
+    for_each_release(|release| {
+        let released = release.json_lines("handover.json")[0]["told"].take();
+        let stores_output = release.is_at_least("0.2.0");
+        for list in ["runs", "put_by", "held_off"].into_iter().chain(stores_output.then_some("recordings")) {
+            assert!(released[list][0] != Value::Null, "the fixture has no {list}");
+        }
+        assert_eq!(released["from"], release.version);
+        let state: HandoverState = serde_json::from_str(&released.to_string()).unwrap();
+        let changes = differences("state", &released, &serde_json::to_value(state).unwrap(), &[]);
+        release.assert_compatible("the handover state", &changes);
+
+        // The release runs this command of its successor before it hands over.
+        let restored = Restored::new(release, "sqlite");
+        let database = restored.database.url().replace("sqlite://", "SQLite ");
+        let arguments = ["check-handover", "--state", "1", "--wire", "1", "--database", &database, "--host", MAIN_HOST];
+        let answer = crate::support::cli::run_cli(&restored.config, &arguments);
+        assert_eq!(answer.code, 0, "{answer:?}");
+    });
+}
+
+/// Shims started by a release keep running after an upgrade, so these messages pass between versions. Every release has
+/// them, including those that a recording cannot provoke.
+#[test]
+fn shim_messages_survive_a_round_trip() {
+    let (time, survivors) = (json!({"secs": 7, "nanos": 5}), json!({"count": 1, "names": ["sleep"]}));
+    let ended = |exit, stop| json!({"Ended": {"exit": exit, "by_itself": stop, "cpu": time, "memory_peak_kib": 9}});
+    let messages = [
+        json!({"Order": {"Deadline": time}}),
+        json!({"Order": {"Terminate": time}}),
+        json!({"Order": {"Signal": 1}}),
+        json!({"Order": "Kill"}),
+        json!({"LeftBehind": survivors}),
+        json!({"Unkillable": survivors}),
+        ended(json!({"Code": 3}), None),
+        ended(json!({"Signal": 9}), Some("Deadline")),
+        ended(json!({"Signal": 15}), Some("DaemonGone")),
+    ];
+    for message in messages {
+        assert_round_trip(&Release::all()[0], &json!({"version": 1, "message": message}));
+    }
+}
+
+#[test]
+fn recorded_shim_messages_survive_a_round_trip() {
+    for_each_release_since("0.2.0", |release| {
+        let text = release.read("shim.jsonl");
+        for kind in ["Started", "NotStarted", "Deadline", "Terminate", "LeftBehind", "ExitedBeforeStop", "Ended"] {
+            assert!(text.contains(&format!("\"{kind}\"")), "the fixture has no {kind} message");
+        }
+        release.json_lines("shim.jsonl").iter().for_each(|message| assert_round_trip(release, message));
+    });
+}
+
+#[track_caller]
+fn assert_round_trip(release: &Release, message: &Value) {
+    let encoded = cronlatch::shim::reencode_message(message.to_string().as_bytes()).into_iter().flatten().next();
+    let encoded = encoded.unwrap_or_else(|| panic!("no longer understood: {message}"));
+    let changes = differences("", message, &serde_json::from_slice(&encoded).unwrap(), &[]);
+    release.assert_compatible("a shim message", &changes);
+}
+
+#[test]
+fn the_released_sample_configuration_loads_with_all_its_defaults_spelled_out() {
+    let commented_key = regex::Regex::new(r"(?m)^#(\w+ = )").unwrap();
+    for_each_release(|release| {
+        let fleet = Fleet::new();
+        fleet.configure("a", &commented_key.replace_all(&release.read("sample.toml"), "$1"));
+        let loaded = cronlatch::config::load(&fleet.config_path("a"));
+        assert_eq!((loaded.problems, loaded.jobs.len()), (vec![], 4));
+    });
+}
