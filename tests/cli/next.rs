@@ -2,9 +2,13 @@
 
 use std::fmt::Write;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 
 use crate::cli::run_cli;
+use crate::support::cpu;
 use crate::support::fleet::Fleet;
 use crate::support::output::CommandOutput;
 
@@ -171,12 +175,18 @@ fn a_job_without_a_schedule_explains_when_it_runs() {
     assert!(off.code == 64 && off.stderr.contains("no enabled job named \"off\""), "{off:?}");
 }
 
+/// Returns the CPU time of all child processes that have been waited for.
+fn cpu_time_of_children() -> Duration {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).unwrap();
+    Duration::from_micros((usage.user_time() + usage.system_time()).num_microseconds().cast_unsigned())
+}
+
 #[test]
 fn extreme_inputs_finish_quickly() {
     let timed = |what: &str, ask: &dyn Fn() -> CommandOutput| {
-        let start = Instant::now();
+        let before = cpu_time_of_children();
         let output = ask();
-        assert!(start.elapsed() < Duration::from_secs(20), "{what}: {:?}", start.elapsed());
+        cpu::assert_within(what, cpu_time_of_children() - before, Duration::from_secs(20));
         output
     };
     for (from, code) in [

@@ -1,6 +1,6 @@
 //! Job dependencies (`after`), which are validated once all files have been read.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cronlatch::config;
 use cronlatch::job::JobName;
@@ -8,6 +8,7 @@ use cronlatch::job::JobName;
 use crate::config::fixtures::{
     HEAD, VALID_CONFIG, folder, lines, load, load_valid, names, problems_of, unscheduled_job, warnings, write,
 };
+use crate::support::cpu;
 
 /// Builds job tables from `(name, keys)` pairs. A job with one line of keys takes four lines.
 fn jobs(jobs: &[(&str, &str)]) -> String {
@@ -202,9 +203,8 @@ fn thousands_of_unknown_names_are_reported_quickly() {
         text.push_str(&jobs(&[(&format!("job-{n}"), &format!("after = \"unknown-{n}\""))]));
     }
     let folder = folder(&[("cronlatch.toml", &text)]);
-    let start = Instant::now();
-    assert_eq!(config::load(&folder.path().join("cronlatch.toml")).problems.len(), 3_000);
-    assert!(start.elapsed() < Duration::from_secs(20), "{:?}", start.elapsed());
+    let loaded = cpu::within(Duration::from_secs(20), || config::load(&folder.path().join("cronlatch.toml")));
+    assert_eq!(loaded.problems.len(), 3_000);
     assert_eq!(load_valid(&unscheduled_job("schedule = \"@daily\"")).jobs.len(), 1);
 }
 

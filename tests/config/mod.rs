@@ -28,8 +28,8 @@ use cronlatch::config::{self, Scope};
 use cronlatch::job::{Command, OnCrash, Overlap};
 use cronlatch::lock::LeaseTiming;
 use rustix::fs::{CWD, Mode, mkfifoat};
-use rustix::time::{ClockId, clock_gettime};
 
+use crate::support::cpu;
 use fixtures::{HEAD, VALID_CONFIG, folder, job, lines, load, load_valid, names, problems_of, secs, warnings, write};
 
 #[test]
@@ -236,12 +236,9 @@ fn syntax_errors_are_reported_by_line_and_do_not_hide_earlier_problems() {
 #[test]
 fn a_long_line_of_syntax_errors_is_reported_once_and_quickly() {
     let main = format!("a = [{}\n", "2 = ".repeat(80_000));
-    let before = clock_gettime(ClockId::ThreadCPUTime);
-    let messages = problems_of(&main);
-    let took = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime) - before).unwrap();
+    let messages = cpu::within(Duration::from_secs(5), || problems_of(&main));
     assert_eq!(messages.len(), 1, "{messages:?}");
     assert!(messages[0].starts_with("cronlatch.toml:1:8: Invalid TOML: "), "{messages:?}");
-    assert!(took < Duration::from_secs(5), "it took {took:?}");
 }
 
 #[test]

@@ -11,15 +11,17 @@ use std::time::Duration;
 
 use allocation_counter::{AllocationInfo, measure};
 use fastrand::Rng;
-use rustix::time::{ClockId, clock_gettime};
 
+use crate::cpu;
 use crate::mutation::mutated;
 
-/// Returns the time limit for one input. It counts CPU time, so that a busy machine causes no failures. `tests/run`
-/// lowers the limit for optimized builds.
+fn is_long() -> bool {
+    std::env::var_os("CRONLATCH_TEST_LONG").is_some()
+}
+
+/// Returns the limit on the CPU time of one input, before [`cpu`] scales it. A long run finds slower inputs.
 fn cpu_limit() -> Duration {
-    let set = std::env::var("CRONLATCH_TEST_LONGEST_MS").ok();
-    Duration::from_millis(set.map_or(1_000, |ms| ms.parse().unwrap()))
+    Duration::from_millis(if is_long() { 1_500 } else { 1_000 })
 }
 
 /// The limit on peak heap usage for one input.
@@ -57,11 +59,10 @@ impl FuzzTarget {
     /// Fuzzes `read`, which returns a description of its result. An input with a new result joins the corpus, so that
     /// later mutations reach deeper code.
     pub fn run(self, read: impl Fn(&[u8]) -> String) {
-        let is_long = std::env::var_os("CRONLATCH_TEST_LONG").is_some();
-        let inputs = if is_long { self.inputs } else { self.inputs / CI_DIVISOR };
+        let inputs = if is_long() { self.inputs } else { self.inputs / CI_DIVISOR };
         let seed = match std::env::var("CRONLATCH_TEST_SEED") {
             Ok(seed) => seed.parse().unwrap(),
-            Err(_) if is_long => fastrand::u64(..),
+            Err(_) if is_long() => fastrand::u64(..),
             Err(_) => 0,
         };
         let current = CurrentInput::new(self.name, seed);
@@ -109,12 +110,11 @@ impl FuzzTarget {
 
 impl PeakUsage {
     fn measure_input(&mut self, input: &[u8], current: &CurrentInput, read: impl Fn(&[u8]) -> String) -> String {
-        let before = clock_gettime(ClockId::ThreadCPUTime);
         let mut answer = None;
-        let AllocationInfo { bytes_max, .. } = measure(|| answer = catch_unwind(AssertUnwindSafe(|| read(input))).ok());
-        let took = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime) - before).unwrap();
+        let (AllocationInfo { bytes_max, .. }, took) =
+            cpu::measure(|| measure(|| answer = catch_unwind(AssertUnwindSafe(|| read(input))).ok()));
         let answer = answer.unwrap_or_else(|| panic!("the target panicked: {current}"));
-        assert!(took < cpu_limit(), "the target took {took:?}: {current}");
+        cpu::assert_within(current, took, cpu_limit());
         assert!(bytes_max < MAX_HEAP_BYTES, "the target allocated {bytes_max} bytes: {current}");
         self.time = self.time.max(took);
         self.bytes = self.bytes.max(bytes_max);

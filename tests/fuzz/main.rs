@@ -1,5 +1,5 @@
 //! Mutation fuzzing of external input: configuration files, expressions, crontabs, request bodies, shim messages and
-//! log lines. No input may cause a panic, take a second of CPU time or use excessive memory.
+//! log lines. No input may cause a panic or use excessive CPU time or memory.
 //!
 //! CI runs thousands of inputs. `tests/run --long --nocapture fuzz/` runs ten million and prints the counts. Each long
 //! run picks a new seed and prints it; set `CRONLATCH_TEST_SEED` to repeat a run.
@@ -7,6 +7,9 @@
 
 mod bodies;
 mod config_files;
+#[path = "../support/cpu.rs"]
+#[allow(dead_code, reason = "the integration tests use the rest")]
+mod cpu;
 mod crontabs;
 mod expressions;
 mod harness;

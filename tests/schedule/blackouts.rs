@@ -1,12 +1,13 @@
 //! Blackouts: periods in which a schedule does not fire.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
 use cronlatch::job::schedule::{Blackout, InvalidBlackout, InvalidSchedule, ParseOptions, Schedule};
 
 use super::{firings, instant, utc};
+use crate::support::cpu;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -81,19 +82,19 @@ fn active_periods_and_blackouts_both_apply() {
 
 #[test]
 fn blackouts_that_cover_all_times_are_rejected_in_bounded_time() {
-    let started = Instant::now();
-    for (schedule, blackout) in [
-        (utc("0 3 * * *"), recurring("0 2 * * *", 2 * HOUR, Tz::UTC)),
-        (utc("0 0 1 * *"), Blackout::between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC)),
-        (
-            Schedule::at(instant("2027-01-01T00:00:00Z"), Tz::UTC),
-            between("2027-01-01T00:00:00Z", "2027-01-01T00:00:01Z"),
-        ),
-    ] {
-        let refused = schedule.with_blackouts(vec![blackout]).expect_err("nothing is left");
-        assert_eq!(refused.to_string(), "The blackouts cover every scheduled time. Shorten or remove a blackout.");
-    }
-    assert!(started.elapsed() < Duration::from_secs(30), "it took {:?}", started.elapsed());
+    cpu::within(Duration::from_secs(30), || {
+        for (schedule, blackout) in [
+            (utc("0 3 * * *"), recurring("0 2 * * *", 2 * HOUR, Tz::UTC)),
+            (utc("0 0 1 * *"), Blackout::between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC)),
+            (
+                Schedule::at(instant("2027-01-01T00:00:00Z"), Tz::UTC),
+                between("2027-01-01T00:00:00Z", "2027-01-01T00:00:01Z"),
+            ),
+        ] {
+            let refused = schedule.with_blackouts(vec![blackout]).expect_err("nothing is left");
+            assert_eq!(refused.to_string(), "The blackouts cover every scheduled time. Shorten or remove a blackout.");
+        }
+    });
     let expired = Schedule::at(instant("2027-01-01T00:00:00Z"), Tz::UTC)
         .with_active_period(None, Some(instant("2026-01-01T00:00:00Z")));
     assert!(

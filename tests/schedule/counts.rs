@@ -1,6 +1,6 @@
 //! Tests `Schedule::count_between`, partly by comparing it with iteration over every scheduled time.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use chrono_tz::Tz;
@@ -9,6 +9,7 @@ use proptest::prelude::*;
 
 use super::grammar::{expression, field, rules, start_anywhere, start_near_a_change};
 use super::{firings, instant, utc};
+use crate::support::cpu;
 
 fn span(first: &str, last: &str, count: u64) -> Option<TriggerSpan> {
     Some(TriggerSpan { first: instant(first), last: instant(last), count, exact: true })
@@ -38,19 +39,21 @@ fn counting_excludes_the_start_and_includes_the_end() {
 
 #[test]
 fn a_year_of_seconds_is_counted_exactly_and_quickly() {
-    let started = Instant::now();
-    let year = ("2026-06-15T12:34:56Z", "2027-06-15T12:34:56Z");
-    for zone in [Tz::UTC, Tz::Europe__Berlin, Tz::Australia__Lord_Howe, Tz::America__Santiago] {
-        let seconds = Schedule::parse("* * * * * *", zone).expect("valid");
-        assert_eq!(live(&seconds, year.0, year.1), span("2026-06-15T12:34:57Z", year.1, 31_536_000));
-        let minutes = Schedule::parse("* * * * *", zone).expect("valid");
-        assert_eq!(live(&minutes, year.0, year.1), span("2026-06-15T12:35:00Z", "2027-06-15T12:34:00Z", 525_600));
-    }
-    let all =
-        utc("* * * * * *").count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC).live.expect("all of them");
-    assert_eq!((all.first, all.last), (instant("1970-01-01T00:00:00Z"), instant("2100-12-31T23:59:59Z")));
-    assert_eq!((all.count, all.exact), (47_847 * 86_400, true));
-    assert!(started.elapsed() < Duration::from_secs(30), "it took {:?}", started.elapsed());
+    cpu::within(Duration::from_secs(30), || {
+        let year = ("2026-06-15T12:34:56Z", "2027-06-15T12:34:56Z");
+        for zone in [Tz::UTC, Tz::Europe__Berlin, Tz::Australia__Lord_Howe, Tz::America__Santiago] {
+            let seconds = Schedule::parse("* * * * * *", zone).expect("valid");
+            assert_eq!(live(&seconds, year.0, year.1), span("2026-06-15T12:34:57Z", year.1, 31_536_000));
+            let minutes = Schedule::parse("* * * * *", zone).expect("valid");
+            assert_eq!(live(&minutes, year.0, year.1), span("2026-06-15T12:35:00Z", "2027-06-15T12:34:00Z", 525_600));
+        }
+        let all = utc("* * * * * *")
+            .count_between(DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC)
+            .live
+            .expect("all of them");
+        assert_eq!((all.first, all.last), (instant("1970-01-01T00:00:00Z"), instant("2100-12-31T23:59:59Z")));
+        assert_eq!((all.count, all.exact), (47_847 * 86_400, true));
+    });
 }
 
 #[test]
@@ -157,25 +160,25 @@ fn counts_are_exact_with_many_blackouts_and_few_triggers() {
 
 #[test]
 fn many_blackouts_and_triggers_give_a_lower_bound_and_exact_endpoints() {
-    let started = Instant::now();
-    // Ten seconds of every minute, for years.
-    let blackouts = || {
-        let options = ParseOptions::in_zone(Tz::UTC);
-        vec![Blackout::recurring("* * * * *", Duration::from_secs(10), &options).expect("valid")]
-    };
-    let schedule = utc("*/5 * * * * *").with_blackouts(blackouts()).expect("valid");
-    let TriggerCounts { live, blacked_out } =
-        schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2027-06-15T12:34:56Z"));
-    let (live, blacked_out) = (live.expect("live triggers"), blacked_out.expect("blacked-out triggers"));
-    assert_eq!((live.first, live.last), (instant("2020-01-01T00:00:10Z"), instant("2027-06-15T12:34:55Z")));
-    assert_eq!(blacked_out.first, instant("2020-01-01T00:00:05Z"), "the first is left out by `after`");
-    assert_eq!(blacked_out.last, instant("2027-06-15T12:34:05Z"));
-    assert!(!live.exact && !blacked_out.exact);
-    assert!(live.count >= 10 * 30_000 && live.count < 10 * 60 * 24 * 366 * 8, "{}", live.count);
-    assert!((live.count / 5).abs_diff(blacked_out.count) < 3, "two of every twelve are blacked out");
-    let day = schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2020-01-02T00:00:00Z"));
-    assert_eq!(day.live.map(|live| (live.count, live.exact)), Some((14_400, true)));
-    assert!(started.elapsed() < Duration::from_secs(60), "it took {:?}", started.elapsed());
+    cpu::within(Duration::from_secs(60), || {
+        // Ten seconds of every minute, for years.
+        let blackouts = || {
+            let options = ParseOptions::in_zone(Tz::UTC);
+            vec![Blackout::recurring("* * * * *", Duration::from_secs(10), &options).expect("valid")]
+        };
+        let schedule = utc("*/5 * * * * *").with_blackouts(blackouts()).expect("valid");
+        let TriggerCounts { live, blacked_out } =
+            schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2027-06-15T12:34:56Z"));
+        let (live, blacked_out) = (live.expect("live triggers"), blacked_out.expect("blacked-out triggers"));
+        assert_eq!((live.first, live.last), (instant("2020-01-01T00:00:10Z"), instant("2027-06-15T12:34:55Z")));
+        assert_eq!(blacked_out.first, instant("2020-01-01T00:00:05Z"), "the first is left out by `after`");
+        assert_eq!(blacked_out.last, instant("2027-06-15T12:34:05Z"));
+        assert!(!live.exact && !blacked_out.exact);
+        assert!(live.count >= 10 * 30_000 && live.count < 10 * 60 * 24 * 366 * 8, "{}", live.count);
+        assert!((live.count / 5).abs_diff(blacked_out.count) < 3, "two of every twelve are blacked out");
+        let day = schedule.count_between(instant("2020-01-01T00:00:00Z"), instant("2020-01-02T00:00:00Z"));
+        assert_eq!(day.live.map(|live| (live.count, live.exact)), Some((14_400, true)));
+    });
 }
 
 // --- comparison with iteration ------------------------------------------------------------------

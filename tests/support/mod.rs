@@ -14,6 +14,7 @@
 //! | [`tables`] | database queries that do not use the store |
 //! | [`machine`] | the ledger's clock, process inspection and executable files |
 //! | [`wait`] | polling for a condition, the only code that sleeps |
+//! | [`cpu`] | limits on CPU time, relative to a reference input |
 //! | [`scratch`] | directories and processes that are cleaned up when the test process exits |
 //!
 //! Everything here blocks its thread unless it is `async`. Nothing depends on the caller's runtime
@@ -22,6 +23,7 @@
 
 pub mod cli;
 pub mod client;
+pub mod cpu;
 pub mod daemon;
 pub mod database;
 pub mod fleet;
