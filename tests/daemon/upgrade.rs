@@ -9,6 +9,7 @@ use chrono::{TimeDelta, Utc};
 use rustix::process::Signal;
 use serde_json::Value;
 
+use crate::daemon::accounting::wait_until_accounted;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::daemon::service_manager::Manager;
 use crate::support::daemon::{BINARY, Daemon};
@@ -242,12 +243,13 @@ fn check_repeated_upgrades(fleet: &Fleet, database: &Database) {
     let mut a = launch(fleet, "a", &schedule.on("a"));
     wait_for_beat(fleet, "long");
     let first = database.wait_for_run("tick", "runs", |run| run.state == "succeeded").scheduled_at;
-    for _ in 0..UPGRADES {
-        upgrade(fleet, &a);
-    }
+    let started_seconds = |upgraded: Value| upgraded["took_ms"].as_u64().unwrap().div_ceil(1_000);
+    let delayed: u64 = (0..UPGRADES).map(|_| started_seconds(upgrade(fleet, &a))).sum();
     let until = Utc::now();
     finish_first_runs(fleet);
     database.wait_for_run("tick", "runs", |run| run.scheduled_at > until && run.state == "succeeded");
+    // Triggers that are dispatched together are claimed in any order, so earlier ones may still be open.
+    wait_until_accounted(database, "tick", until);
     a.signal(Signal::TERM);
     assert!(a.wait_exit(WAIT_TIMEOUT).success());
     let runs = database.runs_of("tick");
@@ -265,10 +267,31 @@ fn check_repeated_upgrades(fleet: &Fleet, database: &Database) {
         at += TimeDelta::seconds(1);
     }
     // When several triggers are due together after a slow upgrade, one runs, one waits and a third is skipped.
-    assert!(blocked <= UPGRADES, "{runs:#?}");
+    assert!(blocked <= delayed, "the upgrades delayed at most {delayed} triggers: {runs:#?}");
     fleet.ledger().read().assert_each_trigger_ran_once();
     fleet.ledger().read().assert_locks_held();
     assert!(a.log().events("triggers.missed").is_empty());
+}
+
+#[test]
+fn every_trigger_that_is_due_during_a_slow_upgrade_is_claimed() {
+    let fleet = Fleet::new();
+    let database = Database::sqlite_in(fleet.folder());
+    // A running `on_failure` command holds up the upgrade while no trigger is dispatched.
+    let on_failure = "on_failure = \"touch notifying; until test -e go; do sleep 0.1; done\"";
+    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, "true", &[]);
+    let a = launch(&fleet, "a", &schedule.job("fails", NEVER, "false", &[on_failure]).on("a"));
+    database.wait_for_run("tick", "runs", |run| run.state == "succeeded");
+    fleet.trigger("a", "fails");
+    eventually("the command runs", WAIT_TIMEOUT, || fleet.folder().join("notifying").exists());
+    fleet.install("a", Path::new(BINARY));
+    a.signal(Signal::USR2);
+    let newest = || database.runs_of("tick").last().map(|run| run.scheduled_at);
+    let is_late = |at| Utc::now() - at > TimeDelta::seconds(7);
+    eventually("triggers are overdue", WAIT_TIMEOUT, || newest().is_some_and(is_late));
+    finish_first_runs(&fleet);
+    let missed = wait_until_accounted(&database, "tick", Utc::now());
+    assert!(missed.is_empty(), "{missed:?}");
 }
 
 #[test]

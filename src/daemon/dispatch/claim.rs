@@ -7,6 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use super::blocked::{BlockedRuns, log_blocked};
 use super::claim_mutex::ClaimMutexes;
 use crate::clock::{Backoff, BootInstant};
@@ -36,6 +38,8 @@ pub(crate) struct Claimer {
     pub zones: Arc<ZoneRules>,
     pub mutexes: Arc<ClaimMutexes>,
     pub blocked: Arc<BlockedRuns>,
+    /// When dispatch last resumed after an upgrade.
+    pub resumed_at: Arc<Mutex<Option<BootInstant>>>,
 }
 
 /// A claim and the state of its retries.
@@ -180,10 +184,13 @@ impl Claimer {
 
     /// Whether the trigger is past its `start_deadline`, or has been held up and a newer one exists.
     fn is_stale(&self, pending: &PendingClaim, due: &DueTrigger) -> bool {
+        // The triggers that an upgrade delayed get as long to be claimed as those that were dispatched on time.
+        let max_delay = MAX_DISPATCH_DELAY.to_std().unwrap_or_default();
+        let has_just_resumed = || self.resumed_at.lock().is_some_and(|at| !(at + max_delay).has_passed());
         let is_held_up = || {
             !self.db.health.is_reachable()
                 || !self.db.restore.may_claim()
-                || self.ctx.clock.now() - due.due_at() > MAX_DISPATCH_DELAY
+                || self.ctx.clock.now() - due.due_at() > MAX_DISPATCH_DELAY && !has_just_resumed()
         };
         BootInstant::now().since(pending.late_from) > due.job.start_deadline
             // Scheduled triggers do not supersede a manual one.

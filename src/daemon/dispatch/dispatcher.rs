@@ -12,6 +12,7 @@ use super::admission::{Admission, Admitted};
 use super::claim::{ClaimOutcome, Claimer, log_unclaimed};
 use super::executor::Execute;
 use super::standby::{MAX_STANDBY_CLAIMS, StandbyGroup};
+use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::membership::{Membership, Peer};
@@ -71,6 +72,12 @@ impl Dispatcher {
         for (rank, group) in by_rank {
             self.ctx.tasks.spawn(self.clone().dispatch_group(rank, group));
         }
+    }
+
+    /// Dispatches the triggers that were deferred, once an upgrade has succeeded or was refused.
+    pub(crate) fn resume(self: &Arc<Self>, deferred: Vec<DueTrigger>) {
+        *self.claimer.resumed_at.lock() = Some(BootInstant::now());
+        self.dispatch(deferred);
     }
 
     fn rank(&self, due: &DueTrigger, peers: &[Peer], now: DateTime<Utc>) -> Rank {

@@ -83,7 +83,8 @@ impl Components {
         let (notifier, waiting_runs) = (&runner.notices, Arc::<AtomicUsize>::default());
         let admission = Admission::new(ctx.clone(), db.health.clone(), store, slots.clone(), runner.exhaustion.clone());
         let admission = Arc::new(admission);
-        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked }));
+        let resumed_at = Arc::<parking_lot::Mutex<_>>::default();
+        let claimer = Arc::new(wire!(Claimer { ctx, db, runs, jobs, zones, mutexes, blocked, resumed_at }));
         let executor = Arc::new(wire!(RunExecutor { ctx, db, jobs, slots, runner }));
         let manual =
             Arc::new(wire!(ManualTriggers { ctx, db, jobs, membership, admission, claimer, executor, notifier }));

@@ -82,7 +82,7 @@ impl SchedulingState {
             }
         }
         parts.ctx.wakeups.catch_up.request_all(&self.needs_catch_up);
-        parts.dispatcher.dispatch(due);
+        parts.dispatcher.resume(due);
         if let Some(previous) = &self.previous_version {
             let duration = BootInstant::now().since(self.upgrade_started_at);
             events::daemon_upgraded(previous, env!("CARGO_PKG_VERSION"), runs, duration);

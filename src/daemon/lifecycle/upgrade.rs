@@ -104,8 +104,5 @@ pub(super) fn abort(parts: &Components) {
     for _ in 0..ended_pollers {
         parts.ctx.tasks.spawn(parts.waiting.clone().run());
     }
-    let deferred = parts.dispatcher.take_deferred();
-    if !deferred.is_empty() {
-        parts.dispatcher.dispatch(deferred);
-    }
+    parts.dispatcher.resume(parts.dispatcher.take_deferred());
 }

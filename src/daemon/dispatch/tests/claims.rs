@@ -52,6 +52,18 @@ async fn after_an_outage_only_the_newest_trigger_is_claimed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_an_upgrade_excuses_a_late_trigger_that_has_a_newer_one() {
+    for (since_upgrade, claims, catch_ups) in [(0, 3, 0), (6_000, 1, 1)] {
+        let fixture = Fixture::with_slots(3, [job("job")]);
+        fixture.until(10_000 - since_upgrade).await;
+        fixture.dispatcher.resume(Vec::new());
+        fixture.until(10_000).await;
+        fixture.dispatcher.dispatch([1_000, 2_000, 10_000].map(|at| fixture.trigger("job", at)).into());
+        assert_eq!((fixture.finish().await.len(), fixture.needs_catch_up().len()), (claims, catch_ups));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_claim_that_never_reached_the_database_is_abandoned_at_its_start_deadline() {
     let fixture = Fixture::new([job("job")]);
     fixture.script().is_down = true;

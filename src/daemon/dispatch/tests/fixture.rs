@@ -58,6 +58,7 @@ impl Fixture {
             zones: Arc::new(ZoneRules::new(ctx.clone(), db.clone(), jobs.clone())),
             mutexes: Arc::default(),
             blocked: Arc::default(),
+            resumed_at: Arc::default(),
         };
         let admission =
             Admission::new(ctx.clone(), db.health.clone(), fake.clone(), slots.clone(), SpawnBackoff::default());
