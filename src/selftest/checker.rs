@@ -11,7 +11,7 @@ use super::ledger::{Entries, Mark};
 use super::workload::{AT_LEAST_ONCE, FAULT_RECOVERY_TIME, lease_timing, slots_of, takeover_bounds};
 use crate::lock::{FencingToken, split_slot};
 use crate::store::{LockUse, MissedRow, RunRow};
-use crate::trigger::RunState;
+use crate::trigger::{RunState, TriggerKind};
 
 /// A guarantee that the self-test checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -256,6 +256,7 @@ impl Evidence {
                     took if took < earliest => verdict.add_violation(Rule::NotTooEarly, what),
                     // While another slot is free, no job needs this one.
                     _ if is_counted => continue,
+                    took if took > bounds.end && self.has_slow_claims(death.from, taken_at) => continue,
                     took if took > bounds.end => verdict.add_violation(Rule::NotTooLate, what),
                     _ => {}
                 }
@@ -273,6 +274,14 @@ impl Evidence {
         self.disturbances.iter().filter(same_host).find(during).filter(|_| row.state == RunState::Lost)
     }
 
+    /// Returns whether any trigger in the period took longer to reach the database than `takeover_bounds` allows for.
+    fn has_slow_claims(&self, from: DateTime<Utc>, to: DateTime<Utc>) -> bool {
+        let is_slow = |row: &&LockUse| row.created_at > row.scheduled_at + 2 * lease_timing().heartbeat();
+        let mut slow = self.uses.iter().filter(is_slow).filter(|row| from < row.created_at && row.scheduled_at < to);
+        // Retries, reruns and catch-up runs are late by design.
+        slow.any(|row| self.runs.iter().any(|run| run.run == row.run && run.kind == TriggerKind::Schedule))
+    }
+
     /// Returns whether there was no other disturbance from one lease TTL before the death until `until`.
     fn is_undisturbed(&self, death: &Disturbance, until: DateTime<Utc>) -> bool {
         let since = death.from - FAULT_RECOVERY_TIME;
@@ -282,9 +291,9 @@ impl Evidence {
 }
 
 impl Verdict {
-    /// Returns whether recovery and catch-up have nothing left to do.
-    pub(super) fn is_settled(&self) -> bool {
-        !self.violations.iter().any(|violation| matches!(violation.rule, Rule::AllIsClosed | Rule::NothingLost))
+    /// Returns the number of violations that recovery and catch-up may still resolve.
+    pub(super) fn unsettled(&self) -> usize {
+        self.violations.iter().filter(|it| matches!(it.rule, Rule::AllIsClosed | Rule::NothingLost)).count()
     }
 
     pub(super) fn add_stuck_hosts(&mut self, hosts: &[String]) {

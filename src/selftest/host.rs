@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use rustix::process::{Signal, pidfd_send_signal};
 
 use super::proxy::{Mode, Proxy};
@@ -50,6 +51,12 @@ impl TestHost {
         let log = File::options().create(true).append(true).open(&self.log)?;
         self.service = Some(DaemonProcess::start(&Executable::own()?, &self.config, &self.state, &log)?);
         Ok(())
+    }
+
+    /// Leaves the jobs without triggers after `at`, from the daemon's next start on.
+    pub(super) fn end_schedules(&self, at: DateTime<Utc>) -> io::Result<()> {
+        let defaults = format!("[defaults]\nactive_until = \"{}\"\n", (at + Duration::from_secs(1)).format("%FT%TZ"));
+        fs::write(&self.config, fs::read_to_string(&self.config)?.replacen("[defaults]\n", &defaults, 1))
     }
 
     pub(super) fn kill(&mut self) {

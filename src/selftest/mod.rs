@@ -16,7 +16,7 @@ mod monitor;
 pub mod proxy;
 mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -24,9 +24,10 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::store::{RunFilter, Sandbox, SharedStore, StoreError};
+use crate::store::{Holder, RunFilter, Sandbox, SharedStore, StoreError};
 pub use checker::{Rule, Verdict, Violation};
 #[doc(hidden)]
 pub use compat::*;
@@ -41,7 +42,7 @@ use monitor::Monitor;
 use proxy::Proxy;
 use workload::{COUNTED_LOCK, TestJob, slots_of, test_jobs};
 
-/// How long the hosts may take to start, and the last host to recover unfinished runs.
+/// How long the hosts may take to start, and the last host to make progress in recovering unfinished runs.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -117,13 +118,13 @@ pub async fn run(
     store.migrate().await?;
     let mut tasks = JoinSet::new();
     let mut cluster = TestCluster::start(plan, sandbox, store, &mut tasks).await?;
-    cluster.wait_until_up().await?;
+    cluster.wait_until_up(plan.hosts).await?;
     let from = cluster.now();
     let monitor = Monitor::default();
     tasks.spawn(monitor.clone().watch(store.clone(), cluster.clock_offset));
     let mut injector = FaultInjector::new(plan.seed, sandbox);
-    let until = tokio::time::Instant::now() + plan.lasts;
-    while tokio::time::Instant::now() < until && !stop.is_cancelled() {
+    let until = Instant::now() + plan.lasts;
+    while Instant::now() < until && !stop.is_cancelled() {
         if plan.chaos {
             injector.inject_round(&mut cluster, &progress).await;
         } else {
@@ -133,7 +134,7 @@ pub async fn run(
     }
     let to = cluster.now();
     progress("test period finished; stopping the hosts and recovering unfinished runs");
-    cluster.wait_until_up().await?;
+    cluster.wait_until_up(plan.hosts).await?;
     let observed = monitor.observations();
     let disturbances = [injector.disturbances, observed.outages].concat();
     let evidence = Evidence { disturbances, renewals: observed.renewals, to, ..Evidence::default() };
@@ -183,10 +184,13 @@ impl<'a> TestCluster<'a> {
         self.hosts.iter_mut().try_for_each(TestHost::start)
     }
 
-    async fn wait_until_up(&mut self) -> Result<(), SelftestError> {
+    /// Waits until `count` hosts have been live. On a busy machine they may never be live at the same time.
+    async fn wait_until_up(&self, count: usize) -> Result<(), SelftestError> {
         let up = async {
-            while self.store.hosts().await.map_or(0, |live| live.len()) < self.hosts.len() {
+            let mut seen = BTreeSet::new();
+            while seen.len() < count {
                 tokio::time::sleep(POLL_INTERVAL).await;
+                seen.extend(self.store.hosts().await.into_iter().flatten().map(|host| host.name));
             }
         };
         let is_up = tokio::time::timeout(SETTLE_TIMEOUT, up).await.is_ok();
@@ -201,33 +205,41 @@ impl<'a> TestCluster<'a> {
                 stuck.push(host.name.clone());
             }
         }
+        self.collect_evidence(&mut evidence, from).await?;
+        // One transaction records a result and releases the lock, however slow the machine is.
+        let is_recorded = |run| evidence.runs.iter().any(|row| row.run == run && row.state.is_final());
+        let unreleased = self.held_locks(|holder| holder.run.is_some_and(is_recorded)).await?;
+        // On a busy machine, new triggers would keep the one host from ever catching up.
+        self.hosts[0].end_schedules(evidence.to)?;
         self.hosts[0].start()?;
+        self.wait_until_up(1).await?;
         let due = self.jobs.iter().map(|job| (job.name, (job.period, job.scheduled_times(from, evidence.to))));
         evidence.due = due.collect();
-        let settled = async {
-            loop {
-                match self.collect_evidence(&mut evidence, from).await {
-                    Ok(()) if evidence.check().is_settled() => return Ok::<_, SelftestError>(()),
-                    Err(SelftestError::Store(error)) if error.is_transient() => {}
-                    result => result?,
-                }
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-        };
         // A timeout is not an error: whatever is still unfinished is reported as a violation.
-        if let Ok(result) = tokio::time::timeout(SETTLE_TIMEOUT, settled).await {
-            result?;
+        let (mut unsettled, mut progressed_at) = (usize::MAX, Instant::now());
+        while unsettled > 0 && progressed_at.elapsed() < SETTLE_TIMEOUT {
+            let began = Instant::now();
+            match self.collect_evidence(&mut evidence, from).await.map(|()| evidence.check().unsettled()) {
+                Ok(left) if left < unsettled => (unsettled, progressed_at) = (left, Instant::now()),
+                Err(SelftestError::Store(error)) if error.is_transient() => {}
+                result => drop(result?),
+            }
+            // The check must leave the CPU to the host that it waits for.
+            tokio::time::sleep(POLL_INTERVAL + began.elapsed()).await;
         }
         if !self.hosts[0].stop().await {
             stuck.push(self.hosts[0].name.clone());
         }
         self.collect_evidence(&mut evidence, from).await?;
-        let locks = self.store.locks().await?;
-        let held = locks.into_iter().filter(|lock| !lock.holder.remaining.is_zero());
-        evidence.held = held.map(|lock| lock.holder.resource.to_string()).collect();
+        evidence.held = [unreleased, self.held_locks(|_| true).await?].concat();
         let mut verdict = evidence.check();
         verdict.add_stuck_hosts(&stuck);
         Ok(verdict)
+    }
+
+    async fn held_locks(&self, is_selected: impl Fn(&Holder) -> bool) -> Result<Vec<String>, StoreError> {
+        let holders = self.store.locks().await?.into_iter().map(|lock| lock.holder);
+        Ok(holders.filter(|it| !it.remaining.is_zero() && is_selected(it)).map(|it| it.resource.to_string()).collect())
     }
 
     /// Reads the current history and ledger into `evidence`.

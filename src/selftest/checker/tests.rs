@@ -198,6 +198,25 @@ fn detects_early_and_late_takeovers_unless_another_fault_overlaps() {
 }
 
 #[test]
+fn slow_claims_excuse_a_late_takeover_but_not_an_early_one() {
+    for (after, delay, kind, expected) in [
+        (7_000, 1_700, TriggerKind::Schedule, vec![]),
+        (7_000, 1_500, TriggerKind::Schedule, vec![Rule::NotTooLate]),
+        (7_000, 1_700, TriggerKind::CatchUp, vec![Rule::NotTooLate]),
+        (2_000, 1_700, TriggerKind::Schedule, vec![Rule::NotTooEarly]),
+    ] {
+        let mut case = Case::new();
+        case.takeover(after);
+        let run = case.run(11, RunState::Skipped);
+        case.evidence.runs[3].kind = kind;
+        let (scheduled_at, created_at) = (at(11), at(11) + TimeDelta::milliseconds(delay));
+        let blocked = LockUse { run, scheduled_at, created_at, token: None, ..case.evidence.uses[1].clone() };
+        case.evidence.uses.push(blocked);
+        assert_eq!(case.violated_rules(), expected, "taken after {after} ms, {kind:?} claimed after {delay} ms");
+    }
+}
+
+#[test]
 fn detects_open_runs_and_held_locks_at_the_end() {
     let mut case = Case::new();
     case.evidence.runs[2].state = RunState::Running;
