@@ -1,8 +1,9 @@
 """Builds the test binaries and runs their tests in lanes. Start it with tests/run.
 
-libtest has one thread count per process and cannot skip a test at run time. This runner
-adds both: each lane has its own thread count, and a test marked `#[ignore = "needs ..."]`
-runs when this machine meets the requirement. No test is ever retried.
+libtest has one fixed thread count per process and cannot skip a test at run time. Here each
+lane has its own parallelism, which for process tests follows the load of the machine, and a
+test marked `#[ignore = "needs ..."]` runs when this machine meets the requirement. No test is
+ever retried.
 """
 
 import argparse
@@ -10,16 +11,27 @@ import functools
 import json
 import os
 import re
+import select
 import signal
 import subprocess
 import sys
+import tempfile
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
+from statistics import fmean
 
-# Tests share PostgreSQL servers, whose connection limits bound the useful parallelism.
-CORES = min(len(os.sched_getaffinity(0)), 4)
+CPUS = os.sched_getaffinity(0)
+# The store tests share PostgreSQL servers, whose connection limits bound the useful parallelism.
+CORES = min(len(CPUS), 4)
+
+# Only a hang should reach this limit, so it applies to one test and not to a lane. Long runs have no limit.
+HANG_SECONDS = 15 * 60
+
+# How long a process test takes to start its servers and daemons.
+START_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
@@ -27,8 +39,10 @@ class Lane:
     """Tests that can run together. A test joins the first lane with a prefix of its name."""
 
     name: str
-    threads: int
+    most: int
     prefixes: tuple[str, ...] = ("",)
+    # If set, each test has its own process, and more than this many run only while the CPUs have capacity.
+    least: int | None = None
 
 
 UNIT_LANE = Lane("cpu", CORES)
@@ -53,11 +67,47 @@ INTEGRATION_LANES = (
             "http::metrics::continuous_scraping",
             "shim::",
         ),
+        least=min(CORES + 1, 2 * CORES - 1),
     ),
     Lane("exclusive", 1, ("million::", "mutants::", "soak::")),
-    Lane("chaos", 2 * CORES, ("selftest::",)),
-    Lane("waiting", 6 * CORES),
+    Lane("chaos", 2 * CORES, ("selftest::",), least=2 * CORES - 1),
+    Lane("waiting", 8 * CORES, least=2 * CORES),
 )
+
+
+class Load:
+    """The recent load on the CPUs that this process may use.
+
+    The load average is of no use here: it lags by a minute and covers all CPUs.
+    """
+
+    SAMPLE_SECONDS = 0.05
+    # One second, because the jobs of most tests are all due at the start of a second.
+    SAMPLES = 20
+    MAX_BUSY = 0.75
+    MAX_RUNNABLE_PER_CORE = 1.5
+
+    def __init__(self) -> None:
+        self.busy: deque[int] = deque(maxlen=self.SAMPLES)
+        self.total: deque[int] = deque(maxlen=self.SAMPLES)
+        self.runnable: deque[int] = deque(maxlen=self.SAMPLES)
+
+    def sample(self) -> None:
+        rows = {name: values for name, *values in map(str.split, Path("/proc/stat").read_text().splitlines())}
+        # A container's /proc/stat may number its CPUs differently.
+        own = [rows.get(f"cpu{cpu}", rows["cpu"]) for cpu in CPUS]
+        ticks = [sum(int(row[column]) for row in own) for column in range(8)]
+        _user, nice, _system, idle, iowait, *_ = ticks
+        # Work at a lower priority, such as the lints of .ci/run, yields to the tests.
+        spare = idle + iowait + (nice if os.nice(0) <= 0 else 0)
+        self.busy.append(sum(ticks) - spare)
+        self.total.append(sum(ticks))
+        self.runnable.append(int(rows["procs_running"][0]) - 1)
+
+    def has_capacity(self) -> bool:
+        """Whether the CPUs are partly idle, or busy with so few threads that another one would hardly wait."""
+        is_idle = self.busy[-1] - self.busy[0] < self.MAX_BUSY * (self.total[-1] - self.total[0])
+        return is_idle or fmean(self.runnable) < self.MAX_RUNNABLE_PER_CORE * CORES
 
 
 @functools.cache
@@ -91,6 +141,20 @@ class Report:
     failed: int = 0
     ignored: dict[str, str] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
+
+    def add(self, title: str, output: str, status: int, expected: int | None) -> bool:
+        """Adds the output of libtest. Returns whether it exited normally and the expected number of tests passed."""
+        counts = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", output, re.MULTILINE)
+        passed = sum(int(count) for count, _ in counts)
+        self.passed += passed
+        self.failed += sum(int(count) for _, count in counts)
+        if status == 0 and expected in (None, passed):
+            return True
+        for failure in re.split(r"^(?=---- .* stdout ----$)", output, flags=re.MULTILINE)[1:]:
+            self.errors.extend(line[:1000] for line in failure.splitlines()[:12])
+        self.errors.extend(re.findall(r"^test \S+ \.\.\. FAILED$", output, re.MULTILINE))
+        self.errors.append(f"FAILED: {title} (exit status {status}, {passed} passed)")
+        return False
 
     def show(self) -> None:
         """Repeats the failures, because a CI log may keep only its end."""
@@ -133,38 +197,98 @@ def unmet_requirements(binary: str) -> dict[str, str]:
     return {name: reason for name, reason in reasons.items() if not REQUIREMENTS[reason]()}
 
 
+def hang_limit() -> float | None:
+    return None if "CRONLATCH_TEST_LONG" in os.environ else HANG_SECONDS
+
+
 def run(title: str, command: list[str], report: Report, expected: int | None = None) -> None:
     """Runs a command that prints libtest results and adds them to the report."""
     print(f"\n=== {title}")
     started = time.monotonic()
-    lines = []
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors="replace") as process:
-        for line in process.stdout or ():
-            print(line, end="")
-            lines.append(line)
-    output = "".join(lines)
-    counts = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", output, re.MULTILINE)
-    passed = sum(int(count) for count, _ in counts)
-    report.passed += passed
-    report.failed += sum(int(count) for _, count in counts)
-    if process.returncode != 0 or expected not in (None, passed):
-        for failure in re.split(r"^(?=---- .* stdout ----$)", output, flags=re.MULTILINE)[1:]:
-            report.errors.extend(line[:1000] for line in failure.splitlines()[:12])
-        report.errors.extend(re.findall(r"^test \S+ \.\.\. FAILED$", output, re.MULTILINE))
-        report.errors.append(f"FAILED: {title} (exit status {process.returncode}, {passed} passed)")
+    output = bytearray()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0) as process:
+        while process.stdout and select.select([process.stdout], [], [], hang_limit())[0]:
+            if not (chunk := process.stdout.read(1 << 16)):
+                break
+            sys.stdout.buffer.write(chunk)
+            output += chunk
+        else:
+            # libtest has named every test that has run for over a minute.
+            report.errors.append(f"{title}: killed because no test finished in {HANG_SECONDS} s")
+            process.kill()
+    report.add(title, output.decode(errors="replace"), process.returncode, expected)
     print(f"--- {title}: {time.monotonic() - started:.0f} s")
 
 
+class TestProcess:
+    """One test in its own process and session, so that it gets its own share of the CPU."""
+
+    def __init__(self, name: str, command: list[str]) -> None:
+        self.name, self.command = name, command
+        self.started = time.monotonic()
+        # Unlike a pipe, a file needs no reader, and a leaked process cannot delay its end.
+        self.output = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115
+        self.process = subprocess.Popen(
+            [*command, name], stdin=subprocess.DEVNULL, stdout=self.output, stderr=self.output, start_new_session=True
+        )
+
+    def kill(self) -> None:
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+    def collect(self, report: Report) -> bool:
+        """Adds the result to the report if the test has ended or hangs. Returns whether it did."""
+        seconds, limit = time.monotonic() - self.started, hang_limit()
+        if limit and seconds > limit:
+            report.errors.append(f"{self.name}: killed because it did not finish in {limit} s")
+            self.kill()
+        if self.process.poll() is None:
+            return False
+        with self.output:
+            self.output.seek(0)
+            output = self.output.read()
+        passed = report.add(self.name, output, self.process.returncode, 1)
+        print(f"test {self.name} ... {'ok' if passed else 'FAILED'} ({seconds:.1f} s)")
+        if not passed or "--nocapture" in self.command:
+            print(output)
+        return True
+
+
+def run_adaptively(title: str, lane: Lane, command: list[str], names: list[str], report: Report) -> None:
+    """Runs each test in its own process. Starts the next one when the machine has the capacity for it."""
+    print(f"\n=== {title}, {lane.least} to {lane.most} at a time")
+    started, load, waiting = time.monotonic(), Load(), deque(names)
+    running: list[TestProcess] = []
+    counts = []
+    try:
+        while waiting or running:
+            load.sample()
+            # The load of a test takes a moment to show.
+            starting = sum(time.monotonic() - test.started < START_SECONDS for test in running)
+            may_add = len(running) < lane.most and starting < CORES and load.has_capacity()
+            if waiting and (may_add or len(running) < (lane.least or 1)):
+                running.append(TestProcess(waiting.popleft(), command))
+            counts.append(len(running))
+            time.sleep(Load.SAMPLE_SECONDS)
+            running = [test for test in running if not test.collect(report)]
+    finally:
+        for test in running:
+            test.kill()
+    print(f"--- {title}: {time.monotonic() - started:.0f} s, {fmean(counts):.1f} at a time on average")
+
+
 def run_lanes(target: str, binary: str, names: list[str], flags: list[str], report: Report) -> None:
+    command = [binary, "--include-ignored", *flags, "--exact"]
     for lane in INTEGRATION_LANES if target == "integration" else (UNIT_LANE,):
         members = [name for name in names if name.startswith(lane.prefixes)]
         names = [name for name in names if not name.startswith(lane.prefixes)]
-        if members:
-            command = [binary, "--include-ignored", f"--test-threads={lane.threads}", *flags, "--exact", *members]
-            if "CRONLATCH_TEST_LONG" not in os.environ:
-                # A hung test fails its lane. libtest names every test that runs for over a minute.
-                command = ["timeout", "--foreground", "--verbose", "20m", *command]
-            run(f"{target}: {lane.name}, {lane.threads} at a time", command, report, len(members))
+        title = f"{target}: {lane.name}"
+        if members and lane.least:
+            run_adaptively(title, lane, command, members, report)
+        elif members:
+            threads = f"--test-threads={lane.most}"
+            run(f"{title}, {lane.most} at a time", [*command, threads, *members], report, len(members))
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -187,6 +311,9 @@ def prefer_memory_filesystem() -> None:
 
 def main() -> int:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # For `tests/run --list | head`.
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        # Unwind as for Ctrl-C, which kills the tests that have their own sessions.
+        signal.signal(number, signal.default_int_handler)
     options = parse_arguments()
     binaries = build()
     if options.long:
@@ -209,9 +336,8 @@ def main() -> int:
         print("\n".join(full_names))
         return 0
     if options.long and selected["fuzz"]:
-        # Ten million inputs need an optimised build, which is allowed less time per input.
+        # Ten million inputs need an optimised build.
         binaries |= build("--test=fuzz", "--config=profile.dev.opt-level=1", "--target-dir=target/fuzz")
-        os.environ["CRONLATCH_TEST_LONGEST_MS"] = "500"
 
     report = Report()
     for target, names in selected.items():
