@@ -1,13 +1,13 @@
 //! Directories and processes that are cleaned up however the test process exits.
 //!
-//! Destructors do not run for statics, on abort or on SIGKILL. Each [`Scratch`] therefore has a guard: a shell outside
-//! the test's process group that reads from a pipe held open only by the test process. At end-of-file it kills every
-//! process whose working directory is inside the directory, then removes the directory. Start a process *in* the
-//! directory to have it cleaned up.
+//! Destructors do not run for statics, on abort or on SIGKILL. Each [`Scratch`] therefore has a guard: a shell that
+//! reads from a pipe held open only by the test process. At end-of-file it kills every process whose working directory
+//! is inside the directory, then removes the directory. Start a process *in* the directory to have it cleaned up.
+//!
+//! The guard has its own session, so it gets neither the test's signals nor only a fraction of the test's CPU share.
 
 use std::io::PipeWriter;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -59,17 +59,16 @@ impl Scratch {
             CleanupSignal::Kill => "KILL",
             CleanupSignal::Quit => "QUIT",
         };
-        let guard = Command::new("/bin/sh")
-            .args(["-c", GUARD, "cronlatch-test-guard"])
+        let guard = Command::new("setsid")
+            .args(["/bin/sh", "-c", GUARD, "cronlatch-test-guard"])
             .arg(&path)
             .args([signal, env::var(KEEP).as_deref().unwrap_or_default()])
             .stdin(reader)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .current_dir("/")
-            .process_group(0)
             .spawn()
-            .expect("start /bin/sh");
+            .expect("start the guard");
         Self { path, guard_pipe: Some(guard_pipe), guard }
     }
 
