@@ -49,6 +49,7 @@ fn fleet_with_contention(database: &Database, fleet: &mut Fleet) {
         .job("doomed", EVERY_SECOND, hangs_once, &[])
         .job("fails", EVERY_SECOND, "exit 3", &["retries = 1", "retry_delay = \"100ms\""]);
     fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
     let by_holder = |run: &Run| {
         run.state == "skipped"
             && database.runs_of("holder").iter().any(|holder| run.blocked_by.as_ref() == Some(&holder.id))

@@ -21,11 +21,13 @@ fn the_alert_arrives_the_cause_is_read_and_one_rerun_repairs_the_chain(fleet: &m
     let receiver = Receiver::start(|_, number| if number == 0 { 503 } else { 200 });
     let (once, at) = once_in(std::time::Duration::from_secs(2));
     let schedule = Schedule::new(fleet, database)
+        .slow_heartbeat()
         .job("extract", &once, EXTRACT, &["hosts = [\"b\"]", "notify = [\"ops\"]"])
         .job("prices", &once, "true", &[])
         .bare("load", RECORD, &["after = [\"extract\"]"])
         .bare("report", RECORD, &["after = [\"load\", \"prices\"]"]);
     fleet.start(&["a", "b"], |host| format!("{}\n[notify.ops]\nurl = {:?}\n", schedule.on(host), receiver.url));
+    fleet.wait_until_up();
     let config = fleet.config_path("a");
     let on_a = |arguments: &[&str]| run_cli(&config, arguments);
 

@@ -117,7 +117,7 @@ fn a_trigger_without_a_run_can_be_rerun() {
 fn repairing_an_earlier_time_leaves_a_later_failure_visible(fleet: &mut Fleet, database: &Database) {
     let line = format!("test -e fixed && {RECORDS_ITS_TIME}");
     let [scheduled, stopped] =
-        [EVERY_SECOND, NEVER].map(|when| Schedule::new(fleet, database).job("a", when, &line, &[]));
+        [EVERY_SECOND, NEVER].map(|when| Schedule::new(fleet, database).slow_heartbeat().job("a", when, &line, &[]));
     fleet.start(&["web-1"], |host| scheduled.on(host));
     let failed = || database.runs_of("a").into_iter().filter(|run| run.state == "failed").collect::<Vec<_>>();
     eventually("it fails twice", WAIT_TIMEOUT, || failed().len() >= 2);

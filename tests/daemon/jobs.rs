@@ -35,9 +35,11 @@ pub fn finish_first_runs(fleet: &Fleet) {
     fs::write(fleet.folder().join("go"), "").unwrap();
 }
 
-/// Waits until the job's first run is running, and returns its first beat.
+/// Waits until all daemons are up and the job's first run is running, and returns its first beat.
 #[track_caller]
 pub fn wait_for_beat(fleet: &Fleet, job: &str) -> Entry {
+    // One daemon is enough for a beat, but a fault that follows must not find the others still starting.
+    fleet.wait_until_up();
     let first = || fleet.ledger().read().marked(Mark::Beat).find(|entry| entry.job == job).cloned();
     eventually_some(format!("the first run of {job} beats"), WAIT_TIMEOUT, first)
 }

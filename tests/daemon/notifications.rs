@@ -38,6 +38,7 @@ fn a_failure_streak_and_its_recovery_are_each_notified_once() {
     ];
     let schedule = Schedule::new(&fleet, &database).job("job", EVERY_SECOND, FAILS, &keys);
     fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
     let failed = || database.runs_of("job").into_iter().filter(|run| run.state == "failed").count();
     eventually("the job has failed repeatedly", WAIT_TIMEOUT, || failed() >= 14 && !notifications(&fleet).is_empty());
     let failures = notifications(&fleet);

@@ -180,7 +180,7 @@ fn undelivered_notifications_are_a_problem_until_they_are_discarded() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
     let receiver = Receiver::start(|_, _| 500);
-    let schedule = Schedule::new(&fleet, &database).job("job", NEVER, "true", &["notify = [\"ops\"]"]);
+    let schedule = Schedule::new(&fleet, &database).slow_heartbeat().job("job", NEVER, "true", &["notify = [\"ops\"]"]);
     let webhook = format!("[notify.ops]\nurl = \"{}/secret\"\nevents = [\"success\"]\n", receiver.url);
     fleet.start(&["a"], |host| schedule.on(host) + &webhook);
     fleet.trigger("a", "job");

@@ -132,6 +132,7 @@ fn two_jobs_with_one_lock_exclude_one_another() {
         &waits,
     );
     fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
     let ended = |job| fleet.ledger().read().marked(Mark::End).filter(|entry| entry.job == job).count();
     eventually("both jobs have run", WAIT_TIMEOUT, || ended("one") >= 5 && ended("two") >= 5);
     fleet.drain(WAIT_TIMEOUT);

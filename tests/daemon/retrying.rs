@@ -42,6 +42,7 @@ fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     let schedule =
         Schedule::new(&fleet, &database).job("job", &first, line, &keys).job("other", &second, "true", &other);
     fleet.start(&["a", "b"], |host| schedule.on(host));
+    fleet.wait_until_up();
     let last = wait_for_attempt(&database, 3, "succeeded");
     let attempts = attempts_of(&database);
     let states: Vec<_> = attempts.iter().map(|run| (run.attempt, run.state.as_str(), run.trigger.as_str())).collect();

@@ -257,7 +257,7 @@ fn the_timeline_and_messages_use_the_configured_time_zone() {
     let (database, socket) = (Database::sqlite_in(fleet.folder()), fleet.folder().join("http.sock"));
     let config = idle(&fleet, &database).on("web-1").replacen("[daemon]\n", "[daemon]\ntimezone = \"Asia/Tokyo\"\n", 1);
     fleet.start(&["web-1"], |_| format!("{config}\n[http]\nlisten = \"unix:{}\"\n", socket.display()));
-    fleet["web-1"].wait_for_event("http.listening", |_| true);
+    fleet.wait_until_up();
     let mut browser = Browser::new(&Endpoint::Unix(socket));
     browser.act("/jobs/idle", "trigger", &[]);
     let run = database.wait_for_run("idle", "has ended", |run| run.state == "succeeded");

@@ -266,6 +266,7 @@ fn a_lost_run_is_counted_by_the_host_that_recovers_it() {
         "web-1" => format!("{}\n[http]\nlisten = \"unix:{}\"\n", schedule.on(host), socket.display()),
         _ => schedule.on(host),
     });
+    fleet.wait_until_up();
     fleet["web-2"].wait_for_event("run.started", |_| true);
     let door = Endpoint::Unix(socket);
     eventually("both are alive", WAIT_TIMEOUT, || Scrape::of(&door).get("cronlatch_live_daemons") == 2.0);

@@ -58,8 +58,9 @@ impl Lane {
 }
 
 fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
-    // A long lease keeps recovery from running before the takeover.
-    let long_lease = |schedule: Schedule| schedule.timing(240_000, 60_000, 500);
+    // Recovery would release the lock before the takeover. It runs at a random time within a quarter of the heartbeat.
+    const DAY_MS: u64 = 86_400_000;
+    let long_lease = |schedule: Schedule| schedule.timing(7 * DAY_MS, 2 * DAY_MS, 500);
     let job = |schedule: Schedule| schedule.job("report", EVERY_SECOND, "true", &["lock = \"shared\""]);
     // `backup` must wait for the lock, or `report` would always get it first.
     let keys = ["lock = \"shared\"", "hosts = [\"web-2\"]", "overlap = \"wait\"", "wait_for = \"5m\""];
@@ -86,7 +87,10 @@ fn check_contention_and_takeover(mut fleet: Fleet, database: &Database) {
     fleet["web-1"].wait_for_event("http.listening", |_| true);
     let door = Endpoint::Unix(socket);
     let since = backup.claimed_at.unwrap().format("%Y-%m-%dT%H:%M:%SZ");
-    let html = page(&door, &format!("/timeline?since={since}"));
+    // The page ends at the daemon's estimate of the database time, which lags if a response was slow.
+    let html = eventually_some("the page includes the takeover", WAIT_TIMEOUT, || {
+        Some(page(&door, &format!("/timeline?since={since}"))).filter(|html| html.contains("taken over from"))
+    });
     let lane = lanes(&html).remove(0);
     assert_eq!(lane.name, "shared", "the lock that blocked the most triggers comes first");
     let blocked_count = database.runs_of("report").into_iter().filter(blocked).count();

@@ -163,8 +163,13 @@ fn an_unusable_config_is_unknown_and_an_invalid_job_file_is_a_warning() {
 fn a_job_removed_while_the_daemon_was_down_causes_no_warning() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());
-    let kept = Schedule::new(&fleet, &database).job("kept", NEVER, "true", &[]);
-    let both = Schedule::new(&fleet, &database).job("kept", NEVER, "true", &[]).job("old", NEVER, "false", &[]);
+    let kept = Schedule::new(&fleet, &database).slow_heartbeat().job("kept", NEVER, "true", &[]);
+    let both = Schedule::new(&fleet, &database).slow_heartbeat().job("kept", NEVER, "true", &[]).job(
+        "old",
+        NEVER,
+        "false",
+        &[],
+    );
     fleet.start(&["a"], |host| both.on(host));
     fleet.wait_until_up();
     let config = fleet.config_path("a");

@@ -61,6 +61,11 @@ impl Schedule {
         self
     }
 
+    /// Lets a daemon stall for 10 s instead of 2.4 s before it counts as dead, for tests that assert the cluster's health.
+    pub fn slow_heartbeat(self) -> Self {
+        self.timing(20_000, 5_000, 500)
+    }
+
     /// Sets how long jobs may keep running after the first SIGTERM.
     pub fn drain(mut self, drain: Duration) -> Self {
         self.drain = drain;
