@@ -29,14 +29,18 @@ fn a_flood_of_output_is_bounded_and_counted_and_does_not_affect_other_jobs() {
         .job(
             "flood",
             EVERY_SECOND,
-            &first_run(&format!("yes | head -c {FLOOD}; touch flooded; sleep 3; echo calm"), "held"),
+            &first_run(&format!("yes | head -c {FLOOD}; touch flooded; sleep 3; echo calm"), "measured"),
             &[],
         )
         .job("long", EVERY_SECOND, &first_run("touch held; until test -e flooded; do sleep 0.1; done", "."), &[])
         .job("quiet", EVERY_SECOND, "echo a word", &[]);
     fleet.start(&["a"], |host| schedule.on(host));
-    fleet.wait_until_up();
+    // The first runs open connections and start threads, whose memory is not due to the flood.
+    eventually("jobs have run", WAIT_TIMEOUT, || {
+        fleet.folder().join("held").exists() && database.runs_of("quiet").iter().any(|run| run.state == "succeeded")
+    });
     let before = resident_kib(&fleet["a"]);
+    fs::write(fleet.folder().join("measured"), "").unwrap();
     let mut peak = before;
     eventually("the flood is over", WAIT_TIMEOUT * 4, || {
         peak = peak.max(resident_kib(&fleet["a"]));

@@ -153,8 +153,9 @@ try {
 
   await step("find names whole beside long ones", async () => {
     await page.goto(`${home}/runs`);
-    const hosts = await page.locator(".history .host", { hasText: "web-1" }).evaluateAll(cells =>
-      cells.map(cell => {
+    // Each is found and measured in one step, because a live update may replace it, and it then has no size.
+    const hosts = await page.evaluate(() =>
+      [...document.querySelectorAll(".history .host")].filter(cell => cell.textContent.includes("web-1")).map(cell => {
         const text = document.createRange();
         text.selectNodeContents(cell);
         return text.getClientRects().length;
@@ -162,8 +163,10 @@ try {
     );
     assert.ok(hosts.length > 0 && hosts.every(lines => lines === 1), `hosts have lines: ${hosts}`);
     await page.goto(`${home}/timeline?since=15m`);
-    const cut = await page.locator(".lane .lock a").evaluateAll(names =>
-      names.filter(name => name.scrollWidth > name.clientWidth).map(name => name.textContent),
+    const cut = await page.evaluate(() =>
+      [...document.querySelectorAll(".lane .lock a")]
+        .filter(name => name.scrollWidth > name.clientWidth)
+        .map(name => name.textContent),
     );
     assert.deepEqual(cut, []);
   });
