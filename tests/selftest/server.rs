@@ -39,7 +39,10 @@ pub fn stop_and_verify(corner: &Fixture, command: Child) {
 #[track_caller]
 fn wait_for_a_while(corner: &Fixture) {
     let written = corner.written();
-    eventually("jobs run for a while", WAIT_TIMEOUT, || corner.written() > written + 200_000);
+    // The timeout applies to each step, so that it requires progress and not a fast machine.
+    while corner.written() <= written + 200_000 {
+        corner.wait_for_work();
+    }
 }
 
 /// Waits until jobs have stopped writing.
