@@ -45,10 +45,12 @@ class Lane:
     least: int | None = None
 
 
+STORE_MUTANTS = tuple(f"mutants::{module}::" for module in ("cases", "postgres", "rust", "sql", "sqlite"))
+
 UNIT_LANE = Lane("cpu", CORES)
 INTEGRATION_LANES = (
     Lane("cpu", CORES, ("config::", "import::", "layers::", "protocol::", "schedule::")),
-    Lane("database", 2 * CORES, ("pooler::", "store::")),
+    Lane("database", 2 * CORES, ("pooler::", "store::", *STORE_MUTANTS)),
     # Process tests that keep a core busy and would starve the heartbeats of other tests.
     Lane(
         "load",
@@ -69,8 +71,8 @@ INTEGRATION_LANES = (
         ),
         least=min(CORES + 1, 2 * CORES - 1),
     ),
-    Lane("exclusive", 1, ("million::", "mutants::", "soak::")),
-    Lane("chaos", 2 * CORES, ("selftest::",), least=2 * CORES - 1),
+    Lane("exclusive", 1, ("million::", "soak::")),
+    Lane("chaos", 2 * CORES, ("selftest::", "mutants::chaos::"), least=2 * CORES - 1),
     Lane("waiting", 8 * CORES, least=2 * CORES),
 )
 

@@ -201,9 +201,13 @@ mod tests {
     /// `tests/compat` checks the state inside; the envelope is private to this module.
     #[test]
     fn the_released_handover_envelope_is_readable() {
-        let released = include_str!("../../tests/compat/238661b/handover.json");
-        let envelope: Envelope<serde_json::Value> = serde_json::from_str(released).unwrap();
-        assert!(envelope.state.is_object() && !envelope.descriptors.is_empty());
+        for released in [
+            include_str!("../../tests/compat/238661b/handover.json"),
+            include_str!("../../tests/compat/6a52312/handover.json"),
+        ] {
+            let envelope: Envelope<serde_json::Value> = serde_json::from_str(released).unwrap();
+            assert!(envelope.state.is_object() && !envelope.descriptors.is_empty());
+        }
     }
 
     #[test]
