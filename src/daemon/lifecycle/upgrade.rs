@@ -99,6 +99,9 @@ async fn wait_until_idle(parts: &Components, timeout: Duration, parked: impl Fn(
 
 /// Resumes normal work from any phase of an upgrade.
 pub(super) fn abort(parts: &Components) {
+    if parts.ctx.handover.phase() == HandoverPhase::No {
+        return;
+    }
     let (runs, ended_pollers) = parts.ctx.handover.abort();
     runs.into_iter().for_each(|run| parts.executor.resume(run));
     for _ in 0..ended_pollers {
