@@ -256,13 +256,20 @@ impl Evidence {
                     took if took < earliest => verdict.add_violation(Rule::NotTooEarly, what),
                     // While another slot is free, no job needs this one.
                     _ if is_counted => continue,
-                    took if took > bounds.end && self.has_slow_claims(death.from, taken_at) => continue,
+                    took if took > bounds.end && self.has_slow_claims(death.from, death.from + bounds.end) => continue,
                     took if took > bounds.end => verdict.add_violation(Rule::NotTooLate, what),
                     _ => {}
                 }
                 verdict.takeovers.extend(took.to_std());
             }
         }
+    }
+
+    /// Returns whether all attempts under a grant have a result. The transaction that records the last result also
+    /// releases the lock, however slow the machine is.
+    pub(super) fn has_ended(&self, token: FencingToken) -> bool {
+        let mut attempts = self.uses.iter().filter(|row| row.token == Some(token)).peekable();
+        attempts.peek().is_some() && attempts.all(|row| row.state.is_final())
     }
 
     /// Returns the host's death if the run was lost because its host was killed while it held the lock.

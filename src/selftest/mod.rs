@@ -205,10 +205,9 @@ impl<'a> TestCluster<'a> {
                 stuck.push(host.name.clone());
             }
         }
-        self.collect_evidence(&mut evidence, from).await?;
-        // One transaction records a result and releases the lock, however slow the machine is.
-        let is_recorded = |run| evidence.runs.iter().any(|row| row.run == run && row.state.is_final());
-        let unreleased = self.held_locks(|holder| holder.run.is_some_and(is_recorded)).await?;
+        // A lock that was not released could expire before the last check.
+        let mut unreleased = self.collect_evidence(&mut evidence, from).await?;
+        unreleased.retain(|holder| evidence.has_ended(holder.token));
         // On a busy machine, new triggers would keep the one host from ever catching up.
         self.hosts[0].end_schedules(evidence.to)?;
         self.hosts[0].start()?;
@@ -219,10 +218,10 @@ impl<'a> TestCluster<'a> {
         let (mut unsettled, mut progressed_at) = (usize::MAX, Instant::now());
         while unsettled > 0 && progressed_at.elapsed() < SETTLE_TIMEOUT {
             let began = Instant::now();
-            match self.collect_evidence(&mut evidence, from).await.map(|()| evidence.check().unsettled()) {
-                Ok(left) if left < unsettled => (unsettled, progressed_at) = (left, Instant::now()),
-                Err(SelftestError::Store(error)) if error.is_transient() => {}
-                result => drop(result?),
+            self.collect_evidence(&mut evidence, from).await?;
+            let left = evidence.check().unsettled();
+            if left < unsettled {
+                (unsettled, progressed_at) = (left, Instant::now());
             }
             // The check must leave the CPU to the host that it waits for.
             tokio::time::sleep(POLL_INTERVAL + began.elapsed()).await;
@@ -230,20 +229,30 @@ impl<'a> TestCluster<'a> {
         if !self.hosts[0].stop().await {
             stuck.push(self.hosts[0].name.clone());
         }
-        self.collect_evidence(&mut evidence, from).await?;
-        evidence.held = [unreleased, self.held_locks(|_| true).await?].concat();
+        unreleased.extend(self.collect_evidence(&mut evidence, from).await?);
+        evidence.held = unreleased.iter().map(|holder| holder.resource.to_string()).collect();
         let mut verdict = evidence.check();
         verdict.add_stuck_hosts(&stuck);
         Ok(verdict)
     }
 
-    async fn held_locks(&self, is_selected: impl Fn(&Holder) -> bool) -> Result<Vec<String>, StoreError> {
-        let holders = self.store.locks().await?.into_iter().map(|lock| lock.holder);
-        Ok(holders.filter(|it| !it.remaining.is_zero() && is_selected(it)).map(|it| it.resource.to_string()).collect())
+    /// Reads the current history and ledger into `evidence`, and returns who holds a lock after that.
+    async fn collect_evidence(
+        &self,
+        evidence: &mut Evidence,
+        from: DateTime<Utc>,
+    ) -> Result<Vec<Holder>, SelftestError> {
+        let began = Instant::now();
+        loop {
+            match self.read_evidence(evidence, from).await {
+                Err(SelftestError::Store(error)) if error.is_transient() && began.elapsed() < SETTLE_TIMEOUT => {}
+                result => return result,
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
-    /// Reads the current history and ledger into `evidence`.
-    async fn collect_evidence(&self, evidence: &mut Evidence, from: DateTime<Utc>) -> Result<(), SelftestError> {
+    async fn read_evidence(&self, evidence: &mut Evidence, from: DateTime<Utc>) -> Result<Vec<Holder>, SelftestError> {
         const PAGE: u32 = 1_000;
         let mut filter = RunFilter { job: None, state: None, since: None, before: None, id_end: None, limit: PAGE };
         evidence.runs.clear();
@@ -258,7 +267,8 @@ impl<'a> TestCluster<'a> {
         evidence.missed = self.store.missed(&RunFilter { before: None, limit: u32::MAX, ..filter }).await?;
         evidence.uses = self.store.lock_uses(from - TimeDelta::minutes(1), None).await?;
         evidence.entries = self.ledger.read()?;
-        Ok(())
+        let holders = self.store.locks().await?.into_iter().map(|lock| lock.holder);
+        Ok(holders.filter(|holder| !holder.remaining.is_zero()).collect())
     }
 }
 

@@ -33,6 +33,7 @@ mutants! {
     postgres_finishing_releases_the_lock_of_another_owner: postgres::FINISHING_RELEASES_ANY_LOCK => NoOverlap,
     postgres_a_batch_does_not_deduplicate_triggers: postgres::BATCHES_DO_NOT_DEDUPLICATE => StartedOnce,
     sqlite_a_claim_ignores_the_holder_of_its_lock: sqlite::CLAIMS_IGNORE_THE_HOLDER => NoOverlap,
+    sqlite_finishing_keeps_the_lock: sqlite::FINISHING_KEEPS_THE_LOCK => AllIsClosed,
     sqlite_a_batch_grants_a_held_lock: sqlite::BATCHES_GRANT_HELD_LOCKS => NoOverlap,
     sqlite_a_batch_does_not_deduplicate_triggers: sqlite::BATCHES_DO_NOT_DEDUPLICATE => StartedOnce,
     the_shim_has_no_lease_deadline: rust::NO_LEASE_DEADLINE => NoOverlap,

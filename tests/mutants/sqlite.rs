@@ -48,6 +48,17 @@ fn a_renewal_ignores_the_owner() {
     .assert_fails("renewing::renewing_another_owners_lock_reports_a_takeover");
 }
 
+/// Both the batch and the general statement leave the lock to expire.
+pub const FINISHING_KEEPS_THE_LOCK: SqlMutant = mutant(&[
+    ("WHERE released_at IS NULL AND id IN (SELECT l.id", "WHERE false AND id IN (SELECT l.id"),
+    ("WHERE resource = $1 AND token = $2 AND released_at IS NULL", "WHERE resource = $1 AND token = $2 AND false"),
+]);
+
+#[test]
+fn finishing_keeps_the_lock() {
+    FINISHING_KEEPS_THE_LOCK.assert_fails("finishing::finishing_records_the_result_and_releases_the_lock");
+}
+
 /// The lookup checks the owner and the token, and the write checks the token again.
 pub const FINISHING_RELEASES_ANY_LOCK: SqlMutant = mutant(&[
     ("AND l.owner = $2 AND l.token = $3 AND l.released_at IS NULL", "AND l.released_at IS NULL"),

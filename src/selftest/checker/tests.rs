@@ -199,21 +199,38 @@ fn detects_early_and_late_takeovers_unless_another_fault_overlaps() {
 
 #[test]
 fn slow_claims_excuse_a_late_takeover_but_not_an_early_one() {
-    for (after, delay, kind, expected) in [
-        (7_000, 1_700, TriggerKind::Schedule, vec![]),
-        (7_000, 1_500, TriggerKind::Schedule, vec![Rule::NotTooLate]),
-        (7_000, 1_700, TriggerKind::CatchUp, vec![Rule::NotTooLate]),
-        (2_000, 1_700, TriggerKind::Schedule, vec![Rule::NotTooEarly]),
+    for (after, second, delay, kind, expected) in [
+        (7_000, 11, 1_700, TriggerKind::Schedule, vec![]),
+        (7_000, 11, 1_500, TriggerKind::Schedule, vec![Rule::NotTooLate]),
+        (7_000, 11, 1_700, TriggerKind::CatchUp, vec![Rule::NotTooLate]),
+        (2_000, 11, 1_700, TriggerKind::Schedule, vec![Rule::NotTooEarly]),
+        // The takeover was already late when this claim was due.
+        (20_000, 25, 1_700, TriggerKind::Schedule, vec![Rule::NotTooLate]),
     ] {
         let mut case = Case::new();
         case.takeover(after);
-        let run = case.run(11, RunState::Skipped);
+        let run = case.run(second, RunState::Skipped);
         case.evidence.runs[3].kind = kind;
-        let (scheduled_at, created_at) = (at(11), at(11) + TimeDelta::milliseconds(delay));
+        let (scheduled_at, created_at) = (at(second), at(second) + TimeDelta::milliseconds(delay));
         let blocked = LockUse { run, scheduled_at, created_at, token: None, ..case.evidence.uses[1].clone() };
         case.evidence.uses.push(blocked);
         assert_eq!(case.violated_rules(), expected, "taken after {after} ms, {kind:?} claimed after {delay} ms");
     }
+}
+
+#[test]
+fn a_grant_has_ended_once_all_its_attempts_have_a_result() {
+    let mut case = Case::new();
+    case.takeover(4_000);
+    let first =
+        LockUse { token: Some(FencingToken::new(99)), state: RunState::Failed, ..case.evidence.uses[0].clone() };
+    let mut has_ended = |attempts: &[LockUse]| {
+        case.evidence.uses = attempts.to_vec();
+        case.evidence.has_ended(FencingToken::new(99))
+    };
+    assert!(!has_ended(&[]), "the holder is unknown");
+    assert!(has_ended(std::slice::from_ref(&first)));
+    assert!(!has_ended(&[LockUse { state: RunState::Claimed, ..first.clone() }, first]), "a retry keeps the lock");
 }
 
 #[test]
