@@ -72,7 +72,9 @@ INTEGRATION_LANES = (
         least=min(CORES + 1, 2 * CORES - 1),
     ),
     Lane("exclusive", 1, ("million::", "soak::")),
-    Lane("chaos", 2 * CORES, ("selftest::", "mutants::chaos::"), least=2 * CORES - 1),
+    Lane("chaos", 2 * CORES, ("selftest::",), least=2 * CORES - 1),
+    # One process, because these tests share a build and the runs of the unmutated program.
+    Lane("mutants", CORES + 1, ("mutants::chaos::",)),
     Lane("waiting", 8 * CORES, least=2 * CORES),
 )
 
@@ -312,7 +314,6 @@ def prefer_memory_filesystem() -> None:
 
 
 def main() -> int:
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # For `tests/run --list | head`.
     for number in (signal.SIGTERM, signal.SIGHUP):
         # Unwind as for Ctrl-C, which kills the tests that have their own sessions.
         signal.signal(number, signal.default_int_handler)
@@ -335,6 +336,7 @@ def main() -> int:
         if not any(text in name for name in full_names):
             sys.exit(f"tests/run: no test name contains {text!r}; see tests/run --list")
     if options.list:
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # For `tests/run --list | head`.
         print("\n".join(full_names))
         return 0
     if options.long and selected["fuzz"]:

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-/// Lists each value of `old` that is missing or different in `new`. Fields named in `free` only keep their type.
+/// Lists each value of `old` that is missing or different in `new`. Fields named in `free` only keep their type
+/// and, for a list, its length.
 pub fn differences(path: &str, old: &Value, new: &Value, free: &[&str]) -> Vec<String> {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => old
             .iter()
             .flat_map(|(key, old)| match new.get(key) {
                 None => vec![format!("{path}.{key} is missing")],
-                Some(new) if free.contains(&key.as_str()) && type_name(old) == type_name(new) => vec![],
+                Some(new) if free.contains(&key.as_str()) && outline(old) == outline(new) => vec![],
                 Some(new) => differences(&format!("{path}.{key}"), old, new, free),
             })
             .collect(),
@@ -38,6 +39,10 @@ pub fn shape(path: &str, value: &Value) -> BTreeSet<String> {
     lines
 }
 
+fn outline(value: &Value) -> (&'static str, Option<usize>) {
+    (type_name(value), value.as_array().map(Vec::len))
+}
+
 fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -59,6 +64,8 @@ fn only_additions_and_free_fields_are_compatible() {
         ["[0].signal is missing", r#"[0].state was "lost", is "gone""#, r#"[0].text was "a", is 1"#]
     );
     assert_eq!(compare(json!([])).len(), 1);
+    let notes = |new| differences("", &json!({"notes": ["a"]}), &json!({"notes": new}), &["notes"]).len();
+    assert_eq!((notes(json!(["b"])), notes(json!([]))), (0, 1));
 }
 
 #[test]

@@ -19,7 +19,8 @@ fn is_long() -> bool {
     std::env::var_os("CRONLATCH_TEST_LONG").is_some()
 }
 
-/// Returns the limit on the CPU time of one input, before [`cpu`] scales it. A long run finds slower inputs.
+/// Returns the limit on the CPU time of one input, before [`cpu`] scales it. A long run is optimized, which makes the
+/// reference work several times faster and the scaled limit lower.
 fn cpu_limit() -> Duration {
     Duration::from_millis(if is_long() { 1_500 } else { 1_000 })
 }
