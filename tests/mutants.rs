@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`postgres`], [`sqlite`] | short | A case of `tests/store` or [`cases`] fails, so the mutated SQL is executed. |
 //! | [`rust`] | short | The mutated Rust code exists outside comments and tests. |
-//! | [`chaos`] | long | `cronlatch selftest --chaos` reports the guarantee that the mutant breaks. |
+//! | [`chaos`] | long | `cronlatch selftest --chaos`, or a process test, reports the broken guarantee. |
 //!
 //! A mutant is a copy of a built program with some bytes replaced, so the product has no hook for it. SQL mutants need
 //! no build, and the Rust mutants share one.

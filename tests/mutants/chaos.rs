@@ -36,11 +36,20 @@ mutants! {
     sqlite_finishing_keeps_the_lock: sqlite::FINISHING_KEEPS_THE_LOCK => AllIsClosed,
     sqlite_a_batch_grants_a_held_lock: sqlite::BATCHES_GRANT_HELD_LOCKS => NoOverlap,
     sqlite_a_batch_does_not_deduplicate_triggers: sqlite::BATCHES_DO_NOT_DEDUPLICATE => StartedOnce,
-    the_shim_has_no_lease_deadline: rust::NO_LEASE_DEADLINE => NoOverlap,
     a_run_ends_when_its_main_process_exits: rust::RUN_ENDS_WITH_MAIN_PROCESS => NoOverlap,
     runs_of_dead_hosts_are_not_recovered: rust::NO_RECOVERY => AllIsClosed,
     missed_triggers_are_not_scanned_for: rust::NO_CATCH_UP_SCAN => NothingLost,
     failed_runs_are_recorded_as_succeeded: rust::FAILURES_SUCCEED => RowsAreTrue,
+}
+
+/// The self-test sees this only if it happens to suspend a daemon for longer than the TTL during a long job. A process
+/// test always does so.
+#[test]
+#[ignore = "needs --long"]
+fn the_shim_has_no_lease_deadline() {
+    let case = "daemon::process_trees::a_stopped_daemon_loses_its_job_and_overwrites_no_successor_on_sqlite";
+    let output = rust::NO_LEASE_DEADLINE.build().run_process_test(case);
+    assert!(output.contains("runs overlapped") && output.contains("0 passed; 1 failed"), "{output}");
 }
 
 /// Seeds and durations. The self-test reports only at its end, so a short one comes first. Each seed injects different
