@@ -60,6 +60,13 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 14, min_reader: 2, sql: include_str!("../../../migrations/postgres/0014_job_api.sql") },
     Migration { version: 15, min_reader: 2, sql: include_str!("../../../migrations/postgres/0015_sign_outs.sql") },
     Migration { version: 16, min_reader: 2, sql: include_str!("../../../migrations/postgres/0016_batches.sql") },
+    Migration { version: 17, min_reader: 2, sql: include_str!("../../../migrations/postgres/0017_waiting_policy.sql") },
+    Migration {
+        version: 18,
+        min_reader: 2,
+        sql: include_str!("../../../migrations/postgres/0018_trigger_outcomes.sql"),
+    },
+    Migration { version: 19, min_reader: 2, sql: include_str!("../../../migrations/postgres/0019_alert_state.sql") },
 ];
 
 #[async_trait]

@@ -1,0 +1,1 @@
+-- One outcome for each trigger, whatever is pruned.

@@ -1,0 +1,1 @@
+-- Alert state that follows the outcomes of triggers.

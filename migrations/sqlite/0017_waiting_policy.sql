@@ -1,0 +1,1 @@
+-- One waiting policy for every kind of run.
