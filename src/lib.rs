@@ -81,6 +81,9 @@ pub mod operator;
 pub mod run;
 pub mod selftest;
 pub mod shim;
+#[cfg(test)]
+#[path = "../tests/simulation/mod.rs"]
+mod simulation;
 pub mod store;
 pub mod telemetry;
 mod text;

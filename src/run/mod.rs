@@ -43,6 +43,8 @@ pub use compat::*;
 pub(crate) use environment::unpassed_variables;
 pub use environment::{RunIdentity, spawn_request};
 pub use handover::{DetachedRun, Handover, HandoverPhase, QuiesceCounts, RunSnapshot, WorkGuard};
+#[cfg(test)]
+pub(crate) use notify::test_support;
 pub(crate) use notify::{
     Alert, AlertSink, COMMAND_TIMEOUT, MAX_CONCURRENT_DELIVERIES, OutboxSignal, Reported, payload_to_send, webhook,
 };

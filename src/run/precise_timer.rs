@@ -20,6 +20,10 @@ pub(crate) struct PreciseTimer {
 impl PreciseTimer {
     /// Must be called within a tokio runtime.
     pub fn new() -> Self {
+        #[cfg(test)]
+        if shim::test_support::Machine::current().is_some() {
+            return Self::default();
+        }
         let timer = Timer::new().and_then(|timer| shim::register(timer.into()));
         Self { timer: timer.inspect_err(|error| tracing::debug!("Cannot create a kernel timer: {error}")).ok() }
     }

@@ -70,6 +70,8 @@ pub(crate) use launch::inspect_environment;
 pub use launch::{Variable, VariableSource, environment_of};
 pub use passwd::{User, current_user};
 pub use signals::Signals;
+#[cfg(test)]
+pub(crate) use spawner::test_support;
 pub use spawner::{CallersStreams, Child, ChildEvent, ChildSnapshot, Output, SpawnError, Spawner, SpawnerSnapshot};
 pub(crate) use sys::register;
 pub use sys::{is_clock_synchronised, trim_heap};

@@ -81,6 +81,8 @@ mod schema;
 mod sessions;
 mod silences;
 mod sqlite;
+#[cfg(test)]
+pub(crate) mod test_support;
 mod time_zones;
 mod timeline;
 

@@ -34,6 +34,8 @@ pub(super) struct Connections<C: Connection> {
     idle: Mutex<Vec<Idle<C>>>,
     permits: Arc<Semaphore>,
     timeout: Duration,
+    #[cfg(test)]
+    pub(super) link: super::test_support::Route,
 }
 
 struct Idle<C> {
@@ -68,7 +70,14 @@ pub(super) struct Call<C: Connection> {
 impl<C: Connection> Connections<C> {
     pub(super) fn new(options: C::Target, size: u32, timeout: Duration) -> Arc<Self> {
         let size = usize::try_from(size.max(1)).unwrap_or(1);
-        Arc::new(Self { options, idle: Mutex::default(), permits: Arc::new(Semaphore::new(size)), timeout })
+        Arc::new(Self {
+            options,
+            idle: Mutex::default(),
+            permits: Arc::new(Semaphore::new(size)),
+            timeout,
+            #[cfg(test)]
+            link: super::test_support::Route::current(),
+        })
     }
 
     pub(super) fn options(&self) -> &C::Target {
@@ -134,6 +143,8 @@ impl<C: Connection> Connections<C> {
         timeout: Duration,
         permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Call<C>, StoreError> {
+        #[cfg(test)]
+        self.link.reach(operation, deadline, timeout).await?;
         let (connection, server) = match self
             .reuse(deadline)
             .await
@@ -141,7 +152,10 @@ impl<C: Connection> Connections<C> {
         {
             Some(connection) => connection,
             None => {
-                C::open(&self.options, deadline).await.map_err(|source| count_failure(not_sent(operation, source)))?
+                let opening = C::open(&self.options, deadline);
+                #[cfg(test)]
+                let opening = self.link.complete(opening);
+                opening.await.map_err(|source| count_failure(not_sent(operation, source)))?
             }
         };
         let (pool, connection) = (self.clone(), Some(connection));
@@ -161,7 +175,10 @@ impl<C: Connection> Connections<C> {
         if C::Database::NAME != Postgres::NAME || since.elapsed() < PING_AFTER {
             return Ok(Some((connection, server)));
         }
-        let pinged = timeout_at(deadline, connection.ping()).await;
+        let ping = connection.ping();
+        #[cfg(test)]
+        let ping = self.link.complete(ping);
+        let pinged = timeout_at(deadline, ping).await;
         if matches!(pinged, Ok(Ok(()))) {
             return Ok(Some((connection, server)));
         }
@@ -178,7 +195,10 @@ impl<C: Connection> Call<C> {
     {
         self.is_used = true;
         let connection = self.connection.as_mut().expect("a failed call is never reused");
-        match timeout_at(self.deadline, statement(connection)).await {
+        let statement = statement(connection);
+        #[cfg(test)]
+        let statement = self.pool.link.execute(statement);
+        match timeout_at(self.deadline, statement).await {
             // The new primary may lack what this statement did, and the check for lost commits may have run already.
             Ok(Ok(_)) if self.server != C::current_server(&self.pool.options) => {
                 Err(count_failure(server_changed(self.operation)))

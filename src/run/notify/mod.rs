@@ -32,6 +32,8 @@ use crate::store::{Extensions, RunResult, SharedStore, Silence, SilenceAlert};
 use crate::trigger::{MissedReason, RunState, Target, Trigger};
 pub(crate) use command::COMMAND_TIMEOUT;
 use direct::{DirectWorker, Subject};
+#[cfg(test)]
+pub(crate) use http::test_support;
 use job_queues::{Enqueued, JobQueues};
 pub(crate) use payload::{Alert, payload_to_send};
 pub use ping::ping_once;

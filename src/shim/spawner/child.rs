@@ -29,6 +29,8 @@ pub(super) struct ShimHandle {
     /// `None` if the shim was inherited in an upgrade, in which case it is not reused.
     pub(super) server: Option<ServerSocket>,
     pub(super) pool: ShimPool,
+    #[cfg(test)]
+    pub(super) stand_in: Option<super::test_support::Process>,
 }
 
 /// The state of a [`Child`] that is passed on during an upgrade.
@@ -81,6 +83,10 @@ impl Child {
     /// Waits for the next event. After [`ChildEvent::Ended`] or [`ChildEvent::Vanished`], it always returns
     /// [`ChildEvent::Vanished`]. Cancel safe.
     pub async fn next(&mut self) -> ChildEvent {
+        #[cfg(test)]
+        if let Some(process) = &mut self.shim.stand_in {
+            return process.end().await;
+        }
         loop {
             let Some(channel) = &mut self.shim.channel else { return ChildEvent::Vanished };
             return match channel.next().await {
@@ -143,6 +149,10 @@ impl Child {
     /// Detaches the child for an upgrade, without affecting its processes. Unread reports stay in the channel for the
     /// new daemon. Returns `None` if the shim is gone.
     pub fn into_snapshot(mut self, to: &mut Descriptors) -> Option<ChildSnapshot> {
+        #[cfg(test)]
+        if self.shim.stand_in.take().is_some() {
+            return Some(super::test_support::snapshot(self.pid(), to));
+        }
         let (channel, shim) = self.shim.channel.take()?.into_parts()?;
         let [pid, shim] = [self.pid, shim].map(|pid| pid.as_raw_pid());
         Some(ChildSnapshot { pid, shim, channel: to.keep(channel) })
@@ -155,7 +165,21 @@ impl Child {
 }
 
 impl ShimHandle {
+    pub(super) fn new(channel: ShimChannel, server: Option<ServerSocket>, pool: ShimPool) -> Self {
+        Self {
+            channel: Some(channel),
+            server,
+            pool,
+            #[cfg(test)]
+            stand_in: None,
+        }
+    }
+
     fn send_control(&self, control: Control) {
+        #[cfg(test)]
+        if let Some(process) = &self.stand_in {
+            process.send(control);
+        }
         if let Some(channel) = &self.channel {
             channel.send_control(control);
         }

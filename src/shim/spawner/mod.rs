@@ -11,6 +11,8 @@ mod pool;
 mod reaper;
 mod registry;
 mod streams;
+#[cfg(test)]
+pub(crate) mod test_support;
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -72,6 +74,8 @@ pub struct Spawner {
     user: User,
     /// `None` unless this process is a subreaper.
     reaper_state: Option<watch::Receiver<ReaperSnapshot>>,
+    #[cfg(test)]
+    machine: Option<Arc<test_support::Machine>>,
 }
 
 // Part of the released API. A panic cannot leave the collections behind its mutexes inconsistent.
@@ -131,19 +135,35 @@ impl Spawner {
     /// Fails if its channel is missing or cannot be registered. The shim then stops the job by itself.
     pub fn adopt(&self, snapshot: &ChildSnapshot, from: &mut Descriptors) -> io::Result<Child> {
         let channel = from.take(snapshot.channel)?;
+        #[cfg(test)]
+        if let Some(machine) = &self.machine {
+            return Ok(machine.child(snapshot.pid));
+        }
         let pids = Pid::from_raw(snapshot.pid).zip(Pid::from_raw(snapshot.shim));
         let (pid, shim) = pids.ok_or_else(|| io::Error::other("the inherited run has an invalid process ID"))?;
         let channel = ShimChannel::inherited(channel, shim, self.shims.clone())?;
-        let shim = ShimHandle { channel: Some(channel), server: None, pool: self.pool.clone() };
+        let shim = ShimHandle::new(channel, None, self.pool.clone());
         Ok(Child { shim, pid, output: None, input: None, exited_before_stop: false })
     }
 
     fn start_with(executable: Executable, session: Session, reaper: Option<Reaper>) -> io::Result<Self> {
+        #[cfg(test)]
+        if let Some(machine) = test_support::Machine::current() {
+            return Ok(machine.spawner());
+        }
         let pool = ShimPool::default();
         let shims = reaper.as_ref().map(|reaper| reaper.shims.clone()).unwrap_or_default();
         let reaper_state = reaper.as_ref().map(Reaper::subscribe);
         let server = MonitorTask { executable, session, pool: pool.clone(), shims: shims.clone(), reaper }.start()?;
-        Ok(Self { server, pool, shims, user: current_user(), reaper_state })
+        Ok(Self {
+            server,
+            pool,
+            shims,
+            user: current_user(),
+            reaper_state,
+            #[cfg(test)]
+            machine: None,
+        })
     }
 
     /// Waits until the task that restarts the fork server has exited, which is a bug. No job can be started after that.
@@ -192,6 +212,10 @@ impl Spawner {
         streams: Streams<'_>,
         cancel: impl Future<Output = ()>,
     ) -> Result<Child, SpawnError> {
+        #[cfg(test)]
+        if let Some(machine) = &self.machine {
+            return machine.spawn(request);
+        }
         let mut cancel = std::pin::pin!(cancel);
         for attempt in 1..=MAX_ATTEMPTS {
             match self.try_spawn(request, streams, cancel.as_mut()).await? {
@@ -255,12 +279,12 @@ impl Spawner {
                 return Err(io::Error::other("the fork server has exited"));
             };
             if let Some(channel) = pool.take(&server) {
-                return Ok(ShimHandle { channel: Some(channel), server: Some(server), pool });
+                return Ok(ShimHandle::new(channel, Some(server), pool));
             }
             let (ours, theirs) = socket::pair()?;
             if request_shim(&server, &theirs).await? {
                 let channel = ShimChannel::new(ours, self.shims.clone())?;
-                return Ok(ShimHandle { channel: Some(channel), server: Some(server), pool });
+                return Ok(ShimHandle::new(channel, Some(server), pool));
             }
             self.server.wait_for_replacement(&server).await;
         }

@@ -198,3 +198,13 @@ impl ForkServerProcess {
         self.process.wait().map_or_else(|error| error.to_string(), |status| status.to_string())
     }
 }
+
+#[cfg(test)]
+impl ForkServerMonitor {
+    /// Returns a monitor that never starts a fork server.
+    #[expect(clippy::disallowed_methods, reason = "the task is aborted on drop")]
+    pub(super) fn idle() -> Self {
+        let (sender, current) = watch::channel(None);
+        Self { current, task: tokio::spawn(async move { sender.closed().await }) }
+    }
+}

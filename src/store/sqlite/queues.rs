@@ -87,6 +87,8 @@ impl LockQueues for SqliteStore {
     }
 
     async fn released(&self) {
+        #[cfg(test)]
+        self.work.link.until_release_is_possible().await;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 

@@ -4,6 +4,8 @@
 //! so error messages never contain one.
 
 mod proxy;
+#[cfg(test)]
+pub(crate) mod test_support;
 
 use std::io::Read;
 use std::sync::{Arc, LazyLock};
@@ -122,6 +124,10 @@ fn send_once(
     ) -> RequestBuilder<B> {
         let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(name, value));
         builder.config().proxy(proxy).timeout_global(Some(deadline.saturating_duration_since(Instant::now()))).build()
+    }
+    #[cfg(test)]
+    if let Some(response) = test_support::answer(url, body) {
+        return Ok(response);
     }
     let proxy = proxy::choose(url, |name| std::env::var(name).ok())?;
     let route = if proxy.is_some() { " (using a proxy)" } else { "" };

@@ -1,0 +1,117 @@
+//! The meaning of a job's keys, with the defaults of the configuration reference.
+
+use serde_json::Value;
+
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Job, Keys, SECOND, parse_time};
+
+pub const HOUR: Time = 3_600 * SECOND;
+pub const WEEK: Time = 7 * 24 * HOUR;
+
+/// When Berlin's clocks go back, so that the hour before and the hour after have the same local times.
+const FOLD: &str = "2027-10-31T01:00:00Z";
+
+impl Job {
+    pub fn has(&self, key: &str) -> bool {
+        self.0.contains_key(key)
+    }
+
+    pub fn text(&self, key: &str) -> &str {
+        self.0.get(key).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    pub fn number(&self, key: &str, default: i64) -> i64 {
+        self.0.get(key).map_or(default, |value| value.as_i64().unwrap())
+    }
+
+    pub fn list(&self, key: &str) -> Vec<&str> {
+        self.0.get(key).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+
+    pub fn duration(&self, key: &str) -> Option<Time> {
+        Some(humantime::parse_duration(self.0.get(key)?.as_str()?).unwrap().as_millis().try_into().unwrap())
+    }
+
+    fn time(&self, key: &str) -> Option<Time> {
+        self.0.get(key)?.as_str().map(parse_time)
+    }
+
+    pub fn is_enabled(&self) -> bool {
+        !self.has("_absent") && self.0.get("enabled") != Some(&Value::Bool(false))
+    }
+
+    pub fn runs_everywhere(&self) -> bool {
+        self.text("run_on") == "every"
+    }
+
+    pub fn may_run_offline(&self) -> bool {
+        self.text("when_unreachable") == "run"
+    }
+
+    pub fn may_outlive_lease(&self) -> bool {
+        self.text("on_lease_lost") == "continue" || self.may_run_offline()
+    }
+
+    pub fn start_deadline(&self) -> Time {
+        self.duration("start_deadline").unwrap_or(300 * SECOND)
+    }
+
+    pub fn wait_for(&self) -> Time {
+        self.duration("wait_for").unwrap_or(self.start_deadline())
+    }
+
+    pub fn splay(&self) -> Time {
+        self.duration("splay").unwrap_or(0)
+    }
+
+    pub fn is_success(&self, exit_code: i32) -> bool {
+        exit_code == 0 || self.has("success_codes")
+    }
+
+    pub fn inherits_day(&self) -> bool {
+        self.0.get("parameters").is_some_and(|parameters| parameters["day"]["inherit"] == true)
+    }
+
+    pub fn admits(&self, host: &str, daemon: &Keys) -> bool {
+        (!self.has("hosts") || self.list("hosts").contains(&host))
+            && (!self.has("labels") || daemon.contains_key("labels"))
+    }
+
+    /// Returns the start and end of the blackout, if there is one.
+    pub fn blackout(&self) -> Option<(Time, Time)> {
+        let bound = |name: &str| Some(parse_time(self.0.get("blackouts")?[0][name].as_str()?));
+        bound("from").zip(bound("until"))
+    }
+
+    pub fn active_period(&self) -> (Time, Time) {
+        (self.time("active_from").unwrap_or(0), self.time("active_until").unwrap_or(Time::MAX / 2))
+    }
+
+    /// Returns the scheduled times in `from..=to`, including those in a blackout.
+    pub fn times(&self, from: Time, to: Time) -> Vec<Time> {
+        let (first, last) = self.active_period();
+        let (from, to) = (from.max(first), to.min(last));
+        let period = match (self.duration("every"), self.text("schedule")) {
+            (Some(period), _) => period,
+            (None, "*/30 * * * * *") => 30 * SECOND,
+            (None, "") => return Vec::from_iter(self.time("at").filter(|at| (from..=to).contains(at))),
+            (None, other) => panic!("the checker does not know the expression {other}"),
+        };
+        let (first, fold) = (from + (self.duration("offset").unwrap_or(0) - from).rem_euclid(period), parse_time(FOLD));
+        let left_out = match self.text("dst_fold") {
+            "first" => fold..fold + HOUR,
+            "second" => fold - HOUR..fold,
+            _ => 0..0,
+        };
+        (first..=to).step_by(period.try_into().unwrap()).filter(|time| !left_out.contains(time)).collect()
+    }
+
+    /// Whether the time is on the edge of the active period or a blackout, where the rules do not say what applies.
+    pub fn is_on_edge(&self, time: Time) -> bool {
+        self.blackout().is_some_and(|(_, until)| time == until) || time == self.active_period().1
+    }
+
+    pub fn is_blacked_out(&self, time: Time) -> bool {
+        self.blackout().is_some_and(|(from, until)| (from..until).contains(&time))
+    }
+}

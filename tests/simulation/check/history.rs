@@ -1,0 +1,103 @@
+//! The history agrees with what the stand-ins saw.
+
+use super::Check;
+use super::definition::HOUR;
+use super::model::{GRACE, Model};
+use crate::simulation::scenario::SECOND;
+use crate::simulation::trace::{Execution, State, clock};
+
+pub const CHECKS: &[Check] = &[results, known_results, ranges, excuses];
+
+/// Whether the daemon lived and kept trying until it could reach the database again.
+fn could_record(model: &Model<'_>, execution: &Execution) -> bool {
+    let (host, mut reachable) = (&execution.host, execution.end);
+    let faults = || model.periods(host, State::Cut).chain(model.periods(host, State::Degraded));
+    while let Some(fault) = faults().find(|it| it.from <= reachable + GRACE && reachable < it.to) {
+        reachable = fault.to;
+    }
+    let until = reachable + if reachable == execution.end { SECOND } else { GRACE };
+    let halts = [State::Down, State::Stopping, State::Suspended];
+    until < model.now && !halts.iter().any(|state| model.was(host, *state, execution.start, until))
+}
+
+fn results(model: &Model<'_>) {
+    for execution in model.trace.executions.iter().filter(|it| it.end < model.now - GRACE) {
+        let Some(row) = model.trace.rows.get(&execution.run) else {
+            model.report("unrecorded_run", format!("{} is not in the history", execution.name()));
+            continue;
+        };
+        // A job that ignores TERM can exit by itself after it was told to stop.
+        let was_stopped = execution.exit_code.is_none() || execution.definition.has("_ignores_term");
+        let margin = if execution.definition.has("_ignores_term") { 0 } else { 400 };
+        let is_true = match row.state {
+            "succeeded" => execution.succeeded(),
+            "failed" => !execution.succeeded() || row.reason == "timeout",
+            "cancelled" => was_stopped || margin > 0 && !row.reason.is_empty(),
+            "lost" => was_stopped || !could_record(model, execution) || row.reason == "lease_not_renewed",
+            "claimed" | "running" => execution.end > model.trace.healed,
+            _ => false,
+        };
+        if !is_true || row.host.as_ref() != Some(&execution.host) {
+            let text =
+                format!("{} ended with {:?}, but is recorded as {}", execution.name(), execution.exit_code, row.name());
+            model.report("wrong_result", text);
+        }
+    }
+    for row in model.rows().filter(|row| matches!(row.state, "succeeded" | "failed") && model.execution(row).is_none())
+    {
+        model.report("invented_run", format!("{} never started", row.name()));
+    }
+}
+
+/// Rule 5: after an outage of the database, a result that its daemon knows is not declared lost.
+fn known_results(model: &Model<'_>) {
+    for execution in model.trace.executions.iter().filter(|it| it.succeeded() && could_record(model, it)) {
+        let Some(row) = model.trace.rows.get(&execution.run).filter(|row| row.state == "succeeded") else { continue };
+        let faults = model.periods(&execution.host, State::Cut).chain(model.periods(&execution.host, State::Degraded));
+        let mut faults =
+            faults.filter(|it| execution.start - 60 * SECOND <= it.to && it.from <= execution.end + 300 * SECOND);
+        // Other hosts cannot tell a host that is cut off from one that has crashed.
+        if faults.any(|it| !it.of.is_empty() && model.hosts().count() > 1 || it.state == State::Degraded) {
+            continue;
+        }
+        let was_rerun = model.attempts(row).iter().any(|it| it.attempt > row.attempt && model.execution(it).is_some());
+        let was_reported =
+            model.trace.alerts.iter().any(|(_, alert)| alert["id"] == row.id && alert["state"] == "lost");
+        if (was_rerun || was_reported) && !execution.definition.may_outlive_lease() {
+            model.report("false_loss", format!("{} succeeded, but was declared lost", execution.name()));
+        }
+    }
+}
+
+/// A range counts the due times in it that have no run.
+fn ranges(model: &Model<'_>) {
+    for range in model.trace.ranges.iter().filter(|it| it.to - it.from < 3 * HOUR) {
+        let Some(job) = model.stable(&range.job, range.from, range.recorded) else { continue };
+        let rows =
+            || model.rows().filter(|it| it.job == range.job && it.target == range.target && it.origin == "schedule");
+        let is_counted =
+            |time: &i64| job.is_blacked_out(*time) == (range.kind == "blackout") && !rows().any(|row| row.at == *time);
+        let times = job.times(range.from, range.to);
+        let count = times.iter().copied().filter(is_counted).count() as u64;
+        if count != range.count && !job.may_run_offline() && !times.iter().any(|time| job.is_on_edge(*time)) {
+            let text = format!("{}@{} counts {} times instead of {count}", range.job, clock(range.from), range.count);
+            model.report("wrong_count", text);
+        }
+    }
+}
+
+/// A pause or a held lock is given as the reason only if there was one.
+fn excuses(model: &Model<'_>) {
+    for row in model.rows() {
+        let is_true = match (row.state, row.reason.as_str()) {
+            ("missed", "paused") => model.was(&row.job, State::Paused, row.at.min(row.created), row.ended()),
+            ("skipped", "lock_held") => {
+                row.names_holder || model.ever(&row.job, row.at, row.ended(), |job| job.may_run_offline())
+            }
+            _ => true,
+        };
+        if !is_true {
+            model.report("wrong_reason", format!("{} has no such cause", row.name()));
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! Compares a trace with `docs/run-rules.md` and `docs/guarantees.md`. It imports nothing from the product.
+//!
+//! While hosts disagree about a job, anything that one of its definitions allows is accepted, and only what all of them
+//! require is demanded. Rules that promise promptness are checked only where no fault explains a delay.
+
+mod alerts;
+mod definition;
+mod history;
+mod model;
+mod outcome;
+mod progress;
+mod safety;
+mod waiting;
+
+use serde::{Deserialize, Serialize};
+
+use super::runtime::Time;
+use super::scenario::Scenario;
+use super::trace::Trace;
+use model::Model;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Violation {
+    pub rule: String,
+    pub text: String,
+}
+
+type Check = fn(&Model<'_>);
+
+fn apply(checks: &[&[Check]], scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
+    let model = Model::new(scenario, trace, now);
+    checks.iter().copied().flatten().for_each(|check| check(&model));
+    model.into_violations()
+}
+
+/// Returns what is still to happen. It is a violation only if it lasts.
+pub fn progress(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
+    apply(&[progress::CHECKS], scenario, trace, now)
+}
+
+pub fn all(scenario: &Scenario, trace: &Trace, now: Time) -> Vec<Violation> {
+    let checks = [safety::CHECKS, waiting::CHECKS, progress::CHECKS, history::CHECKS, outcome::CHECKS, alerts::CHECKS];
+    apply(&checks, scenario, trace, now)
+}

@@ -1,0 +1,230 @@
+//! Answers the questions that several checks ask about a trace.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use super::Violation;
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Files, Job, SECOND, Scenario};
+use crate::simulation::trace::{Execution, NEVER, Period, Request, Row, State, Trace, clock, short};
+
+/// How long a daemon may take to start, to reconnect or to notice a change.
+pub const GRACE: Time = 12 * SECOND;
+
+pub struct Model<'a> {
+    pub scenario: &'a Scenario,
+    pub trace: &'a Trace,
+    pub now: Time,
+    /// The attempts at each trigger, in order.
+    pub triggers: Vec<Vec<&'a Row>>,
+    /// Each version of the files, with the first and last time at which it may have had an effect.
+    versions: Vec<(Time, Time, &'a Files)>,
+    executions: BTreeMap<&'a str, &'a Execution>,
+    violations: RefCell<Vec<Violation>>,
+}
+
+impl Row {
+    pub fn name(&self) -> String {
+        format!(
+            "{}@{}#{} ({}, {} {})",
+            self.job,
+            clock(self.at),
+            self.attempt,
+            short(&self.id),
+            self.state,
+            self.reason
+        )
+    }
+
+    pub fn ended(&self) -> Time {
+        self.finished.unwrap_or(NEVER)
+    }
+
+    /// When it stopped waiting.
+    pub fn waited_until(&self) -> Time {
+        self.claimed.unwrap_or(self.ended())
+    }
+}
+
+impl Execution {
+    pub fn name(&self) -> String {
+        format!("{}@{}#{} ({}) on {}", self.job, clock(self.time), self.attempt, short(&self.run), self.host)
+    }
+
+    pub fn succeeded(&self) -> bool {
+        self.exit_code.is_some_and(|code| self.definition.is_success(code))
+    }
+}
+
+impl<'a> Model<'a> {
+    pub fn new(scenario: &'a Scenario, trace: &'a Trace, now: Time) -> Self {
+        let mut triggers: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
+        for row in trace.rows.values() {
+            triggers.entry((&row.job, row.at, &row.target, &row.origin)).or_default().push(row);
+        }
+        triggers.values_mut().for_each(|attempts| attempts.sort_by_key(|row| row.attempt));
+        let executions = trace.executions.iter().map(|execution| (execution.run.as_str(), execution)).collect();
+        let (triggers, versions) = (triggers.into_values().collect(), Vec::new());
+        let mut model = Self { scenario, trace, now, triggers, versions, executions, violations: RefCell::default() };
+        for (index, (written, files)) in trace.versions.iter().enumerate() {
+            // The database knows a version until a daemon has registered the next one.
+            let loaded = trace.periods.iter().filter(|period| period.state == State::Loaded(index)).map(|it| it.to);
+            let replaced = loaded.chain([trace.versions.get(index + 1).map_or(NEVER, |next| next.0)]).max().unwrap();
+            let mut until = replaced;
+            while let Some(fault) = model.faults().find(|it| it.from <= until + GRACE && until < it.to) {
+                until = fault.to;
+            }
+            model.versions.push((*written, until + if until == replaced { 2 * SECOND } else { GRACE }, files));
+        }
+        model
+    }
+
+    pub fn report(&self, rule: &str, text: String) {
+        self.violations.borrow_mut().push(Violation { rule: rule.to_owned(), text });
+    }
+
+    pub fn into_violations(self) -> Vec<Violation> {
+        self.violations.into_inner()
+    }
+
+    pub fn rows(&self) -> impl Iterator<Item = &'a Row> + use<'a> {
+        self.trace.rows.values()
+    }
+
+    pub fn hosts(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.scenario.hosts.keys().map(String::as_str)
+    }
+
+    pub fn jobs(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.scenario.files.jobs.keys().map(String::as_str)
+    }
+
+    pub fn execution(&self, row: &Row) -> Option<&'a Execution> {
+        self.executions.get(row.id.as_str()).copied()
+    }
+
+    pub fn request(&self, row: &Row) -> Option<&'a Request> {
+        self.trace.requests.iter().find(|request| request.id == row.origin)
+    }
+
+    /// Returns the run whose success queued a downstream run.
+    pub fn upstream(&self, row: &Row) -> Option<&'a Row> {
+        self.trace.rows.get(&row.origin)
+    }
+
+    /// Returns the scheduled time that a run counts for.
+    pub fn time(&self, row: &Row) -> Time {
+        self.request(row).and_then(|request| request.repeats).unwrap_or(row.at)
+    }
+
+    pub fn attempts(&self, row: &Row) -> &[&'a Row] {
+        self.triggers.iter().find(|attempts| attempts.iter().any(|other| other.id == row.id)).unwrap()
+    }
+
+    pub fn was_cancelled(&self, row: &Row) -> bool {
+        self.trace.cancelled.contains(&row.id)
+    }
+
+    pub fn files(&self, from: Time, to: Time) -> impl Iterator<Item = &'a Files> {
+        self.versions.iter().filter(move |(first, last, _)| *first <= to && from <= *last).map(|version| version.2)
+    }
+
+    /// Whether each definition that the job had during this time is enabled and meets the condition.
+    pub fn always(&self, job: &str, from: Time, to: Time, condition: impl Fn(&Job) -> bool) -> bool {
+        self.files(from, to).map(|files| &files.jobs[job]).all(|job| job.is_enabled() && condition(job))
+    }
+
+    pub fn ever(&self, job: &str, from: Time, to: Time, condition: impl Fn(&Job) -> bool) -> bool {
+        self.files(from, to).any(|files| condition(&files.jobs[job]))
+    }
+
+    /// Returns the job's definition if it was enabled and had only one during this time.
+    pub fn stable(&self, job: &str, from: Time, to: Time) -> Option<&'a Job> {
+        let first = &self.files(from, to).next()?.jobs[job];
+        self.always(job, from, to, |other| other == first).then_some(first)
+    }
+
+    pub fn admits(&self, job: &Job, host: &str) -> bool {
+        self.scenario.hosts.get(host).is_some_and(|daemon| job.admits(host, daemon))
+    }
+
+    /// Whether the host may take this run of the job.
+    pub fn may_take(&self, job: &Job, row: &Row, host: &str) -> bool {
+        let requested = self.request(row).and_then(|request| request.host.as_deref());
+        self.admits(job, host) && requested.is_none_or(|it| it == host) && (row.target.is_empty() || row.target == host)
+    }
+
+    pub fn periods(&self, of: &str, state: State) -> impl Iterator<Item = &'a Period> {
+        self.trace.periods.iter().filter(move |it| it.state == state && (it.of == of || it.of.is_empty()))
+    }
+
+    pub fn was(&self, of: &str, state: State, from: Time, to: Time) -> bool {
+        self.periods(of, state).any(|period| period.from <= to && from <= period.to)
+    }
+
+    fn faults(&self) -> impl Iterator<Item = &'a Period> + use<'a> {
+        let is_fault =
+            |it: &&Period| !matches!(it.state, State::Loaded(_) | State::Drained | State::Paused | State::ReceiverDown);
+        self.trace.periods.iter().filter(is_fault)
+    }
+
+    /// Whether the host's daemon ran without any fault during this time, and had recovered from the last one.
+    pub fn is_healthy(&self, host: &str, from: Time, to: Time) -> bool {
+        !self.faults().any(|it| (it.of == host || it.of.is_empty()) && it.from <= to && from - GRACE <= it.to)
+    }
+
+    pub fn is_calm(&self, from: Time, to: Time) -> bool {
+        self.hosts().all(|host| self.is_healthy(host, from, to))
+    }
+
+    /// Whether a run must not be skipped or given up early. Requeued runs are left out, since no record marks them.
+    pub fn is_owed(&self, row: &Row) -> bool {
+        row.attempt > 1 || self.is_of_owed_trigger(row)
+    }
+
+    fn is_of_owed_trigger(&self, row: &Row) -> bool {
+        let first = self.attempts(row)[0];
+        match first.kind {
+            "catch_up" => self.always(&row.job, row.at, first.ended(), |job| job.text("catch_up") == "all"),
+            "after" => self.upstream(row).is_some_and(|upstream| self.is_of_owed_trigger(upstream)),
+            _ => self.request(row).is_some_and(|request| request.repeats.is_some()),
+        }
+    }
+
+    /// Whether a run was certainly perishable for as long as it waited.
+    pub fn is_perishable(&self, row: &Row) -> bool {
+        let (from, to) = (row.created, row.waited_until());
+        let was_requeued =
+            |host| self.was(host, State::Stopping, from, to) || self.was(host, State::Upgrading, from, to);
+        let is_repaired = self.trace.requests.iter().any(|request| request.repeats == Some(self.time(row)));
+        row.attempt == 1
+            && !is_repaired
+            && !self.hosts().any(was_requeued)
+            && match row.kind {
+                "after" => {
+                    let upstreams =
+                        self.rows().filter(|it| it.job != row.job && it.at == row.at && it.kind == "catch_up");
+                    upstreams.count() == 0
+                }
+                "manual" => true,
+                _ => self.always(&row.job, row.at, to, |job| job.text("catch_up") != "all"),
+            }
+    }
+
+    /// Returns the runs that held a slot of the lock at some point during this time.
+    pub fn holders(&self, lock: &str, from: Time, to: Time) -> impl Iterator<Item = &'a Row> {
+        let name = |row: &Row| row.lock.split("#slot").next() == lock.split("#slot").next();
+        self.rows().filter(move |row| name(row) && row.claimed.is_some_and(|at| at <= to) && from <= row.ended())
+    }
+
+    /// Whether the host was healthy, not drained and had a free run slot during all of this time.
+    pub fn has_room(&self, host: &str, from: Time, to: Time) -> bool {
+        let limit = self.scenario.hosts[host].get("max_running_jobs").map_or(64, |limit| limit.as_u64().unwrap());
+        let here =
+            || self.trace.executions.iter().filter(|it| it.host == host && it.start <= to && from - SECOND <= it.end);
+        let is_full_at = |time| here().filter(|it| it.start <= time && time - SECOND <= it.end).count() as u64 >= limit;
+        self.is_healthy(host, from, to)
+            && !self.was(host, State::Drained, from - GRACE, to)
+            && !here().any(|execution| is_full_at(execution.start.max(from)))
+    }
+}

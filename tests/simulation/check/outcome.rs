@@ -1,0 +1,157 @@
+//! Rules 5, 6 and 8 for `status` and `rerun`: a job's latest outcome is that of its latest scheduled time.
+
+use super::Check;
+use super::model::Model;
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::SECOND;
+use crate::simulation::trace::{State, clock};
+
+pub const CHECKS: &[Check] = &[status, rerun_of_latest];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Success,
+    Failure,
+    /// The rules allow it to count as a failure, but do not require it.
+    Unclear,
+}
+
+/// The end of a trigger's last attempt, or a range of missed times.
+#[derive(Clone, Copy, Debug)]
+pub struct Outcome<'a> {
+    pub time: Time,
+    pub ended: Time,
+    pub verdict: Verdict,
+    /// Empty for a range.
+    pub run: &'a str,
+}
+
+impl<'a> Model<'a> {
+    /// Returns every job with each target for which it has a record.
+    pub fn subjects(&self) -> Vec<(&'a str, &'a str)> {
+        let rows = self.rows().map(|row| (row.job.as_str(), row.target.as_str()));
+        let ranges = self.trace.ranges.iter().map(|range| (range.job.as_str(), range.target.as_str()));
+        Vec::from_iter(rows.chain(ranges).collect::<std::collections::BTreeSet<_>>())
+    }
+
+    /// Returns the outcomes in the order in which they ended. Skipped and withdrawn triggers have none.
+    pub fn outcomes(&self, job: &str, target: &str) -> Vec<Outcome<'a>> {
+        let missed = |reason: &str| match reason {
+            "start_deadline" | "no_host" | "parameters" => Verdict::Failure,
+            _ => Verdict::Unclear,
+        };
+        let mut outcomes = Vec::new();
+        for attempts in self.triggers.iter().filter(|it| it[0].job == job && it[0].target == target) {
+            let last = attempts.iter().rfind(|row| row.state == "succeeded").unwrap_or(attempts.last().unwrap());
+            let verdict = match last.state {
+                "succeeded" => Verdict::Success,
+                "failed" | "lost" if !self.was_cancelled(last) => Verdict::Failure,
+                "cancelled" if last.reason == "drained" => Verdict::Failure,
+                "missed" => missed(&last.reason),
+                "skipped" if attempts.len() == 1 && last.reason != "wait_timed_out" => continue,
+                "cancelled" if last.ended() < last.at => continue,
+                _ => Verdict::Unclear,
+            };
+            outcomes.push(Outcome { time: self.time(last), ended: last.ended(), verdict, run: &last.id });
+            // A loss that turned out to be wrong may have been reported meanwhile.
+            let was_cut = |host: &String| !self.is_healthy(host, last.ended(), last.ended() + SECOND);
+            if last.host.as_ref().is_some_and(was_cut) && self.execution(last).is_some_and(|it| it.exit_code.is_some())
+            {
+                outcomes.push(Outcome {
+                    verdict: Verdict::Unclear,
+                    ended: last.ended() + 1,
+                    ..outcomes[outcomes.len() - 1]
+                });
+            }
+        }
+        for range in self.trace.ranges.iter().filter(|it| it.job == job && it.target == target && it.kind == "missed") {
+            outcomes.push(Outcome { time: range.to, ended: range.recorded, verdict: missed(&range.reason), run: "" });
+        }
+        outcomes.sort_by_key(|outcome| outcome.ended);
+        outcomes
+    }
+
+    /// Whether a run of the job was open or requested at this time, or had only just ended.
+    fn is_in_flux(&self, job: &str, time: Time) -> bool {
+        let is_recorded = |id: &str| self.rows().any(|row| row.origin == id && row.created < time);
+        self.rows().any(|row| row.job == job && row.created <= time && time - SECOND <= row.ended())
+            || self.trace.requests.iter().any(|it| it.job == job && it.at <= time && !is_recorded(&it.id))
+    }
+
+    /// Whether the history at this time is known and the job's health is meant to be reported.
+    fn is_settled(&self, job: &str, target: &str, time: Time) -> bool {
+        let is_connected = |host| {
+            !self.was(host, State::Cut, time - 60 * SECOND, time)
+                && !self.was(host, State::Degraded, time - 20 * SECOND, time)
+        };
+        self.always(job, time - 20 * SECOND, time, |it| it.runs_everywhere() != target.is_empty())
+            && self.hosts().all(is_connected)
+            && self.hosts().any(|host| (target.is_empty() || host == target) && self.is_healthy(host, time, time))
+            && !self.was(job, State::Paused, time - SECOND, time)
+            && !self.is_in_flux(job, time)
+    }
+}
+
+/// Returns the latest scheduled time among the outcomes, and the verdict of all of them for that time.
+pub fn latest(outcomes: &[Outcome<'_>]) -> Option<(Time, Verdict)> {
+    let time = outcomes.iter().map(|outcome| outcome.time).max()?;
+    let verdicts: Vec<_> = outcomes.iter().filter(|it| it.time == time).map(|it| it.verdict).collect();
+    let last = verdicts[verdicts.len() - 1];
+    Some((
+        time,
+        if last == Verdict::Failure && verdicts.iter().any(|it| *it != last) { Verdict::Unclear } else { last },
+    ))
+}
+
+fn latest_at(outcomes: &[Outcome<'_>], now: Time) -> Option<(Time, Verdict)> {
+    latest(&outcomes[..outcomes.partition_point(|outcome| outcome.ended <= now)])
+}
+
+fn status(model: &Model<'_>) {
+    let subjects = model.subjects();
+    for (job, target) in &subjects {
+        let outcomes = model.outcomes(job, target);
+        let is_only_target = subjects.iter().filter(|(other, _)| other == job).count() == 1;
+        for inspection in model.trace.inspections.iter().filter(|it| model.is_settled(job, target, it.time)) {
+            let is_failure =
+                |(kind, of): &(&str, String)| of == job && ["failed", "missed", "interrupted"].contains(kind);
+            let Some((time, verdict)) = latest_at(&outcomes, inspection.time) else { continue };
+            let (at, time) = (clock(inspection.time), clock(time));
+            let is_repaired = outcomes.iter().any(|it| {
+                it.ended <= inspection.time
+                    && it.verdict == Verdict::Success
+                    && it.ended
+                        > outcomes
+                            .iter()
+                            .filter(|it| it.ended <= inspection.time)
+                            .max_by_key(|it| it.time)
+                            .unwrap()
+                            .ended
+            });
+            match (verdict, inspection.problems.iter().any(is_failure)) {
+                (Verdict::Failure, false) if !inspection.problems.contains(&("upstream_failed", (*job).to_owned())) => {
+                    let rule = if is_repaired { "status_cleared_by_older_time" } else { "status_hides_failure" };
+                    model.report(rule, format!("status at {at} does not show that {job}@{time} {target} failed"));
+                }
+                (Verdict::Success, true) if is_only_target => {
+                    model.report(
+                        "status_invents_failure",
+                        format!("status at {at} warns although {job}@{time} succeeded"),
+                    );
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+fn rerun_of_latest(model: &Model<'_>) {
+    for request in model.trace.requests.iter().filter(|it| it.is_of_latest && it.host.is_none()) {
+        let before = request.made - 1;
+        let Some((time, Verdict::Failure)) = latest_at(&model.outcomes(&request.job, ""), before) else { continue };
+        if model.is_settled(&request.job, "", before) && request.repeats < Some(time) {
+            let (job, repeats) = (&request.job, clock(request.repeats.unwrap()));
+            model.report("rerun_of_older_time", format!("`rerun {job}` repeated {repeats} instead of {}", clock(time)));
+        }
+    }
+}

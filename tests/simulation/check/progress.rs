@@ -1,0 +1,144 @@
+//! What must happen once the faults have ended: every due time, request, retry and downstream run gets its turn.
+
+use super::Check;
+use super::model::{GRACE, Model};
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::{Job, SECOND};
+use crate::simulation::trace::{Row, State, clock, short};
+
+pub const CHECKS: &[Check] = &[due_times, requests, open_runs, further_attempts, downstream];
+
+/// Of a long time without daemons, only this much at each end is examined.
+const EDGE: Time = 600 * SECOND;
+
+/// Returns the parts of the scenario in which due times are examined.
+fn spans(model: &Model<'_>) -> Vec<(Time, Time)> {
+    let mut marks: Vec<_> = model.trace.periods.iter().flat_map(|it| [it.from, it.to]).collect();
+    marks.push(model.trace.healed);
+    marks.retain(|mark| *mark <= model.trace.healed);
+    marks.sort_unstable();
+    let parts = |pair: &[Time]| {
+        [(pair[0] + 1, pair[1].min(pair[0] + EDGE)), ((pair[1] - EDGE).max(pair[0] + EDGE) + 1, pair[1])]
+    };
+    marks.windows(2).flat_map(parts).filter(|(from, to)| from <= to).collect()
+}
+
+/// Rule 8: a due time has a record if a daemon knew the job by then and the job still exists.
+fn due_times(model: &Model<'_>) {
+    for (name, (from, to)) in model.jobs().flat_map(|name| spans(model).into_iter().map(move |span| (name, span))) {
+        let Some(job) = model.files(from, to).next().map(|files| &files.jobs[name]) else { continue };
+        for time in job.times(from, to).into_iter().filter(|time| !job.is_on_edge(*time)) {
+            let is_due =
+                model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
+            let is_same_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
+            if !is_due || !model.always(name, time, model.now, is_same_kind) {
+                continue;
+            }
+            for target in targets(model, name, job, time) {
+                let has_row =
+                    |row: &Row| row.job == name && row.at == time && row.target == target && row.origin == "schedule";
+                let mut ranges = model.trace.ranges.iter().filter(|range| range.job == name && range.target == target);
+                if !model.rows().any(has_row) && !ranges.any(|range| (range.from..=range.to).contains(&time)) {
+                    model.report("no_record", format!("{name}@{} {target} has no record", clock(time)));
+                }
+            }
+        }
+    }
+}
+
+/// Returns the targets for which a daemon had registered this definition of the job before this time.
+fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a str> {
+    let has_registered = |host: &&str| {
+        model.trace.periods.iter().filter(|it| it.of == *host && matches!(it.state, State::Loaded(_))).any(|it| {
+            let registered = it.from + 2 * SECOND;
+            let has_fault =
+                [State::Cut, State::Degraded, State::Stopping].map(|state| model.was(host, state, it.from, registered));
+            registered < time.min(it.to)
+                && has_fault == [false; 3]
+                && model.stable(name, registered + SECOND, time) == Some(job)
+        })
+    };
+    let mut hosts = model.hosts().filter(has_registered);
+    if job.runs_everywhere() {
+        return hosts.filter(|host| model.always(name, time, model.now, |job| model.admits(job, host))).collect();
+    }
+    Vec::from_iter(hosts.next().map(|_| ""))
+}
+
+fn requests(model: &Model<'_>) {
+    for request in &model.trace.requests {
+        let may_run = |job: &Job| match &request.host {
+            Some(host) => model.admits(job, host),
+            None => model.hosts().any(|host| model.admits(job, host)),
+        };
+        if model.always(&request.job, request.made, model.now, may_run)
+            && !model.rows().any(|row| row.origin == request.id)
+        {
+            model.report("request_ignored", format!("request {} for {} has no run", short(&request.id), request.job));
+        }
+    }
+}
+
+fn open_runs(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.finished.is_none() && row.created <= model.trace.healed) {
+        let has_host = |job: &Job| {
+            job.runs_everywhere() != row.target.is_empty() && model.hosts().any(|host| model.may_take(job, row, host))
+        };
+        if row.state != "waiting" || model.always(&row.job, model.now, model.now, has_host) {
+            model.report("stuck", format!("{} has not ended", row.name()));
+        }
+    }
+}
+
+/// A failure with retries left is retried, and a crash or shutdown with reruns left is rerun.
+fn further_attempts(model: &Model<'_>) {
+    for attempts in &model.triggers {
+        let (first, last) = (attempts[0], attempts[attempts.len() - 1]);
+        let count = |matches: &dyn Fn(&Row) -> bool| attempts.iter().filter(|row| matches(row)).count() as i64;
+        let always = |condition: &dyn Fn(&Job) -> bool| {
+            let is_plain = |job: &Job| !job.may_run_offline() && job.text("overlap") != "replace";
+            model.always(&last.job, first.created - GRACE, last.ended(), |job| is_plain(job) && condition(job))
+        };
+        if last.ended() > model.trace.healed || attempts.iter().any(|row| model.was_cancelled(row)) {
+            continue;
+        }
+        if last.state == "failed" && always(&|job| job.number("retries", 0) > count(&|row| row.kind == "retry")) {
+            model.report("not_retried", format!("{} has retries left", last.name()));
+        }
+        let has_reruns = |job: &Job| {
+            job.text("on_crash") == "rerun" && job.number("max_reruns", 2) >= count(&|row| row.state == "lost")
+        };
+        if (last.state == "lost" || last.state == "cancelled" && last.reason == "drained") && always(&has_reruns) {
+            model.report("not_rerun", format!("{} has reruns left", last.name()));
+        }
+    }
+}
+
+/// Rule 4. A job counts as defined by the cluster if one healthy daemon has it.
+fn downstream(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.state == "succeeded" && row.ended() <= model.trace.healed) {
+        let (time, ended) = (model.time(row), row.ended());
+        let is_for_it = |it: &Row, job: &str| it.job == job && it.target == row.target && model.time(it) == time;
+        let has_succeeded =
+            |job: &&str| model.rows().any(|it| is_for_it(it, job) && it.state == "succeeded" && it.ended() <= ended);
+        for period in model.trace.periods.iter().filter(|it| it.from + GRACE < ended && ended + GRACE < it.to) {
+            let State::Loaded(version) = period.state else { continue };
+            let host = row.host.as_deref().unwrap_or_default();
+            if !model.is_healthy(&period.of, ended, ended + GRACE) || model.was(host, State::Cut, ended, ended + GRACE)
+            {
+                continue;
+            }
+            for (name, job) in model.trace.versions[version].1.jobs.iter().filter(|(_, job)| job.is_enabled()) {
+                let upstreams = job.list("after");
+                if upstreams.contains(&row.job.as_str())
+                    && job.runs_everywhere() != row.target.is_empty()
+                    && (row.target.is_empty() || model.admits(job, &row.target))
+                    && upstreams.iter().all(has_succeeded)
+                    && !model.rows().any(|it| is_for_it(it, name))
+                {
+                    model.report("no_downstream", format!("{name} has no record after {}", row.name()));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Rule 1: how long each kind of run waits, and in which order.
+
+use super::Check;
+use super::definition::WEEK;
+use super::model::{GRACE, Model};
+use crate::simulation::runtime::Time;
+use crate::simulation::scenario::SECOND;
+use crate::simulation::trace::{Row, State, clock};
+
+pub const CHECKS: &[Check] =
+    &[owed_runs_wait, owed_runs_are_ordered, one_perishable_waits, queues, backlog, promptness];
+
+fn owed_runs_wait(model: &Model<'_>) {
+    for row in model.rows().filter(|row| matches!(row.state, "skipped" | "missed") && model.is_owed(row)) {
+        let (from, to) = (model.request(row).map_or(row.created, |request| request.made.min(row.created)), row.ended());
+        let is_paused = row.reason == "paused" && model.was(&row.job, State::Paused, from, to) && row.kind != "retry";
+        let is_replaced =
+            row.reason == "superseded" && model.ever(&row.job, from, to, |job| job.text("overlap") == "replace");
+        let has_expired = row.state == "missed" && to - from >= WEEK;
+        let is_unknown = row.reason == "history_pruned";
+        // An offline run holds the lock without the database's knowledge.
+        let may_wait = model.always(&row.job, from, to, |job| !job.may_run_offline());
+        if may_wait && !(is_paused || is_replaced || has_expired || is_unknown) {
+            let kind = if model.request(row).is_some() && row.attempt == 1 { "manual_rerun" } else { row.kind };
+            model.report(&format!("owed_{kind}_dropped"), format!("{} after {} s", row.name(), (to - from) / SECOND));
+        }
+    }
+}
+
+/// Returns the pairs of runs of one job and target in which the first was created earlier.
+fn pairs<'a>(rows: &'a [&'a Row]) -> impl Iterator<Item = (&'a Row, &'a Row)> {
+    let all = rows.iter().flat_map(|first| rows.iter().map(move |second| (*first, *second)));
+    all.filter(|(a, b)| a.job == b.job && a.target == b.target && (a.created, &a.id) < (b.created, &b.id))
+}
+
+fn owed_runs_are_ordered(model: &Model<'_>) {
+    let is_free = |row: &&Row| model.request(row).is_none_or(|request| request.host.is_none());
+    let owed =
+        model.rows().filter(|row| row.attempt == 1 && row.claimed.is_some() && model.is_owed(row)).filter(is_free);
+    for (first, second) in pairs(&owed.collect::<Vec<_>>()) {
+        let is_older = first.kind == second.kind && model.time(first) < model.time(second);
+        if is_older && second.claimed < first.claimed && model.is_calm(first.created, first.waited_until()) {
+            model.report("owed_order", format!("{} started before {}", second.name(), first.name()));
+        }
+    }
+}
+
+fn one_perishable_waits(model: &Model<'_>) {
+    let waited_from = |row: &Row| if matches!(row.kind, "after" | "catch_up") { row.created } else { row.at };
+    let waited = model.rows().filter(|row| row.waited_until() - waited_from(row) > GRACE && model.is_perishable(row));
+    for (first, second) in pairs(&waited.collect::<Vec<_>>()) {
+        let from = waited_from(first).max(waited_from(second));
+        let has_both = |row: &Row| row.waited_until().min(model.now) - from > GRACE && row.claimed.is_some();
+        if has_both(first) && has_both(second) && model.is_calm(waited_from(first).min(from), from + GRACE) {
+            model.report("two_waiting", format!("{} and {} waited at {}", first.name(), second.name(), clock(from)));
+        }
+    }
+}
+
+/// Whether one run or another held the lock during all of this time.
+fn is_held_throughout(model: &Model<'_>, row: &Row, from: Time, to: Time) -> bool {
+    let is_held = |time| model.holders(&row.lock, time, time).next().is_some();
+    let has_one_slot = model.files(from, to).all(|files| files.slots.values().all(|slots| *slots == 1));
+    has_one_slot
+        && is_held(from)
+        && model.holders(&row.lock, from, to).all(|it| it.ended() >= to || is_held(it.ended() + SECOND))
+}
+
+/// A run that waits for its lock does so for `wait_for`, and its record then names the holder.
+fn queues(model: &Model<'_>) {
+    for row in model.rows().filter(|row| matches!(row.reason.as_str(), "start_deadline" | "wait_timed_out")) {
+        let (from, to) = (row.created, row.ended());
+        let Some(job) = model.stable(&row.job, row.at, to).filter(|_| to - from > GRACE) else { continue };
+        let has_host = model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, from, to));
+        if !has_host || !is_held_throughout(model, row, from, to) {
+            continue;
+        }
+        if job.text("overlap") == "wait" && row.kind != "catch_up" && to - from < job.wait_for() - SECOND {
+            model.report("wait_for", format!("{} waited only {} s for its lock", row.name(), (to - from) / SECOND));
+        } else if !row.names_holder || row.reason == "start_deadline" {
+            model.report("holder_not_named", format!("{} waited for its lock", row.name()));
+        }
+    }
+}
+
+fn backlog(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.kind == "schedule" && row.state == "skipped" && row.reason == "lock_held")
+    {
+        let Some(holder) = row.blocked_by.as_ref().and_then(|id| model.trace.rows.get(id)) else { continue };
+        let Some(job) = model.stable(&row.job, holder.at, row.ended()) else { continue };
+        let is_open = |it: &&Row| {
+            it.job == row.job && it.target == row.target && it.created <= row.created && row.created <= it.ended()
+        };
+        let has_room = (model.rows().filter(is_open).count() as i64) < job.number("catch_up_max_runs", 10);
+        if holder.job == row.job && holder.kind == "catch_up" && model.is_owed(holder) && has_room {
+            model.report("backlog_skips", format!("{} was skipped for {}", row.name(), holder.name()));
+        }
+    }
+}
+
+/// A run does not wait while its lock is free and a host has room. A retry delay takes no room.
+fn promptness(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.attempt == 1 && row.kind != "catch_up") {
+        let from = if row.kind == "after" { row.created } else { row.at };
+        let Some(job) = model.stable(&row.job, from - GRACE, row.waited_until()) else { continue };
+        let to = from + job.splay() + GRACE;
+        let is_open =
+            |it: &Row| it.job == row.job && it.id != row.id && it.created <= to && from - SECOND <= it.ended();
+        if row.waited_until().min(model.now) > to
+            && model.is_calm(from - 60 * SECOND, to)
+            && model.holders(&row.lock, from - 4 * SECOND, to).next().is_none()
+            && !model.rows().any(is_open)
+            && !model.was(&row.job, State::Paused, from, to)
+            && model.hosts().any(|host| model.may_take(job, row, host) && model.has_room(host, from, to))
+        {
+            model.report("late_start", format!("{} waited although nothing was in its way", row.name()));
+        }
+    }
+}

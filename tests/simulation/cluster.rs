@@ -1,0 +1,215 @@
+//! Plays a scenario on simulated hosts, lets the cluster settle, and checks what happened.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio_util::task::TaskTracker;
+
+use super::check::{self, Violation};
+use super::host::Host;
+use super::operator::Operator;
+use super::runtime::{self, Time, now, sleep_until};
+use super::scenario::{Action, Halt, SECOND, Scenario, parse_time};
+use super::trace::{NEVER, Period, State, Trace};
+use crate::run::test_support::RECEIVER;
+use crate::store::test_support::{Database, Link, LinkFault, PRUNING};
+use crate::store::{Location, OpenOptions, SharedStore};
+
+const INSPECTION_INTERVAL: Time = 17 * SECOND;
+
+/// How long owed work and records may take after the last fault. A full catch-up scan comes at least every 13 minutes.
+const SETTLE_LIMIT: Time = 25 * 60 * SECOND;
+
+pub struct Cluster {
+    pub scenario: Scenario,
+    pub trace: Arc<Mutex<Trace>>,
+    hosts: Vec<Arc<Host>>,
+    location: Location,
+    database: Database,
+    /// The steps that are in progress.
+    steps: TaskTracker,
+}
+
+pub fn open_options(location: Location) -> OpenOptions {
+    let (call_timeout, heartbeat_timeout) = (Duration::from_secs(5), Duration::from_secs(5));
+    let application = "simulation".to_owned();
+    // Notifications would arrive in real time, so the daemons poll as they do behind a pooler.
+    let (create, max_connections, listens, cluster) = (true, 3, false, None);
+    OpenOptions { location, create, max_connections, listens, call_timeout, heartbeat_timeout, cluster, application }
+}
+
+/// Plays the scenario on a migrated database. A process can do this only once.
+pub fn play(scenario: Scenario, location: Location, directory: &Path) -> (Trace, Vec<Violation>) {
+    let (seed, start) = (scenario.seed, parse_time(&scenario.start));
+    let hosts = scenario.hosts.iter().map(|(name, keys)| Arc::new(Host::new(name, keys, directory))).collect();
+    let trace = Trace { versions: vec![(start, scenario.files.clone())], healed: NEVER, ..Trace::default() };
+    let (trace, database, steps) = (Arc::new(Mutex::new(trace)), Database::default(), TaskTracker::new());
+    let cluster = Arc::new(Cluster { scenario, trace: trace.clone(), hosts, location, database, steps });
+    observe_alerts_and_panics(&trace);
+    runtime::run(seed, start, cluster.clone().run());
+    let trace = std::mem::take(&mut *trace.lock());
+    let violations = check::all(&cluster.scenario, &trace, now());
+    (trace, violations)
+}
+
+fn observe_alerts_and_panics(trace: &Arc<Mutex<Trace>>) {
+    let (for_alerts, for_panics) = (trace.clone(), trace.clone());
+    RECEIVER.get_or_init(|| {
+        Box::new(move |path, body| {
+            let mut trace = for_alerts.lock();
+            if trace.periods.iter().any(|period| period.state == State::ReceiverDown && period.to == NEVER) {
+                return 503;
+            } else if path == "/alerts" {
+                trace.alerts.push((now(), serde_json::from_str(body).unwrap()));
+            }
+            200
+        })
+    });
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        if let Some(mut trace) = for_panics.try_lock() {
+            trace.panics.push(panic.to_string());
+        }
+    }));
+}
+
+impl Cluster {
+    pub fn open(&self, link: Arc<Link>, heartbeat_timeout: Duration) -> SharedStore {
+        self.database.open(&OpenOptions { heartbeat_timeout, ..open_options(self.location.clone()) }, link)
+    }
+
+    pub fn begin(&self, of: &str, state: State) -> usize {
+        let periods = &mut self.trace.lock().periods;
+        periods.push(Period { of: of.to_owned(), state, from: now(), to: NEVER });
+        periods.len() - 1
+    }
+
+    pub fn end_all(&self, of: &str, matches: impl Fn(State) -> bool) {
+        let periods = &mut self.trace.lock().periods;
+        periods.iter_mut().filter(|it| it.of == of && it.to == NEVER && matches(it.state)).for_each(|it| it.to = now());
+    }
+
+    /// Records a period that begins now, and waits for its end.
+    pub async fn period(&self, of: &str, state: State, lasts: Time) {
+        let index = self.begin(of, state);
+        sleep_until(now() + lasts).await;
+        self.trace.lock().periods[index].to = now();
+    }
+
+    pub fn is_in(&self, of: &str, state: State) -> bool {
+        self.trace.lock().periods.iter().any(|it| it.of == of && it.state == state && it.to == NEVER)
+    }
+
+    async fn run(self: Arc<Self>) {
+        let link = Arc::new(Link { is_instant: true, ..Link::default() });
+        let operator = Arc::new(Operator::new(self.clone(), self.open(link, Duration::from_secs(5))));
+        let background = TaskTracker::new();
+        self.hosts.iter().for_each(|host| drop(background.spawn(host.clone().run(self.clone()))));
+        background.spawn(observe(self.clone(), operator.clone()));
+        let mut origin = now();
+        for step in &self.scenario.steps {
+            sleep_until(origin + step.at).await;
+            match &step.action {
+                Action::Skip { how, lasts } => origin += self.skip(*how, *lasts, &operator).await,
+                action => drop(self.steps.spawn(self.clone().act(action.clone(), operator.clone()))),
+            }
+        }
+        self.steps.close();
+        self.steps.wait().await;
+        sleep_until(now() + 15 * SECOND).await;
+        self.trace.lock().healed = now();
+        let limit = now() + SETTLE_LIMIT;
+        loop {
+            sleep_until(now() + 35 * SECOND).await;
+            operator.inspect().await;
+            operator.read_history().await;
+            if now() > limit || check::progress(&self.scenario, &self.trace.lock(), now()).is_empty() {
+                return;
+            }
+        }
+    }
+
+    /// Returns the earliest time at which a daemon runs, which may be in the past.
+    fn first_start(&self) -> Time {
+        self.hosts.iter().map(|host| host.down_until()).min().unwrap()
+    }
+
+    /// The hosts that a step names. A shortened scenario may lack the host.
+    fn named(&self, name: Option<&str>) -> Vec<Arc<Host>> {
+        self.hosts.iter().filter(|host| name.is_none_or(|name| host.name == name)).cloned().collect()
+    }
+
+    async fn act(self: Arc<Self>, action: Action, operator: Arc<Operator>) {
+        match &action {
+            Action::Down { host, how, lasts } => {
+                self.named(Some(host)).iter().for_each(|host| host.halt(&self, *how, now() + lasts));
+                sleep_until(now() + lasts).await;
+            }
+            Action::Upgrade { host } => {
+                self.named(Some(host)).iter().for_each(|host| host.upgrade());
+                self.period(host, State::Upgrading, 15 * SECOND).await;
+            }
+            Action::Link { host, fault, lasts } => {
+                let hosts = self.named(host.as_deref());
+                let is_cut = matches!(fault, LinkFault::Refused | LinkFault::Silent);
+                let state = if is_cut { State::Cut } else { State::Degraded };
+                hosts.iter().for_each(|host| host.change_faults(|faults| faults.push(*fault)));
+                self.period(host.as_deref().unwrap_or_default(), state, *lasts).await;
+                let remove = |faults: &mut Vec<_>| {
+                    faults.remove(faults.iter().position(|it| it == fault).unwrap());
+                };
+                hosts.iter().for_each(|host| host.change_faults(remove));
+            }
+            Action::ReceiverDown { lasts } => self.period("", State::ReceiverDown, *lasts).await,
+            Action::Edit { skew, .. } | Action::Slots { skew, .. } => {
+                let Some(version) = self.add_version(&action) else { return };
+                for (index, host) in self.hosts.iter().enumerate() {
+                    sleep_until(now() + if index == 0 { 0 } else { *skew }).await;
+                    host.install(&self, version);
+                }
+            }
+            _ => operator.act(&action).await,
+        }
+    }
+
+    fn add_version(&self, action: &Action) -> Option<usize> {
+        let versions = &mut self.trace.lock().versions;
+        versions.push((now(), versions.last()?.1.edited(action)?));
+        Some(versions.len() - 1)
+    }
+
+    /// Returns how much time has passed.
+    async fn skip(&self, how: Option<Halt>, lasts: Time, operator: &Operator) -> Time {
+        let began = now();
+        if let Some(how) = how {
+            self.hosts.iter().for_each(|host| host.halt(self, how, began + lasts));
+            sleep_until(began + lasts).await;
+            return lasts;
+        }
+        // The guarantees exclude a job that is frozen while it runs.
+        let is_busy = || self.trace.lock().executions.iter().any(|execution| execution.end == NEVER);
+        while is_busy() && now() < began + 60 * SECOND {
+            sleep_until(now() + 100).await;
+        }
+        if !is_busy() {
+            operator.read_history().await;
+            self.begin("", State::Suspended);
+            runtime::jump(lasts).await;
+            self.end_all("", |state| state == State::Suspended);
+        }
+        now() - began
+    }
+}
+
+/// Runs `status` regularly, and copies the history before any of it is pruned.
+async fn observe(cluster: Arc<Cluster>, operator: Arc<Operator>) {
+    loop {
+        tokio::select! {
+            () = PRUNING.notified() => operator.read_history().await,
+            () = sleep_until(cluster.first_start().max(now()) + INSPECTION_INTERVAL) => operator.inspect().await,
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! A simulated host: it runs the real daemon, restarts it, and scripts its jobs.
+
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+
+use super::cluster::Cluster;
+use super::runtime::{Time, now, sleep_until};
+use super::scenario::{Files, Halt, Job, Keys, SECOND, parse_time};
+use super::trace::{Execution, NEVER, State};
+use crate::config::{self, Drain, Settings};
+use crate::daemon::{ControlMessage, Daemon, DaemonExit, HandoverState, JobSet, Options};
+use crate::shim::test_support::{Machine, Script};
+use crate::shim::{Executable, Exit, InheritedState, SpawnRequest};
+use crate::store::test_support::{Link, LinkFault};
+
+pub struct Host {
+    pub name: String,
+    keys: Keys,
+    directory: PathBuf,
+    state: Mutex<HostState>,
+}
+
+#[derive(Default)]
+struct HostState {
+    /// The version of the files on its disk.
+    version: usize,
+    faults: Vec<LinkFault>,
+    down_until: Time,
+    daemon: Option<Process>,
+}
+
+struct Process {
+    machine: Arc<Machine>,
+    link: Arc<Link>,
+    control: mpsc::Sender<ControlMessage>,
+    reloads: mpsc::Sender<Arc<JobSet>>,
+    is_halting: bool,
+}
+
+/// Loads the files as a host with these `[daemon]` keys would. The error lists their problems.
+pub fn load(files: &Files, daemon: &Keys, directory: &std::path::Path) -> Result<(Settings, JobSet), String> {
+    let path = directory.join("cronlatch.toml");
+    fs::write(&path, files.to_toml(daemon)).unwrap();
+    let loaded = config::load(&path);
+    if !loaded.problems.is_empty() {
+        return Err(loaded.problems.iter().map(|problem| format!("{problem}\n")).collect());
+    }
+    let (settings, digest) = (loaded.settings.clone().unwrap(), loaded.schedule_digest().to_string());
+    let reloadable = loaded.reloadable.clone();
+    let jobs = JobSet::new(loaded.into_jobs().map(|(job, digest)| (job, digest.to_string())), digest);
+    Ok((settings, jobs.with_settings(reloadable)))
+}
+
+impl Host {
+    pub fn new(name: &str, keys: &Keys, parent: &std::path::Path) -> Self {
+        let (mut keys, directory) = (keys.clone(), parent.join(name));
+        keys.insert("host".to_owned(), name.into());
+        fs::create_dir(&directory).unwrap();
+        Self { name: name.to_owned(), keys, directory, state: Mutex::default() }
+    }
+
+    fn load(&self, cluster: &Cluster) -> (Settings, Arc<JobSet>) {
+        let version = self.state.lock().version;
+        let (settings, jobs) = load(&cluster.trace.lock().versions[version].1, &self.keys, &self.directory).unwrap();
+        cluster.end_all(&self.name, |state| matches!(state, State::Loaded(_)));
+        cluster.begin(&self.name, State::Loaded(version));
+        (settings, Arc::new(jobs))
+    }
+
+    /// Keeps a daemon running, except while the host is to be down.
+    pub async fn run(self: Arc<Self>, cluster: Arc<Cluster>) {
+        cluster.begin(&self.name, State::Down);
+        sleep_until(now() + fastrand::i64(0..SECOND)).await;
+        loop {
+            while now() < self.down_until() {
+                sleep_until(self.down_until()).await;
+            }
+            cluster.end_all(&self.name, |state| state == State::Down);
+            let author = cluster.clone();
+            let machine = Machine::new(Box::new(move |request| script(&author, request)));
+            let mut handover = None;
+            while let Some(next) = self.serve(&cluster, &machine, handover.take()).await {
+                handover = Some(next);
+            }
+            machine.power.cancel();
+            self.went_down(&cluster);
+            sleep_until(now() + SECOND).await;
+        }
+    }
+
+    pub fn down_until(&self) -> Time {
+        self.state.lock().down_until
+    }
+
+    /// Runs one daemon, and returns the state for its successor if it ended for an upgrade.
+    async fn serve(
+        &self,
+        cluster: &Cluster,
+        machine: &Arc<Machine>,
+        handover: Option<InheritedState<HandoverState>>,
+    ) -> Option<InheritedState<HandoverState>> {
+        let (settings, jobs) = self.load(cluster);
+        let link = Arc::new(Link { faults: self.state.lock().faults.clone().into(), is_instant: false });
+        let timeouts = jobs.jobs().map(|job| job.timing.call_timeout());
+        let store = cluster.open(link.clone(), timeouts.fold(settings.lock.call_timeout(), Duration::min));
+        let (options, executable) = (self.options(settings), Executable::own().unwrap());
+        machine.make_current();
+        let daemon = match handover {
+            None => Daemon::new(options, store, jobs, executable),
+            Some(handover) => Daemon::from_handover(options, store, jobs, executable, handover),
+        };
+        let ((control, controls), (reloads, job_sets)) = (mpsc::channel(16), mpsc::channel(16));
+        let (machine, own_link) = (machine.clone(), link.clone());
+        self.state.lock().daemon = Some(Process { machine, link, control, reloads, is_halting: false });
+        let exit = daemon.unwrap().run(controls, job_sets).await.unwrap();
+        // Tasks that outlive the daemon would have ended with its process.
+        own_link.faults.lock().insert(0, LinkFault::Refused);
+        let process = self.state.lock().daemon.take().unwrap();
+        let (DaemonExit::Departs(upgrade), false) = (exit, process.is_halting) else { return None };
+        let InheritedState { told, descriptors } = upgrade.abort();
+        Some(InheritedState {
+            told: serde_json::from_str(&serde_json::to_string(&told).unwrap()).unwrap(),
+            descriptors,
+        })
+    }
+
+    fn options(&self, Settings { daemon, lock, history, .. }: Settings) -> Options {
+        Options {
+            host: daemon.host,
+            labels: daemon.labels,
+            max_running_jobs: daemon.max_running_jobs,
+            drain: match daemon.drain {
+                Drain::Within(drain) => Some(drain),
+                Drain::Infinite => None,
+            },
+            heartbeat: lock.heartbeat(),
+            keep: history.keep,
+            keep_runs: history.keep_runs,
+            migrate: false,
+            database: "the simulated database".to_owned(),
+            check_handover: Vec::new(),
+            state_dir: Some(self.directory.clone()),
+            life_sign: None,
+        }
+    }
+
+    fn went_down(&self, cluster: &Cluster) {
+        cluster.end_all(&self.name, |state| matches!(state, State::Loaded(_) | State::Stopping | State::Down));
+        cluster.begin(&self.name, State::Down);
+    }
+
+    /// A crashed daemon is cut off from everything and then told to exit, which frees its tasks and file locks.
+    pub fn halt(&self, cluster: &Cluster, how: Halt, until: Time) {
+        let mut state = self.state.lock();
+        state.down_until = state.down_until.max(until);
+        let Some(process) = &mut state.daemon else { return };
+        let was_halting = std::mem::replace(&mut process.is_halting, true);
+        let signals = if how == Halt::Crash { 2 } else { usize::from(!was_halting) };
+        for _ in 0..signals {
+            process.control.try_send(ControlMessage::Stop("SIGTERM")).ok();
+        }
+        if how == Halt::Crash {
+            process.link.faults.lock().insert(0, LinkFault::Refused);
+            process.machine.power.cancel();
+            self.went_down(cluster);
+        } else if !was_halting {
+            cluster.begin(&self.name, State::Stopping);
+        }
+    }
+
+    pub fn upgrade(&self) {
+        if let Some(process) = &self.state.lock().daemon {
+            process.control.try_send(ControlMessage::Upgrade).ok();
+        }
+    }
+
+    /// Writes a version of the files and reloads, unless the host has a newer one.
+    pub fn install(&self, cluster: &Cluster, version: usize) {
+        let mut state = self.state.lock();
+        state.version = state.version.max(version);
+        let reloads = state.daemon.as_ref().filter(|process| !process.is_halting).map(|it| it.reloads.clone());
+        drop(state);
+        if let Some(reloads) = reloads {
+            reloads.try_send(self.load(cluster).1).ok();
+        }
+    }
+
+    pub fn change_faults(&self, change: impl FnOnce(&mut Vec<LinkFault>)) {
+        let mut state = self.state.lock();
+        change(&mut state.faults);
+        state.faults.sort_by_key(|fault| *fault as u8);
+        if let Some(process) = state.daemon.as_ref().filter(|process| !process.machine.power.is_cancelled()) {
+            process.link.faults.lock().clone_from(&state.faults);
+        }
+    }
+}
+
+/// Records the start of a process and decides what it does. That depends only on the seed and the attempt, so it stays
+/// the same while a scenario is shortened. Once the faults have ended, runs are short, so that any backlog drains.
+fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
+    let variable = |name: &str| request.env.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone());
+    let Some(run) = variable("CRONLATCH_RUN_ID").filter(|_| variable("CRONLATCH_NOTIFICATION_ID").is_none()) else {
+        // An alert command, or the check before an upgrade.
+        return Script {
+            duration: Duration::from_millis(50),
+            exit_code: 0,
+            ignores_term: false,
+            on_exit: Box::new(drop),
+        };
+    };
+    let required = |name: &str| variable(&format!("CRONLATCH_{name}")).unwrap();
+    let execution = Execution {
+        run,
+        job: required("JOB"),
+        definition: serde_json::from_str(&variable("DEFINITION").unwrap()).unwrap(),
+        time: parse_time(&required("SCHEDULED_AT")),
+        attempt: required("ATTEMPT").parse().unwrap(),
+        host: required("HOST"),
+        lock: required("LOCK"),
+        token: required("FENCING_TOKEN").parse().unwrap(),
+        day: variable("CRONLATCH_PARAM_DAY"),
+        start: now(),
+        end: NEVER,
+        exit_code: None,
+    };
+    let mut hasher = DefaultHasher::new();
+    let is_late = now() - execution.time > 20 * SECOND;
+    (cluster.scenario.seed, &execution.job, execution.time / SECOND, execution.attempt, is_late).hash(&mut hasher);
+    let (mut random, mut trace) = (fastrand::Rng::with_seed(hasher.finish()), cluster.trace.lock());
+    let job: &Job = &execution.definition;
+    let longest = if now() > trace.healed { SECOND } else { job.number("_takes", 1) * SECOND };
+    let duration = Duration::from_millis(random.i64(longest / 3..=longest).unsigned_abs());
+    let (exit_code, ignores_term) = (i32::from(random.i64(0..100) < job.number("_fails", 0)), job.has("_ignores_term"));
+    let (cluster, index) = (cluster.clone(), trace.executions.len());
+    trace.executions.push(execution);
+    let on_exit = Box::new(move |exit| {
+        let execution = &mut cluster.trace.lock().executions[index];
+        execution.end = now();
+        execution.exit_code = if let Exit::Code(code) = exit { Some(code) } else { None };
+    });
+    Script { duration, exit_code, ignores_term, on_exit }
+}

@@ -1,0 +1,151 @@
+//! The simulator: real daemons and a real database in virtual time, with scripted jobs and a scripted webhook.
+//!
+//! `generate` turns a seed into a `scenario`. `cluster` plays it on `host`s, with an `operator`, in a deterministic
+//! `runtime`, and records a `trace`. `check` compares the trace with the rules. `search` runs many scenarios and
+//! shortens those that fail. See "The simulator" in `docs/testing.md`.
+//!
+//! It is a module of the unit tests, because it needs the stand-ins in the `test_support` modules of `store`, `shim`
+//! and `run`.
+#![allow(clippy::print_stdout, reason = "tests report what they covered")]
+
+mod check;
+mod cluster;
+mod generate;
+mod host;
+mod operator;
+mod runtime;
+mod scenario;
+mod search;
+mod trace;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+use std::time::Instant;
+use std::{env, fs};
+
+use scenario::Scenario;
+use search::{Template, in_parallel};
+
+/// `FIRST..END`, or one seed.
+const SEEDS_VARIABLE: &str = "CRONLATCH_SIMULATION_SEEDS";
+
+/// The URL of a PostgreSQL server, without a database name. The default is SQLite.
+const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
+
+const CI_SEEDS: Range<u64> = 0..100;
+const LONG_SEEDS: Range<u64> = 0..5_000;
+
+fn seeds() -> Range<u64> {
+    let Ok(seeds) = env::var(SEEDS_VARIABLE) else {
+        return if env::var_os("CRONLATCH_TEST_LONG").is_some() { LONG_SEEDS } else { CI_SEEDS };
+    };
+    let number = |text: &str| text.parse().unwrap_or_else(|_| panic!("{SEEDS_VARIABLE} must be SEED or FIRST..END"));
+    seeds.split_once("..").map_or_else(|| number(&seeds)..number(&seeds) + 1, |(first, end)| number(first)..number(end))
+}
+
+fn read_scenario(path: &Path) -> Scenario {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+fn describe(violations: &[check::Violation]) -> String {
+    violations.iter().take(5).map(|violation| format!("  {}: {}\n", violation.rule, violation.text)).collect()
+}
+
+#[test]
+fn random_scenarios_follow_the_rules() {
+    let (template, seeds, began) = (Template::new(), Vec::from_iter(seeds()), Instant::now());
+    let reports = in_parallel(&seeds, |seed| {
+        let report = search::Report { timeline: String::new(), ..template.play(&template.generate(*seed)) };
+        let mut rules = BTreeSet::new();
+        for violation in report.violations.iter().filter(|violation| rules.insert(&violation.rule)) {
+            println!("seed {seed}: {}: {}", violation.rule, violation.text);
+        }
+        report
+    });
+    let executions: usize = reports.iter().map(|report| report.executions).sum();
+    let hours = reports.iter().map(|report| report.active).sum::<i64>() as f64 / 3.6e6;
+    println!(
+        "{} seeds, {executions} job runs and {hours:.1} hours of daemon time in {:.0?}",
+        seeds.len(),
+        began.elapsed()
+    );
+    let mut failed: BTreeMap<&str, BTreeSet<u64>> = BTreeMap::new();
+    for (seed, report) in seeds.iter().zip(&reports) {
+        for violation in &report.violations {
+            failed.entry(&violation.rule).or_default().insert(*seed);
+        }
+    }
+    let Some((rule, seed)) = failed.iter().map(|(rule, seeds)| (*rule, *seeds.first().unwrap())).min_by_key(|it| it.1)
+    else {
+        return assert!(executions >= seeds.len(), "hardly any job ran");
+    };
+    println!("The seeds that violate each rule: {failed:?}");
+    assert!(env::var_os("CRONLATCH_SIMULATION_NO_SHORTENING").is_none(), "seed {seed} failed");
+    let scenario = template.shorten(template.generate(seed), rule);
+    panic!(
+        "seed {seed} failed:\n{}To replay it, save this shortened scenario and run\n\
+         CRONLATCH_SIMULATION_REPLAY=FILE cargo test --lib simulation::replay -- --ignored --nocapture\n\n{}",
+        describe(&template.play(&scenario).violations),
+        scenario.to_text()
+    );
+}
+
+/// Each file is the shortened scenario of a fault that the search once found.
+#[test]
+fn saved_scenarios_follow_the_rules() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulation/scenarios");
+    let (template, files) =
+        (Template::new(), Vec::from_iter(fs::read_dir(directory).unwrap().map(|it| it.unwrap().path())));
+    let reports = in_parallel(&files, |file| template.play(&read_scenario(file)));
+    let failed = files.iter().zip(reports).filter(|(_, report)| !report.violations.is_empty());
+    let failed: String =
+        failed.map(|(file, it)| format!("{}:\n{}", file.display(), describe(&it.violations))).collect();
+    assert!(!files.is_empty() && failed.is_empty(), "\n{failed}");
+}
+
+#[test]
+fn a_seed_gives_the_same_events_every_time() {
+    let template = Template::new();
+    in_parallel(&[1, 2, 3, 4], |seed| {
+        let [first, second] = [(); 2].map(|()| template.play(&template.generate(*seed)).timeline);
+        assert!(first.contains("status"), "{first}");
+        assert_eq!(first.lines().zip(second.lines()).find(|(first, second)| first != second), None, "seed {seed}");
+    });
+}
+
+/// A new key must be added to the generator or, if it cannot affect which runs start, to this list.
+#[test]
+fn the_generator_uses_every_key() {
+    const WITHOUT_EFFECT: &str = "command shell user group directory umask env env_file pass_env stdin nice limits linger \
+                                  store_output output_keep notify";
+    let template = Template::new();
+    let text: String = (0..300).map(|seed| template.generate(seed).to_text()).collect();
+    let keys =
+        crate::config::known_keys().filter(|(table, _)| ["jobs.NAME", "locks.NAME", "lock", "history"].contains(table));
+    let (used, unused): (Vec<_>, Vec<_>) =
+        keys.map(|(_, key)| key).partition(|key| text.contains(&format!("\"{key}\":")));
+    let unused: BTreeSet<_> = unused.into_iter().collect();
+    assert_eq!(unused, WITHOUT_EFFECT.split_whitespace().collect(), "the generator uses {used:?}");
+}
+
+/// Prints everything that happened in one scenario, given as a file or a seed.
+#[test]
+#[ignore = "needs CRONLATCH_SIMULATION_REPLAY"]
+fn replay() {
+    let (template, which) = (Template::new(), env::var("CRONLATCH_SIMULATION_REPLAY").unwrap());
+    let scenario = which.parse().map_or_else(|_| read_scenario(Path::new(&which)), |seed| template.generate(seed));
+    let scenario = match env::var("CRONLATCH_SIMULATION_SHORTEN") {
+        Ok(rule) => template.shorten(scenario, &rule),
+        Err(_) => scenario,
+    };
+    let report = template.play(&scenario);
+    println!("{}\n{}", scenario.to_text(), report.timeline);
+    assert!(report.violations.is_empty(), "\n{}", describe(&report.violations));
+}
+
+#[test]
+#[ignore = "needs to be started by the simulator"]
+fn child() {
+    search::play_here();
+}

@@ -1,0 +1,214 @@
+//! An operator: issues commands through the code that the CLI and the web UI share, and reads the results.
+
+use std::sync::Arc;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use tokio::task::unconstrained;
+
+use super::cluster::Cluster;
+use super::runtime::{Time, now, sleep_until};
+use super::scenario::Action;
+use super::trace::{Inspection, Range, Request, Row, State};
+use crate::fleet::HostName;
+use crate::job::JobName;
+use crate::lock::Resource;
+use crate::operator::health::{self, HealthInputs};
+use crate::operator::manual_run::{Repetition, RunRequest};
+use crate::operator::{ClusterStatus, cancel, held_locks, history};
+use crate::store::{Attempt, Cancel, DrainRequest, ForcedReleaseMode, MissedRow, PauseRequest, Paused, SharedStore};
+use crate::trigger::{ManualDetails, RunState};
+
+const USER: &str = "operator";
+
+pub struct Operator {
+    cluster: Arc<Cluster>,
+    store: SharedStore,
+}
+
+fn date(time: Time) -> DateTime<Utc> {
+    DateTime::from_timestamp_millis(time).unwrap()
+}
+
+fn name(job: &str) -> JobName {
+    JobName::new(job).unwrap()
+}
+
+impl Operator {
+    pub fn new(cluster: Arc<Cluster>, store: SharedStore) -> Self {
+        Self { cluster, store }
+    }
+
+    pub async fn act(&self, action: &Action) {
+        match action {
+            Action::Trigger { job, host, day, delay, even_if_paused } => {
+                let parameters = day.iter().map(|day| ("day".to_owned(), day.clone())).collect();
+                let host = host.as_deref().map(|host| HostName::new(host).unwrap());
+                let request = request(name(job), host, ManualDetails { rerun_of: None, parameters });
+                let at = (*delay > 0).then(|| date(now() + delay));
+                self.submit(RunRequest { at, even_if_paused: *even_if_paused, ..request }, false).await;
+                sleep_until(now() + delay).await;
+            }
+            Action::RerunTimes { job, skip, count } => self.rerun_times(job, *skip, *count).await,
+            Action::RerunLatest { job } => self.rerun_latest(&name(job)).await,
+            Action::Cancel { job } => self.cancel(&name(job)).await,
+            Action::Pause { job, lasts, ends_by_itself } => self.pause(job, *lasts, *ends_by_itself).await,
+            Action::Drain { host, lasts } if !self.cluster.is_in(host, State::Drained) => {
+                let request = DrainRequest { host: HostName::new(host).unwrap(), by: USER.to_owned(), reason: None };
+                self.store.drain(&request).await.unwrap();
+                self.cluster.period(host, State::Drained, *lasts).await;
+                self.store.undrain(&request.host).await.unwrap();
+            }
+            Action::Release { job } => self.release(&name(job)).await,
+            _ => {}
+        }
+    }
+
+    async fn submit(&self, request: RunRequest, is_of_latest: bool) {
+        let Some(row) = self.store.job(&request.job).await.unwrap() else { return };
+        let Ok(hosts) = request.targets(&self.store, &row, None).await.unwrap() else { return };
+        let triggers = request.submit(&self.store, &row, None).await.unwrap().unwrap_or_default();
+        self.cluster.trace.lock().requests.extend(triggers.iter().zip(hosts).map(|(trigger, host)| Request {
+            id: trigger.request.to_string(),
+            job: request.job.to_string(),
+            made: now(),
+            at: trigger.at.timestamp_millis(),
+            host: host.map(|host| host.to_string()),
+            day: request.particulars.parameters.get("day").cloned(),
+            even_if_paused: request.even_if_paused,
+            repeats: request.particulars.rerun_of.map(|of| of.scheduled_at.timestamp_millis()),
+            is_of_latest,
+        }));
+    }
+
+    async fn rerun(&self, Repetition { job, host, particulars, .. }: Repetition, is_of_latest: bool) {
+        self.submit(request(job, host, particulars), is_of_latest).await;
+    }
+
+    async fn rerun_times(&self, job: &str, skip: usize, count: usize) {
+        self.read_history().await;
+        let mut times: Vec<_> = {
+            let trace = self.cluster.trace.lock();
+            let is_unsuccessful = |row: &&Row| row.finished.is_some() && row.state != "succeeded" && row.attempt == 1;
+            let rows = trace.rows.values().filter(|row| row.job == job).filter(is_unsuccessful);
+            let ranges = trace.ranges.iter().filter(|range| range.job == job).map(|it| (it.to, it.target.clone()));
+            rows.map(|row| (row.at, row.target.clone())).chain(ranges).collect()
+        };
+        times.sort();
+        for (time, target) in times.into_iter().rev().skip(skip).take(count).rev() {
+            if let Ok(rerun) = Repetition::of_time(&self.store, &name(job), date(time), Some(&target)).await.unwrap() {
+                self.rerun(rerun, false).await;
+            }
+            sleep_until(now() + 200).await;
+        }
+    }
+
+    async fn rerun_latest(&self, job: &JobName) {
+        let repetition = match Repetition::of_latest_trigger(&self.store, job).await.unwrap() {
+            Some(repetition) => repetition,
+            None => match history::newest_run(&self.store, job).await.unwrap() {
+                Some(run) => Repetition::of_run(&self.store, &run).await.unwrap(),
+                None => return,
+            },
+        };
+        if let Ok(repetition) = repetition {
+            self.rerun(repetition, true).await;
+        }
+    }
+
+    async fn cancel(&self, job: &JobName) {
+        let request = Cancel { by: USER.to_owned(), reason: None };
+        if let Some(open) = self.store.open_starts().await.unwrap().iter().find(|open| open.job == job.as_str()) {
+            cancel::cancel_pending(&self.store, open, job, None, request).await.unwrap();
+        } else if let Some(run) = history::open_runs(&self.store, Some(job)).await.unwrap().pop() {
+            self.store.request_cancel(run.run, &request).await.unwrap();
+            self.cluster.trace.lock().cancelled.push(run.run.to_string());
+        }
+    }
+
+    async fn pause(&self, job: &str, lasts: Time, ends_by_itself: bool) {
+        if self.cluster.is_in(job, State::Paused) {
+            return;
+        }
+        let until = ends_by_itself.then(|| date(now() + lasts));
+        let request = PauseRequest { by: USER.to_owned(), reason: None, until };
+        if let Paused::Paused { .. } = self.store.pause(&name(job), &request).await.unwrap() {
+            self.cluster.period(job, State::Paused, lasts).await;
+            if !ends_by_itself {
+                self.store.resume(&name(job)).await.unwrap();
+            }
+        }
+    }
+
+    async fn release(&self, job: &JobName) {
+        let runs = history::open_runs(&self.store, Some(job)).await.unwrap();
+        let Some(run) = runs.iter().find(|run| run.state != RunState::Waiting) else { return };
+        let (lock, mode) = (Resource::new(run.resource.as_str()).unwrap(), ForcedReleaseMode::AfterItsHolder);
+        let release = held_locks::release_request(lock, USER.to_owned(), "a test".to_owned(), mode);
+        if let crate::store::Forced::Forced(evicted) = held_locks::force_release(&self.store, &release).await.unwrap() {
+            self.cluster.trace.lock().cancelled.extend(evicted.run.map(|(run, _)| run.to_string()));
+        }
+    }
+
+    /// Records the problems that `cronlatch status` would report.
+    pub async fn inspect(&self) {
+        let read = async { (ClusterStatus::read(&self.store).await, HealthInputs::read(&self.store).await) };
+        let (status, inputs) = unconstrained(read).await;
+        let problems = health::problems(&status.unwrap(), &inputs.unwrap(), date(now())).into_iter();
+        let problems = problems.map(|it| (it.kind.as_str(), it.finding.job.unwrap_or_default())).collect();
+        self.cluster.trace.lock().inspections.push(Inspection { time: now(), problems });
+    }
+
+    /// Copies the runs and ranges to the trace.
+    pub async fn read_history(&self) {
+        for job in self.cluster.scenario.files.jobs.keys() {
+            let all_times = DateTime::UNIX_EPOCH..date(now()) + TimeDelta::days(1);
+            let attempts = unconstrained(self.store.attempts(&name(job), &all_times)).await.unwrap();
+            assert!(attempts.len() < 1_000, "the query's limit hides runs of {job}");
+            self.cluster.trace.lock().rows.extend(attempts.into_iter().map(row).map(|row| (row.id.clone(), row)));
+        }
+        for range in unconstrained(self.store.missed(&history::newest(1_000))).await.unwrap().into_iter().map(range) {
+            let ranges = &mut self.cluster.trace.lock().ranges;
+            if !ranges.contains(&range) {
+                ranges.push(range);
+            }
+        }
+    }
+}
+
+fn request(job: JobName, host: Option<HostName>, particulars: ManualDetails) -> RunRequest {
+    RunRequest { job, host, by: USER.to_owned(), reason: None, even_if_paused: false, at: None, particulars }
+}
+
+fn row(Attempt { row, created_at, held, .. }: Attempt) -> Row {
+    Row {
+        id: row.run.to_string(),
+        job: row.job,
+        at: row.scheduled_at.timestamp_millis(),
+        target: row.target.as_str().to_owned(),
+        origin: row.origin.as_str().to_owned(),
+        attempt: row.attempt,
+        kind: row.kind.as_str(),
+        state: row.state.as_str(),
+        reason: row.reason.unwrap_or_default(),
+        host: row.host,
+        lock: row.resource,
+        created: created_at.timestamp_millis(),
+        claimed: row.claimed_at.map(|at| at.timestamp_millis()),
+        finished: row.finished_at.map(|at| at.timestamp_millis()),
+        blocked_by: row.blocked_by.map(|run| run.to_string()),
+        names_holder: held.is_some(),
+    }
+}
+
+fn range(range: MissedRow) -> Range {
+    Range {
+        job: range.job,
+        target: range.target.as_str().to_owned(),
+        kind: range.kind.as_str(),
+        reason: range.reason,
+        from: range.from.timestamp_millis(),
+        to: range.to.timestamp_millis(),
+        count: range.count,
+        recorded: range.recorded_at.timestamp_millis(),
+    }
+}

@@ -1,0 +1,225 @@
+//! What a simulation does: the hosts, their configuration, and a list of commands and faults.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use chrono::DateTime;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::runtime::Time;
+use crate::store::test_support::LinkFault;
+
+pub const SECOND: Time = 1_000;
+
+/// Configuration keys with their TOML values.
+pub type Keys = BTreeMap<String, Value>;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Scenario {
+    /// Decides the delays, the IDs and how each run behaves.
+    pub seed: u64,
+    pub start: String,
+    /// The `[daemon]` table of each host.
+    pub hosts: BTreeMap<String, Keys>,
+    pub files: Files,
+    pub steps: Vec<Step>,
+}
+
+/// The configuration that all hosts share.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Files {
+    #[serde(skip_serializing_if = "Keys::is_empty")]
+    pub history: Keys,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub slots: BTreeMap<String, u32>,
+    pub jobs: BTreeMap<String, Job>,
+}
+
+/// A job's keys. Those that start with `_` are not written to the file:
+///
+/// - `_absent`: the job is not in the file.
+/// - `_takes`: the longest time that a run takes, in seconds. The default is 1.
+/// - `_fails`: the percentage of runs that fail.
+/// - `_ignores_term`: the job has to be killed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Job(pub Keys);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Step {
+    /// Milliseconds since the start, not counting [`Action::Skip`].
+    pub at: Time,
+    #[serde(flatten)]
+    pub action: Action,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Action {
+    Trigger {
+        job: String,
+        host: Option<String>,
+        day: Option<String>,
+        delay: Time,
+        even_if_paused: bool,
+    },
+    /// Repeats the job's latest unsuccessful times, oldest first, after leaving out the newest `skip`.
+    RerunTimes {
+        job: String,
+        skip: usize,
+        count: usize,
+    },
+    /// `cronlatch rerun JOB`.
+    RerunLatest {
+        job: String,
+    },
+    /// Cancels the job's pending request or, if it has none, its newest open run.
+    Cancel {
+        job: String,
+    },
+    Pause {
+        job: String,
+        lasts: Time,
+        ends_by_itself: bool,
+    },
+    Drain {
+        host: String,
+        lasts: Time,
+    },
+    /// Force-releases the lock of the job's active run.
+    Release {
+        job: String,
+    },
+    /// Changes keys, removing those set to null. The hosts reload one after the other, `skew` apart.
+    Edit {
+        job: String,
+        keys: Keys,
+        skew: Time,
+    },
+    Slots {
+        lock: String,
+        slots: u32,
+        skew: Time,
+    },
+    /// Stops a daemon and starts it again.
+    Down {
+        host: String,
+        how: Halt,
+        lasts: Time,
+    },
+    Upgrade {
+        host: String,
+    },
+    /// A fault of one host's link to the database or, without a host, of the database.
+    Link {
+        host: Option<String>,
+        fault: LinkFault,
+        lasts: Time,
+    },
+    /// The webhook answers with an error.
+    ReceiverDown {
+        lasts: Time,
+    },
+    /// Lets a long time pass in which all hosts are down or, without `how`, suspended. It takes no real time.
+    Skip {
+        how: Option<Halt>,
+        lasts: Time,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Halt {
+    Stop,
+    Crash,
+}
+
+pub fn parse_time(text: &str) -> Time {
+    DateTime::parse_from_rfc3339(text).unwrap().timestamp_millis()
+}
+
+pub fn format_time(time: Time) -> String {
+    DateTime::from_timestamp_millis(time).unwrap().to_rfc3339_opts(chrono::SecondsFormat::AutoSi, true)
+}
+
+impl Scenario {
+    /// Returns JSON with one line for each job and step.
+    pub fn to_text(&self) -> String {
+        let Self { seed, start, hosts, files: Files { history, slots, jobs }, steps } = self;
+        let jobs: Vec<_> = jobs.iter().map(|(name, job)| format!("\n  {}: {}", json!(name), json!(job))).collect();
+        let steps: Vec<_> = steps.iter().map(|step| format!("\n  {}", serde_json::to_string(step).unwrap())).collect();
+        let (hosts, history, slots, jobs, steps) =
+            (json!(hosts), json!(history), json!(slots), jobs.join(","), steps.join(","));
+        format!(
+            "{{\"seed\": {seed}, \"start\": \"{start}\", \"hosts\": {hosts},\n \
+             \"files\": {{\"history\": {history}, \"slots\": {slots}, \"jobs\": {{{jobs}}}}},\n \"steps\": [{steps}]}}\n"
+        )
+    }
+
+    /// Returns the files at the start and after each edit.
+    pub fn versions(&self) -> Vec<Files> {
+        let mut versions = vec![self.files.clone()];
+        for step in &self.steps {
+            versions.extend(versions.last().unwrap().edited(&step.action));
+        }
+        versions
+    }
+}
+
+impl Files {
+    /// Returns `None` if the action is not an edit.
+    pub fn edited(&self, action: &Action) -> Option<Self> {
+        let mut files = self.clone();
+        match action {
+            Action::Edit { job, keys, .. } => {
+                let job = &mut files.jobs.get_mut(job)?.0;
+                job.extend(keys.clone());
+                job.retain(|_, value| !value.is_null());
+            }
+            Action::Slots { lock, slots, .. } => files.slots.extend([(lock.clone(), *slots)]),
+            _ => return None,
+        }
+        Some(files)
+    }
+
+    /// Returns a host's configuration file. Each job passes its definition to its runs.
+    pub fn to_toml(&self, daemon: &Keys) -> String {
+        let mut text = format!(
+            "[database]\nurl = 'sqlite:///unused'\n[lock]\nttl = '60s'\nheartbeat = '15s'\nkill_grace = '5s'\n\
+             [notify.hook]\nurl = 'http://receiver.invalid/alerts'\n[daemon]\n{}[history]\n{}\
+             [jobs.idle]\ncommand = ['job']\nschedule = []\n",
+            lines(daemon),
+            lines(&self.history)
+        );
+        for (lock, slots) in &self.slots {
+            writeln!(text, "[locks.{lock}]\nslots = {slots}").unwrap();
+        }
+        for (name, job) in self.jobs.iter().filter(|(_, job)| !job.0.contains_key("_absent")) {
+            let (definition, keys) = (json!(json!(job).to_string()), lines(&job.0));
+            writeln!(
+                text,
+                "[jobs.{name}]\ncommand = ['job']\nnotify = ['hook']\nenv.DEFINITION = {definition}\n{keys}"
+            )
+            .unwrap();
+        }
+        text
+    }
+}
+
+fn lines(keys: &Keys) -> String {
+    let written = keys.iter().filter(|(key, _)| !key.starts_with('_'));
+    written.map(|(key, value)| format!("{key} = {}\n", toml_value(value))).collect()
+}
+
+fn toml_value(value: &Value) -> String {
+    match value {
+        Value::Array(items) => format!("[{}]", items.iter().map(toml_value).collect::<Vec<_>>().join(", ")),
+        Value::Object(table) => {
+            let entries: Vec<_> = table.iter().map(|(key, value)| format!("{key} = {}", toml_value(value))).collect();
+            format!("{{ {} }}", entries.join(", "))
+        }
+        scalar => scalar.to_string(),
+    }
+}

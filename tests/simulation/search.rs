@@ -1,0 +1,201 @@
+//! Plays scenarios in child processes, and shortens those that fail.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{env, fs, process, thread};
+
+use parking_lot::Mutex;
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+
+use super::check::Violation;
+use super::cluster::{open_options, play};
+use super::runtime::{Time, now};
+use super::scenario::{Scenario, parse_time};
+use super::trace::State;
+use super::{POSTGRES_VARIABLE, generate, host};
+use crate::store::test_support::{administer_postgres, control_postgres_clock};
+use crate::store::{self, Location};
+
+/// Holds the directory of a child process.
+const DIRECTORY_VARIABLE: &str = "CRONLATCH_SIMULATION_DIRECTORY";
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Report {
+    pub violations: Vec<Violation>,
+    pub timeline: String,
+    /// The virtual time during which a daemon ran.
+    pub active: Time,
+    pub executions: usize,
+}
+
+/// A migrated database, of which each scenario gets a copy.
+pub struct Template {
+    directory: TempDir,
+    /// The URL of a PostgreSQL server without a database name, and the template's name.
+    postgres: Option<(String, String)>,
+}
+
+fn scratch() -> TempDir {
+    let parent = env::var_os("CRONLATCH_TEST_DIR").unwrap_or_else(|| "/dev/shm".into());
+    tempfile::tempdir_in(parent).or_else(|_| tempfile::tempdir()).unwrap()
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
+}
+
+fn postgres_location(url: String) -> Location {
+    Location::Postgres { url, password: None, pooler: false, direct_url: None }
+}
+
+impl Template {
+    pub fn new() -> Self {
+        let (directory, server) = (scratch(), env::var(POSTGRES_VARIABLE).ok());
+        let template = Self { directory, postgres: server.map(|url| (url, format!("template_{}", fastrand::u64(..)))) };
+        let location = match &template.postgres {
+            Some((server, name)) => {
+                template.administer(format!("CREATE DATABASE {name}"));
+                postgres_location(format!("{server}/{name}"))
+            }
+            None => Location::Sqlite { path: template.directory.path().join("cronlatch.db") },
+        };
+        block_on(async {
+            let store = store::open(&open_options(location)).unwrap();
+            store.migrate().await.unwrap();
+            while !store.index_history().await.unwrap() {}
+            drop(store);
+            // SQLite closes its files on another thread.
+            while template.directory.path().join("cronlatch.db-wal").exists() {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
+        });
+        template
+    }
+
+    fn administer(&self, statement: String) {
+        let (server, _) = self.postgres.as_ref().unwrap();
+        block_on(administer_postgres(&format!("{server}/postgres"), &statement));
+    }
+
+    pub fn generate(&self, seed: u64) -> Scenario {
+        generate::scenario(seed, scratch().path())
+    }
+
+    /// Plays a scenario in a new process.
+    pub fn play(&self, scenario: &Scenario) -> Report {
+        static COPIES: AtomicUsize = AtomicUsize::new(0);
+        let (directory, mut child) = (scratch(), Command::new(env::current_exe().unwrap()));
+        fs::write(directory.path().join("scenario.json"), scenario.to_text()).unwrap();
+        let copy = format!("simulation_{}_{}", process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
+        if let Some((server, template)) = &self.postgres {
+            self.administer(format!("CREATE DATABASE {copy} TEMPLATE {template}"));
+            child.env(POSTGRES_VARIABLE, format!("{server}/{copy}"));
+        }
+        for file in fs::read_dir(&self.directory).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), directory.path().join(file.file_name())).unwrap();
+        }
+        child.args(["--ignored", "--exact", "--nocapture", "simulation::child"]);
+        let output = child.env(DIRECTORY_VARIABLE, directory.path()).output().unwrap();
+        if self.postgres.is_some() {
+            self.administer(format!("DROP DATABASE {copy} WITH (FORCE)"));
+        }
+        let log = String::from_utf8_lossy(&output.stderr);
+        let Ok(report) = fs::read(directory.path().join("report.json")) else {
+            let violation = Violation { rule: "crash".to_owned(), text: format!("{}: {log}", output.status) };
+            return Report { violations: vec![violation], ..Report::default() };
+        };
+        let report: Report = serde_json::from_slice(&report).unwrap();
+        Report { timeline: format!("{log}{}", report.timeline), ..report }
+    }
+
+    /// Removes steps, jobs, hosts and keys one at a time, for as long as the same rule is violated.
+    pub fn shorten(&self, mut scenario: Scenario, rule: &str) -> Scenario {
+        let directory = scratch();
+        let fails = |candidate: &Scenario| {
+            let is_valid = |files| host::load(files, &BTreeMap::new(), directory.path()).is_ok();
+            candidate.versions().iter().all(is_valid)
+                && self.play(candidate).violations.iter().any(|violation| violation.rule == rule)
+        };
+        let mut index = 0;
+        while let Some(candidate) = reductions(&scenario).into_iter().nth(index) {
+            if fails(&candidate) {
+                scenario = candidate;
+            } else {
+                index += 1;
+            }
+        }
+        scenario
+    }
+}
+
+fn reductions(scenario: &Scenario) -> Vec<Scenario> {
+    let mut all = Vec::new();
+    let mut add = |change: &dyn Fn(&mut Scenario)| {
+        let mut copy = scenario.clone();
+        change(&mut copy);
+        all.push(copy);
+    };
+    (0..scenario.steps.len()).rev().for_each(|step| add(&|it| drop(it.steps.remove(step))));
+    scenario.files.jobs.keys().rev().for_each(|job| add(&|it| drop(it.files.jobs.remove(job))));
+    scenario.hosts.keys().skip(1).rev().for_each(|host| add(&|it| drop(it.hosts.remove(host))));
+    scenario.files.history.keys().for_each(|key| add(&|it| drop(it.files.history.remove(key))));
+    scenario.files.slots.keys().for_each(|lock| add(&|it| it.files.slots.retain(|name, _| name != lock)));
+    for (name, job) in &scenario.files.jobs {
+        job.0.keys().for_each(|key| add(&|it| drop(it.files.jobs.get_mut(name).unwrap().0.remove(key))));
+    }
+    all
+}
+
+/// Maps the items on every core. Each worker and its children stay on one core, where the daemons and the database
+/// driver take turns faster.
+pub fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let (next, results, allowed) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()), sched_getaffinity(None).unwrap());
+    let worker = |core: usize| {
+        let mut own = CpuSet::new();
+        own.set(core);
+        sched_setaffinity(None, &own).unwrap();
+        loop {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(item) = items.get(index) else { return };
+            let result = work(item);
+            results.lock().insert(index, result);
+        }
+    };
+    let cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
+    thread::scope(|scope| {
+        let cores = cores.take(thread::available_parallelism().unwrap().get());
+        cores.for_each(|core| drop(scope.spawn(move || worker(core))));
+    });
+    results.into_inner().into_values().collect()
+}
+
+/// The body of a child process.
+pub fn play_here() {
+    let directory = env::var_os(DIRECTORY_VARIABLE).expect("only the simulator starts this test");
+    let directory = Path::new(&directory);
+    let scenario: Scenario = serde_json::from_slice(&fs::read(directory.join("scenario.json")).unwrap()).unwrap();
+    if let Ok(filter) = env::var("CRONLATCH_SIMULATION_LOG") {
+        tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false).with_writer(std::io::stderr).init();
+    }
+    let location = match env::var(POSTGRES_VARIABLE) {
+        Ok(url) => {
+            control_postgres_clock(&url);
+            postgres_location(url)
+        }
+        Err(_) => Location::Sqlite { path: directory.join("cronlatch.db") },
+    };
+    let mut covered = parse_time(&scenario.start);
+    let (trace, violations) = play(scenario, location, directory);
+    let mut active = 0;
+    for period in trace.periods.iter().filter(|period| matches!(period.state, State::Loaded(_))) {
+        active += (period.to.min(now()) - period.from.max(covered)).max(0);
+        covered = covered.max(period.to.min(now()));
+    }
+    active -= trace.periods.iter().filter(|it| it.state == State::Suspended).map(|it| it.to - it.from).sum::<Time>();
+    let report = Report { violations, timeline: trace.timeline(), active, executions: trace.executions.len() };
+    fs::write(directory.join("report.json"), serde_json::to_vec(&report).unwrap()).unwrap();
+}

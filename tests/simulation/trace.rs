@@ -1,0 +1,175 @@
+//! What was observed during a simulation. The checker sees nothing else.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::runtime::Time;
+use super::scenario::{Files, Job, format_time};
+
+/// The end of something that has not ended.
+pub const NEVER: Time = Time::MAX / 2;
+
+#[derive(Debug, Default)]
+pub struct Trace {
+    /// Each version of the files, with the time at which it was written.
+    pub versions: Vec<(Time, Files)>,
+    pub periods: Vec<Period>,
+    pub executions: Vec<Execution>,
+    pub alerts: Vec<(Time, Value)>,
+    pub requests: Vec<Request>,
+    /// The runs that an operator cancelled or evicted.
+    pub cancelled: Vec<String>,
+    /// The latest state of every run by its ID, including those that were pruned.
+    pub rows: BTreeMap<String, Row>,
+    pub ranges: Vec<Range>,
+    pub inspections: Vec<Inspection>,
+    pub panics: Vec<String>,
+    /// When the last fault, pause and drain had ended.
+    pub healed: Time,
+}
+
+#[derive(Clone, Debug)]
+pub struct Period {
+    /// A host or a job. Empty if the period applies to all hosts.
+    pub of: String,
+    pub state: State,
+    pub from: Time,
+    pub to: Time,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// A daemon has loaded this version of the files.
+    Loaded(usize),
+    Stopping,
+    Upgrading,
+    Down,
+    /// The host cannot reach the database.
+    Cut,
+    /// The link to the database is slow or loses replies.
+    Degraded,
+    Drained,
+    Paused,
+    ReceiverDown,
+    Suspended,
+}
+
+/// One process of a job, as its stand-in saw it.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    pub run: String,
+    pub job: String,
+    pub definition: Job,
+    /// The scheduled time that the job was given.
+    pub time: Time,
+    pub attempt: u32,
+    pub host: String,
+    pub lock: String,
+    pub token: i64,
+    pub day: Option<String>,
+    pub start: Time,
+    pub end: Time,
+    /// `None` while it runs, and if a signal ended it.
+    pub exit_code: Option<i32>,
+}
+
+/// A manual trigger or rerun that was accepted.
+#[derive(Clone, Debug)]
+pub struct Request {
+    pub id: String,
+    pub job: String,
+    pub made: Time,
+    pub at: Time,
+    pub host: Option<String>,
+    pub day: Option<String>,
+    pub even_if_paused: bool,
+    /// The scheduled time that a rerun repeats.
+    pub repeats: Option<Time>,
+    /// Whether the product chose that time, for `rerun JOB`.
+    pub is_of_latest: bool,
+}
+
+/// A run in the history.
+#[derive(Clone, Debug)]
+pub struct Row {
+    pub id: String,
+    pub job: String,
+    pub at: Time,
+    pub target: String,
+    pub origin: String,
+    pub attempt: u32,
+    pub kind: &'static str,
+    pub state: &'static str,
+    pub reason: String,
+    pub host: Option<String>,
+    pub lock: String,
+    pub created: Time,
+    pub claimed: Option<Time>,
+    pub finished: Option<Time>,
+    pub blocked_by: Option<String>,
+    pub names_holder: bool,
+}
+
+/// Scheduled times that share a record because they did not run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Range {
+    pub job: String,
+    pub target: String,
+    pub kind: &'static str,
+    pub reason: String,
+    pub from: Time,
+    pub to: Time,
+    pub count: u64,
+    pub recorded: Time,
+}
+
+/// The problems that `cronlatch status` reported, each with its kind and job.
+#[derive(Clone, Debug)]
+pub struct Inspection {
+    pub time: Time,
+    pub problems: Vec<(&'static str, String)>,
+}
+
+impl Trace {
+    /// Returns everything that was observed in order of time, one event to a line.
+    pub fn timeline(&self) -> String {
+        let mut events = Vec::new();
+        for Period { of, state, from, to } in &self.periods {
+            events.push((*from, format!("{of} {state:?} until {}", clock(*to))));
+        }
+        for Execution { run, job, time, attempt, host, lock, day, start, end, exit_code, .. } in &self.executions {
+            let (run, time, end) = (short(run), clock(*time), clock(*end));
+            let text = format!("{job}@{time}#{attempt} {run} on {host} under {lock}, day {day:?}, until {end}");
+            events.push((*start, format!("process {text}: {exit_code:?}")));
+        }
+        for Request { id, job, made, at, host, day, repeats, .. } in &self.requests {
+            let (id, at, repeats) = (short(id), clock(*at), repeats.map(clock));
+            events.push((*made, format!("request {job}@{at} {id}, host {host:?}, day {day:?}, repeats {repeats:?}")));
+        }
+        for row in self.rows.values() {
+            let Row { job, target, attempt, kind, state, reason, .. } = row;
+            let (id, at, origin) = (short(&row.id), clock(row.at), short(&row.origin));
+            let [claimed, ended] = [row.claimed, row.finished].map(|time| time.map_or("-".to_owned(), clock));
+            let text = format!("{job}@{at}#{attempt} {id} {target} {kind} from {origin}");
+            events.push((row.created, format!("record  {text}: claimed {claimed}, ended {ended}, {state} {reason}")));
+        }
+        for Range { job, target, kind, reason, from, to, count, recorded } in &self.ranges {
+            let (from, to) = (clock(*from), clock(*to));
+            events.push((*recorded, format!("range   {job}@{from}..{to} {target}: {count} {kind} {reason}")));
+        }
+        events.extend(self.alerts.iter().map(|(at, it)| (*at, format!("alert   {} {}", it["event"], it["text"]))));
+        events.extend(self.inspections.iter().map(|it| (it.time, format!("status  {:?}", it.problems))));
+        events.sort_by_key(|(time, _)| *time);
+        events.into_iter().map(|(time, text)| format!("{:<19} {text}\n", clock(time))).collect()
+    }
+}
+
+/// Formats a time without its year.
+pub fn clock(time: Time) -> String {
+    if time >= NEVER { "the end".to_owned() } else { format_time(time)[5..].trim_end_matches('Z').to_owned() }
+}
+
+pub fn short(id: &str) -> &str {
+    &id[id.len().saturating_sub(8)..]
+}
