@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cronlatch::clock::Expected;
 use cronlatch::store::{BlockedOutcome, Claim, Claimed, RunKey, StoreError, Taken, WhenHeld};
+use cronlatch::trigger::Target;
 
 use super::database::TestDb;
 use super::fixtures::*;
@@ -16,6 +17,7 @@ on_both_databases!(
     a_lowered_limit_counts_the_slots_above_it,
     the_lowest_limit_of_the_live_daemons_applies,
     a_holder_without_slots_excludes_everyone,
+    a_limit_raised_from_one_applies_while_its_holder_runs,
     a_client_that_knows_no_slots_occupies_the_first,
     free_slots_are_reserved_for_as_many_waiters,
     no_slot_is_granted_beside_one_that_a_clock_step_expired,
@@ -152,6 +154,29 @@ async fn a_holder_without_slots_excludes_everyone(db: &TestDb) {
     assert!(try_run(&host, "a", 3).await.is_none());
     finish(&host, &alone).await;
     assert!(try_run(&host, "b", 3).await.is_some() && try_run(&host, "c", 3).await.is_some());
+}
+
+async fn a_limit_raised_from_one_applies_while_its_holder_runs(db: &TestDb) {
+    let (host, _) = fill::<1>(db, 1).await;
+    let other = Host::new(db, "web-2");
+    let reload = async |host: &Host, lock, slots| {
+        host.store.queues().unwrap().set_limits(host.instance, &[(resource(lock), slots)].into()).await.unwrap();
+    };
+    reload(&other, "db", 2).await;
+    reload(&host, "db", 1).await;
+    reload(&host, "unrelated", 2).await;
+    assert!(try_run(&other, "a", 2).await.is_none());
+    reload(&host, "db", 2).await;
+    assert!(try_run(&other, "b", 2).await.is_some() && try_run(&other, "c", 2).await.is_none());
+
+    let per_host = |job| {
+        let mut claim = Claim { claimant: host.claimant("disk@web-1"), ..host.claim(job, noon()) };
+        claim.trigger.target = Target::of_host(&host.name);
+        claim
+    };
+    assert!(try_claim(&host, &per_host("d"), 1).await.is_some());
+    reload(&host, "disk", 2).await;
+    assert!(try_claim(&host, &per_host("e"), 2).await.is_some());
 }
 
 /// An HTTP client and a daemon of an older release both acquire only the row with the lock's own name.

@@ -72,8 +72,13 @@ SELECT lock, waiter, since, job, scheduled_at, is_present,
        host AS hold_host, made_by AS hold_user, command AS hold_command, pid AS hold_pid
 FROM cronlatch_queue_v1 ORDER BY lock, since, waiter";
 
+/// A run that was granted a lock with one slot holds it alone. That ends when its daemon gives the lock more slots.
 pub const SET_LIMITS: &str = "
 DELETE FROM lock_limits WHERE instance = $1;
+UPDATE lock_slots AS s SET slots = NULL
+FROM runs r, json_each($2) i
+WHERE r.state IN ('waiting', 'claimed', 'running') AND r.instance = $1 AND s.resource = r.resource AND s.token = r.token
+  AND s.slots = 1 AND i.value > 1 AND s.lock IN (i.key, i.key || '@' || r.target);
 INSERT INTO lock_limits (lock, instance, slots) SELECT key, $1, value FROM json_each($2)";
 
 pub const LIMITS: &str = concat!(
