@@ -1,4 +1,4 @@
-//! Messages about pausing and resuming a job. Each is one line including its newline, or empty.
+//! Messages about pausing and resuming a job. Each ends with a newline or is empty.
 
 use std::time::Duration;
 
@@ -34,9 +34,17 @@ pub fn resumed(job: &JobName, from: DateTime<Utc>) -> String {
 pub fn still_running(runs: u64) -> String {
     match runs {
         0 => String::new(),
-        1 => "1 run is in progress and will continue.\n".to_owned(),
-        many => format!("{many} runs are in progress and will continue.\n"),
+        1 => "1 run is in progress and will continue, including its retries.\n".to_owned(),
+        many => format!("{many} runs are in progress and will continue, including their retries.\n"),
     }
+}
+
+/// Like [`still_running`], followed by a line with the command that stops the runs.
+pub(crate) fn continuing(job: &JobName, runs: u64) -> String {
+    if runs == 0 {
+        return String::new();
+    }
+    format!("{}To stop a run, use `cronlatch cancel {job}`.\n", still_running(runs))
 }
 
 /// Reports how many waiting runs were recorded as missed because of the pause.

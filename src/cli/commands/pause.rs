@@ -78,7 +78,7 @@ impl Pause {
                 let manual_end = format!("you run `cronlatch resume {job}`");
                 let lines = [
                     pause::paused(job, from, until, row.now, &manual_end),
-                    pause::still_running(row.under_way),
+                    pause::continuing(job, row.under_way),
                     pause::recorded_as_missed(closed),
                 ];
                 print(&lines.concat())
