@@ -1,16 +1,19 @@
-//! Run slots, which enforce `max_running_jobs`, and the count of this host's active runs.
+//! Run slots, which enforce `max_running_jobs`, and what this host's active runs are doing.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use crate::clock::BootInstant;
 use crate::events;
 use crate::job::{Job, JobName};
+use crate::run::RunSlot;
+use crate::trigger::RunId;
 
 /// How long slots must stay available before that is logged. A host at its limit fills up many times a minute.
 const FREE_FOR: Duration = Duration::from_secs(30);
@@ -25,8 +28,10 @@ pub(crate) struct RunSlots {
     /// Set from the `host.full` event until slots are available again.
     saturation: Mutex<Option<Saturation>>,
     queued_triggers: AtomicUsize,
-    /// The number of runs of each job. It can exceed `max` after an upgrade that lowered the limit.
+    /// The number of runs of each job, including those in a retry delay.
     active: watch::Sender<HashMap<JobName, usize>>,
+    /// The runs with an attempt whose end is not in the database yet.
+    recording: watch::Sender<BTreeSet<RunId>>,
     longest_kill_grace: Mutex<Duration>,
 }
 
@@ -44,6 +49,7 @@ impl RunSlots {
             saturation: Mutex::default(),
             queued_triggers: AtomicUsize::new(0),
             active: watch::Sender::default(),
+            recording: watch::Sender::default(),
             longest_kill_grace: Mutex::default(),
         }
     }
@@ -92,6 +98,11 @@ impl RunSlots {
         (self.max.max(1) as usize).saturating_sub(self.semaphore.available_permits())
     }
 
+    /// Whether there is neither a run nor a claim in progress.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.in_use() == 0 && self.active.borrow().is_empty()
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         self.semaphore.available_permits() == 0
     }
@@ -100,12 +111,20 @@ impl RunSlots {
         self.queued_triggers.load(Ordering::Relaxed)
     }
 
-    /// Counts a run as active until the guard is dropped.
-    pub(crate) fn track<'a>(&'a self, job: &'a Job) -> ActiveRun<'a> {
+    /// Counts a run as active, and holds its slot, until the guard is dropped.
+    pub(crate) fn track(self: &Arc<Self>, job: &Job, slot: Option<Slot>) -> ActiveRun {
         let mut longest = self.longest_kill_grace.lock();
         *longest = job.timing.kill_grace().max(*longest);
         self.active.send_modify(|active| *active.entry(job.name.clone()).or_default() += 1);
-        ActiveRun { slots: self, job: &job.name }
+        ActiveRun { slots: self.clone(), job: job.name.clone(), id: RunId::generate(), slot: Mutex::new(slot) }
+    }
+
+    /// Waits for the results that are being recorded now. Later ones do not count, because a busy host always has some.
+    /// Cancel safe.
+    pub(crate) async fn until_recorded(&self) {
+        let mut recording = self.recording.subscribe();
+        let pending = recording.borrow().clone();
+        recording.wait_for(|now| now.is_disjoint(&pending)).await.map(drop).ok();
     }
 
     /// Waits until a run of the job is active. Cancel safe.
@@ -127,17 +146,42 @@ impl Drop for QueuedTrigger<'_> {
     }
 }
 
-pub(crate) struct ActiveRun<'a> {
-    slots: &'a RunSlots,
-    job: &'a JobName,
+pub(crate) struct ActiveRun {
+    slots: Arc<RunSlots>,
+    job: JobName,
+    /// Stands for all attempts of the run.
+    id: RunId,
+    slot: Mutex<Option<Slot>>,
 }
 
-impl Drop for ActiveRun<'_> {
-    fn drop(&mut self) {
-        self.slots.active.send_modify(|active| match active.get_mut(self.job) {
-            Some(count) if *count > 1 => *count -= 1,
-            _ => drop(active.remove(self.job)),
+#[async_trait]
+impl RunSlot for ActiveRun {
+    fn begin_recording(&self) {
+        // Only the end of a recording is waited for.
+        self.slots.recording.send_if_modified(|recording| {
+            recording.insert(self.id);
+            false
         });
+    }
+
+    fn release(&self) {
+        self.slots.recording.send_if_modified(|recording| recording.remove(&self.id));
+        *self.slot.lock() = None;
+    }
+
+    async fn reacquire(&self) {
+        let slot = self.slots.acquire().await;
+        *self.slot.lock() = Some(slot);
+    }
+}
+
+impl Drop for ActiveRun {
+    fn drop(&mut self) {
+        self.slots.active.send_modify(|active| match active.get_mut(&self.job) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(active.remove(&self.job)),
+        });
+        self.release();
     }
 }
 

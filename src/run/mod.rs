@@ -8,7 +8,8 @@
 //! 3. `monitor.rs` waits until the job's last process has exited, and stops the job on a timeout, cancellation or
 //!    shutdown. Meanwhile `leased_tree.rs` enforces the lease deadline and `../output/` reads the output.
 //! 4. `result.rs` derives the run state from the exit status and the stop cause.
-//! 5. `retry.rs` claims the next attempt after a failure, which continues at step 2 under the same lease.
+//! 5. `retry.rs` claims the next attempt after a failure, which continues at step 2 under the same lease. If this
+//!    host cannot run that attempt, it is queued for any host.
 //! 6. `lifecycle.rs` stops renewing the lease. `record.rs` then records the result and releases the lock in one
 //!    transaction.
 //! 7. `../notify/` sends pings, and wakes the task that delivers the notifications queued with the result.
@@ -59,3 +60,4 @@ pub(crate) use precise_timer::PreciseTimer;
 pub use supervisor::{
     CancelListener, Cancellations, NO_FREE_SLOT, Runner, SpawnBackoff, StopLevel, SupervisionOutcome,
 };
+pub(crate) use supervisor::{RESULT_GRACE, RunSlot};

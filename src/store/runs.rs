@@ -148,6 +148,30 @@ pub trait Runs: Send + Sync {
         Ok((taken, if is_granted { Turn::Granted(claimant.resource.clone()) } else { Turn::Absent }))
     }
 
+    /// Like [`Self::retry`] followed by [`Self::give_back`] of the next attempt, in one transaction. It needs no lease,
+    /// and also accepts a run that was marked as lost and has no rerun. `next` may be that of an unanswered `retry`.
+    #[doc(hidden)]
+    async fn queue_retry(
+        &self,
+        key: &RunKey,
+        result: &RunResult,
+        next: RunId,
+        pause: Duration,
+        reason: &str,
+    ) -> Result<Retried, StoreError> {
+        let retried = self.retry(key, result, next, pause).await?;
+        if matches!(retried, Retried::Claimed { .. }) {
+            self.give_back(&RunKey { run: next, ..key.clone() }, reason).await?;
+        }
+        Ok(retried)
+    }
+
+    /// Like [`Self::recover`], but marks no run as lost. By default, the waiting runs are left to `recover` too.
+    #[doc(hidden)]
+    async fn close_overdue(&self) -> Result<Recovered, StoreError> {
+        Ok(Recovered::default())
+    }
+
     /// The queues of locks. Without them, the first attempt after a release gets the lock.
     #[doc(hidden)]
     fn queues(&self) -> Option<&dyn LockQueues> {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronlatch::lock::FencingToken;
-use cronlatch::store::{Acquire, Claim, Claimed, Finished, LockAtEnd, Recorded, Retried, RunKey, RunRow};
+use cronlatch::store::{Acquire, Cancel, Claim, Claimed, Finished, LockAtEnd, Recorded, Retried, RunKey, RunRow};
 use cronlatch::trigger::{RunId, RunState, TriggerKind};
 
 use super::database::TestDb;
@@ -19,6 +19,8 @@ on_both_databases!(
     a_retry_under_the_live_lock_of_another_grant_writes_nothing,
     a_finished_or_lost_run_is_not_retried,
     a_retry_whose_lock_has_just_expired_writes_nothing,
+    a_retry_is_queued_whatever_became_of_its_lease,
+    a_retry_is_not_queued_after_a_cancellation_or_beside_a_rerun,
     a_lost_retry_is_rerun_as_the_next_attempt,
     a_retry_after_a_rerun_gets_the_next_attempt_number,
     a_retry_can_be_requeued_and_taken_by_another_host,
@@ -204,6 +206,51 @@ async fn a_retry_whose_lock_has_just_expired_writes_nothing(db: &TestDb) {
     assert_eq!(row(&host.store, late.run).await.state, RunState::Running);
     // The host can still record the run's result.
     assert_eq!(host.store.finish(&late, &failure(), &[]).await.unwrap().recorded, Recorded::Yes);
+}
+
+async fn a_retry_is_queued_whatever_became_of_its_lease(db: &TestDb) {
+    let (host, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
+    for (hour, case) in (0..).zip(["held", "claimed", "expired", "taken", "lost"]) {
+        let now = noon() + 3_600 * hour * SECOND;
+        db.freeze_clock(now).await;
+        let (first, next, name) = (host.run(&host.claim(case, now)).await, RunId::generate(), format!("job:{case}"));
+        match case {
+            "held" => {}
+            "claimed" => assert_eq!(host.store.retry(&first, &failure(), next, PAUSE).await.unwrap(), SECOND_ATTEMPT),
+            _ => db.let_expire(&name).await,
+        }
+        match case {
+            "taken" => drop(acquire(&other.store, &name, "client").await),
+            "lost" => assert_eq!(other.store.recover(None).await.unwrap().lost.len(), 1),
+            _ => {}
+        }
+        for _ in 0..2 {
+            let answer = host.store.queue_retry(&first, &failure(), next, PAUSE, "draining").await.unwrap();
+            assert_eq!(answer, SECOND_ATTEMPT, "{case}");
+        }
+        assert_eq!(row(&host.store, first.run).await.state, RunState::Failed, "{case}");
+        let queued = row(&host.store, next).await;
+        assert_eq!((queued.state, queued.not_before), (RunState::Waiting, Some(now + PAUSE)), "{case}");
+        assert_eq!(db.count("distributed_locks", "released_at IS NULL AND owner = 'client'").await > 0, hour >= 3);
+        db.freeze_clock(now + PAUSE).await;
+        if case != "taken" {
+            other.store.finish(&other.take(next, &name).await, &success(), &[]).await.unwrap();
+        }
+    }
+}
+
+async fn a_retry_is_not_queued_after_a_cancellation_or_beside_a_rerun(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let (cancelled, lost) = (running(&host, db, "cancelled").await, running(&host, db, "lost").await);
+    host.store.request_cancel(cancelled.run, &Cancel { by: "anna".to_owned(), reason: None }).await.unwrap();
+    db.let_expire("job:lost").await;
+    assert_eq!(host.store.close_overdue().await.unwrap().lost, []);
+    assert!(host.store.recover(None).await.unwrap().lost[0].rerun.is_some());
+    for (key, expected) in [(cancelled, Retried::Cancelled), (lost, Retried::Gone)] {
+        let answer = host.store.queue_retry(&key, &failure(), RunId::generate(), PAUSE, "draining").await.unwrap();
+        assert_eq!(answer, expected);
+    }
+    assert_eq!(db.count("runs", "trigger = 'retry' OR state = 'failed'").await, 0);
 }
 
 async fn a_lost_retry_is_rerun_as_the_next_attempt(db: &TestDb) {

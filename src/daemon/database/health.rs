@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use crate::clock::BootInstant;
 use crate::events;
+use crate::run::RESULT_GRACE;
 use crate::store::StoreError;
 
 /// How often a continuing outage is logged, and how often at most a flapping database is logged as lost.
@@ -20,6 +21,9 @@ const MAX_UNRECORDED_OUTAGES: usize = 100;
 /// A success this soon after a failure is ignored, because its answer may have been in flight already.
 const IN_FLIGHT: Duration = Duration::from_millis(500);
 
+/// A shorter outage does not make a lock expire. Ignoring it keeps one call that fails repeatedly from blocking recovery.
+const HARMLESS_OUTAGE: Duration = Duration::from_millis(2_500);
+
 /// Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DatabaseHealth(watch::Sender<State>);
@@ -30,6 +34,8 @@ struct State {
     last_success: Option<BootInstant>,
     /// Finished outages, each from the last success before it to the first one after it.
     unrecorded: Vec<(BootInstant, BootInstant)>,
+    /// See [`DatabaseHealth::results_due_at`].
+    results_due_at: Option<BootInstant>,
     loss_logged_at: Option<BootInstant>,
     unlogged_losses: u32,
 }
@@ -62,6 +68,10 @@ impl DatabaseHealth {
                 return false;
             }
             let last_success = state.last_success.replace(now);
+            // An outage may have ended just before this daemon started.
+            if last_success.is_none_or(|last| state.outage.is_some() && now.since(last) > HARMLESS_OUTAGE) {
+                state.results_due_at = Some(now + RESULT_GRACE);
+            }
             let Some(outage) = state.outage.take() else { return false };
             if state.unrecorded.len() < MAX_UNRECORDED_OUTAGES {
                 state.unrecorded.push((last_success.unwrap_or(outage.since), now));
@@ -114,6 +124,13 @@ impl DatabaseHealth {
 
     pub(crate) fn is_reachable(&self) -> bool {
         self.0.borrow().outage.is_none()
+    }
+
+    /// Returns the time by which all hosts have recorded the results that the last outage delayed, or `None` if that
+    /// outage has not ended.
+    pub(crate) fn results_due_at(&self) -> Option<BootInstant> {
+        let state = self.0.borrow();
+        state.results_due_at.filter(|_| state.outage.is_none())
     }
 
     /// Cancel safe.
@@ -190,6 +207,25 @@ mod tests {
         advance(IN_FLIGHT).await;
         health.record_success();
         assert!(health.is_reachable());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn results_are_awaited_after_the_start_and_after_an_outage_but_not_otherwise() {
+        let health = DatabaseHealth::default();
+        let grace = || health.results_due_at().map(|at| at.remaining());
+        assert_eq!(grace(), None);
+        health.record_success();
+        assert_eq!(grace(), Some(RESULT_GRACE));
+        for (outage, expected) in [(IN_FLIGHT, Duration::ZERO), (LOG_INTERVAL, RESULT_GRACE)] {
+            advance(LOG_INTERVAL).await;
+            health.record_success();
+            assert_eq!(grace(), Some(Duration::ZERO));
+            health.record_failure(&timed_out());
+            advance(outage).await;
+            assert_eq!(grace(), None);
+            health.record_success();
+            assert_eq!(grace(), Some(expected));
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 
 use super::admission::Admitted;
 use super::claim::{assignment, label};
+use super::inheritance::{NotInherited, inherit};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
@@ -14,12 +15,15 @@ use crate::daemon::scheduler::DueTrigger;
 use crate::daemon::slots::{RunSlots, Slot};
 use crate::events::{self, RunLabel, Takeover};
 use crate::lock::FencingToken;
-use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, Runner, StopLevel, SupervisionOutcome};
+use crate::run::{Assignment, DetachedRun, NO_FREE_SLOT, OfflineStart, RunSlot, Runner, StopLevel, SupervisionOutcome};
 use crate::store::{Claim, Grant};
 use crate::trigger::Trigger;
 
 /// The reason for requeueing a run whose job was edited or removed during its claim.
 const RELOADED: &str = "reloaded";
+
+/// The reason for requeueing a run whose inherited parameters could not be read.
+const PARAMETERS_UNREAD: &str = "parameters_unread";
 
 /// How long the task of a finished offline run waits for it to be recorded. Recording continues in the background.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -59,7 +63,7 @@ impl Execute for RunExecutor {
         verified.is_ok()
     }
 
-    async fn run(&self, assignment: Assignment, grant: Grant, admitted: Admitted) {
+    async fn run(&self, mut assignment: Assignment, grant: Grant, admitted: Admitted) {
         let slot = match admitted {
             Admitted::WithSlot(slot) => Some(slot),
             Admitted::LockHeld => self.slots.try_acquire(),
@@ -73,8 +77,16 @@ impl Execute for RunExecutor {
             return self.ctx.wakeups.waiting_runs.notify_one();
         }
         log_granted(&assignment, &grant);
+        match inherit(&self.db.store, &self.jobs.current(), &mut assignment).await {
+            Ok(()) => {}
+            Err(NotInherited::Refused(reason)) => return self.runner.refuse(&assignment, &grant, reason).await,
+            Err(NotInherited::Store(error)) => {
+                self.db.health.record_failure(&error);
+                return self.runner.decline(&assignment, &grant, PARAMETERS_UNREAD).await;
+            }
+        }
         let assignment = Arc::new(assignment);
-        self.hold_slot(&assignment, slot, self.runner.supervise(&assignment, &grant)).await;
+        self.hold_slot(&assignment, slot, |slot| self.runner.supervise_in(Some(slot), &assignment, &grant)).await;
     }
 
     async fn run_offline(&self, due: &DueTrigger, claim: &Claim, admitted: Admitted) -> bool {
@@ -93,7 +105,7 @@ impl Execute for RunExecutor {
                 return false;
             }
         };
-        let run = self.runner.supervise_offline(&assignment, host_lock);
+        let run = |_| self.runner.supervise_offline(&assignment, host_lock);
         if self.hold_slot(&assignment, Some(slot), run).await == SupervisionOutcome::GivenBack {
             self.ctx.wakeups.catch_up.request(&due.job.name);
         }
@@ -118,19 +130,19 @@ impl RunExecutor {
         let (this, slot) = (self.clone(), self.slots.try_acquire());
         self.ctx.tasks.spawn(async move {
             let assignment = run.assignment().clone();
-            this.hold_slot(&assignment, slot, this.runner.resume(run)).await;
+            this.hold_slot(&assignment, slot, |slot| this.runner.resume_in(Some(slot), run)).await;
         });
     }
 
-    async fn hold_slot(
+    async fn hold_slot<F: Future<Output = SupervisionOutcome>>(
         &self,
         assignment: &Assignment,
         slot: Option<Slot>,
-        run: impl Future<Output = SupervisionOutcome>,
+        run: impl FnOnce(Arc<dyn RunSlot>) -> F,
     ) -> SupervisionOutcome {
-        let active = self.slots.track(&assignment.job);
-        let outcome = run.await;
-        drop((active, slot));
+        let active = Arc::new(self.slots.track(&assignment.job, slot));
+        let outcome = run(active.clone()).await;
+        drop(active);
         // After a requeue, polling at once would only take the same run again.
         if outcome == SupervisionOutcome::Ended {
             self.ctx.wakeups.waiting_runs.notify_one();

@@ -1,18 +1,31 @@
 //! Ends runs that no host will end: those whose lock has expired with their host, and those that have waited too long.
+//!
+//! A lock also expires during an outage, while its host holds a result that it cannot write. No run is marked as lost
+//! until such results have had time to arrive.
 
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+
+use crate::clock::BootInstant;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
 use crate::daemon::jobs::JobRegistry;
+use crate::daemon::slots::RunSlots;
 use crate::events::{self, AfterLoss, Evicted, RunLabel};
 use crate::job::OnCrash;
 use crate::run::{NotificationEvent, Notifier};
 use crate::store::{LostRun, OverdueRun};
 use crate::trigger::{RunState, SkipReason, Trigger};
 
+/// How long one pass waits for this host's own results, and the shortest time until a deferred pass is repeated.
+const RECHECK: Duration = Duration::from_secs(1);
+
 pub(crate) struct Recovery<'a> {
     pub ctx: &'a Context,
     pub db: &'a Database,
     pub jobs: &'a JobRegistry,
+    pub slots: &'a RunSlots,
     pub notifier: &'a Notifier,
 }
 
@@ -20,6 +33,7 @@ impl Recovery<'_> {
     /// Recovers runs whenever it is woken. If it is dropped, a run may be recovered in the database but not logged.
     pub(crate) async fn run(&self) {
         let Self { ctx, db, .. } = *self;
+        let mut deferred_until = None;
         loop {
             let stuck = async {
                 ctx.wakeups.stuck_runs.notified().await;
@@ -28,18 +42,31 @@ impl Recovery<'_> {
             tokio::select! {
                 () = stuck => {}
                 () = ctx.wakeups.expired_run.notified() => {}
+                Some(()) = OptionFuture::from(deferred_until.map(BootInstant::reached)) => {}
             }
             db.health.until_reachable().await;
             let _work = ctx.handover.begin_work().await;
+            deferred_until = self.results_pending_until().await;
             // Outages are recorded first, because that extends the deadlines of the runs that waited through them.
             if db.deadlines_are_reliable()
                 && db.health.on_error(db.record_outages().await).is_some()
-                && let Some(recovered) = db.health.observe(db.store.recover(ctx.clock.expected()).await)
+                && let Some(recovered) = db.health.observe(match deferred_until {
+                    Some(_) => db.store.close_overdue().await,
+                    None => db.store.recover(ctx.clock.expected()).await,
+                })
             {
                 recovered.lost.iter().for_each(|lost| self.report_lost(lost));
                 recovered.overdue.iter().for_each(|overdue| self.report_overdue(overdue));
             }
         }
+    }
+
+    /// Returns when to look again, if a run without a lock may be about to get its result.
+    async fn results_pending_until(&self) -> Option<BootInstant> {
+        let is_recorded = tokio::time::timeout(RECHECK, self.slots.until_recorded()).await.is_ok();
+        let (due_at, soon) = (self.db.health.results_due_at(), BootInstant::now() + RECHECK);
+        let are_in = is_recorded && due_at.is_some_and(|at| at.has_passed());
+        (!are_in).then(|| due_at.map_or(soon, |at| at.max(soon)))
     }
 
     fn report_lost(&self, lost: &LostRun) {

@@ -36,7 +36,7 @@ impl RequestPoller<'_> {
         let mut listener = RequestListener::new(ctx, db, membership);
         let (mut runs_were_waiting, mut is_idle) = (false, false);
         loop {
-            listener.wait(|| is_idle && self.slots.in_use() == 0).await;
+            listener.wait(|| is_idle && self.slots.is_idle()).await;
             // An upgrade must not detach a run between a cancellation and its delivery.
             let _work = ctx.handover.begin_work().await;
             let Some(pending) = db.health.observe(listener.poll().await) else {

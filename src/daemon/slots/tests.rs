@@ -60,22 +60,57 @@ async fn saturation_ends_after_thirty_seconds_without_a_wait_and_only_with_a_fre
 
 #[tokio::test(start_paused = true)]
 async fn a_job_is_active_until_its_last_run_ends() {
-    let (slots, job) = (RunSlots::new(2), job("* * * * *"));
+    let (slots, job) = (Arc::new(RunSlots::new(2)), job("* * * * *"));
     let is_active = || slots.until_active(&job.name).now_or_never().is_some();
     assert!(!is_active());
-    let (first, second) = (slots.track(&job), slots.track(&job));
+    let (first, second) = (slots.track(&job, None), slots.track(&job, None));
     drop(first);
     assert!(is_active());
     drop(second);
     assert!(!is_active());
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_retry_delay_frees_the_slot_but_the_run_stays_active() {
+    let (slots, job) = (Arc::new(RunSlots::new(1)), job("* * * * *"));
+    let run = slots.track(&job, slots.try_acquire());
+    run.release();
+    assert!(!slots.is_idle());
+    let (other, mut retry) = (slots.try_acquire().unwrap(), run.reacquire());
+    assert!(retry.as_mut().now_or_never().is_none());
+    drop(other);
+    assert!(retry.now_or_never().is_some() && slots.is_full());
+    drop(run);
+    assert!(slots.is_idle());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_results_that_are_pending_at_first_are_waited_for() {
+    let (slots, job) = (Arc::new(RunSlots::new(3)), job("* * * * *"));
+    let [ending, retrying, later] = [(); 3].map(|()| slots.track(&job, slots.try_acquire()));
+    assert!(slots.until_recorded().now_or_never().is_some());
+    ending.begin_recording();
+    retrying.begin_recording();
+    let mut recorded = pin!(slots.until_recorded());
+    assert!(recorded.as_mut().now_or_never().is_none());
+    later.begin_recording();
+    drop(ending);
+    assert!(recorded.as_mut().now_or_never().is_none());
+    retrying.release();
+    assert!(recorded.now_or_never().is_some());
+}
+
 #[test]
 fn the_longest_kill_grace_outlives_its_run() {
-    let slots = RunSlots::new(1);
+    let slots = Arc::new(RunSlots::new(1));
     for seconds in [20, 5] {
         let [ttl, heartbeat, kill_grace] = [180, 30, seconds].map(Duration::from_secs);
-        drop(slots.track(&Job { timing: LeaseTiming::new(ttl, heartbeat, kill_grace).unwrap(), ..job("* * * * *") }));
+        drop(
+            slots.track(
+                &Job { timing: LeaseTiming::new(ttl, heartbeat, kill_grace).unwrap(), ..job("* * * * *") },
+                None,
+            ),
+        );
     }
     assert_eq!(slots.longest_kill_grace(), Duration::from_secs(20));
 }

@@ -10,7 +10,7 @@ use crate::clock::BootInstant;
 use crate::lock::FencingToken;
 use crate::run::output::{FileWriter, OutputSource, Pump, ReaderSnapshot, WriterSnapshot};
 use crate::run::supervisor::{JobProcess, RunContext};
-use crate::run::{Assignment, HostLockGuard, Runner, SupervisionOutcome};
+use crate::run::{Assignment, HostLockGuard, RunSlot, Runner, SupervisionOutcome};
 use crate::shim::{ChildSnapshot, DescriptorNumber, Descriptors};
 
 /// A running job that no task supervises. Its lease is not renewed and its output is not read, but its shim still
@@ -101,7 +101,7 @@ impl Runner {
         process: JobProcess,
         began: BootInstant,
     ) -> SupervisionOutcome {
-        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock } = context;
+        let RunContext { lease, token, held_since, start_ping_sent, mut writer, host_lock, slot } = context;
         if let Some(writer) = &mut writer {
             writer.pause().await;
         }
@@ -119,7 +119,7 @@ impl Runner {
         };
         match self.handover.deposit(run) {
             None => SupervisionOutcome::LetGo,
-            Some(run) => Box::pin(self.resume(*run)).await,
+            Some(run) => Box::pin(self.resume_in(slot, *run)).await,
         }
     }
 
@@ -149,6 +149,11 @@ impl Runner {
 
     /// Supervises a detached run until it ends. Not cancel safe; see [`Self::supervise`].
     pub async fn resume(&self, run: DetachedRun) -> SupervisionOutcome {
+        self.resume_in(None, run).await
+    }
+
+    /// Like [`Self::resume`], for a run that occupies `slot`.
+    pub(crate) async fn resume_in(&self, slot: Option<Arc<dyn RunSlot>>, run: DetachedRun) -> SupervisionOutcome {
         let DetachedRun { assignment, token, held_since, start_ping_sent, process, mut writer, host_lock, .. } = run;
         let cancel = self.stops.register(assignment.run);
         let lease = self.keeper.start_renewing(token, run.valid_until, assignment.lease_terms()).await;
@@ -157,7 +162,7 @@ impl Runner {
         }
         // The last renewal before the run was detached may not have reached the shim.
         process.child.move_deadline(lease.watch().borrow().deadline().kill_at);
-        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock };
+        let context = RunContext { lease, token, held_since, start_ping_sent, writer, host_lock, slot };
         self.run_attempts(assignment, context, cancel, Some((process, run.began))).await
     }
 }

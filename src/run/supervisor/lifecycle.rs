@@ -2,17 +2,19 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt;
 
-use super::retry::RetryDecision;
+use super::retry::{NextAttempt, RetryDecision};
 use super::{
-    AttemptOutcome, CancelListener, JobProcess, LEASE_TOO_SHORT, RunContext, Runner, StopLevel, SupervisionOutcome,
-    log_result,
+    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, RunContext, RunSlot, Runner, StopLevel,
+    SupervisionOutcome, log_result, result_without_process,
 };
 use crate::clock::BootInstant;
 use crate::events;
 use crate::lease::Deadline;
+use crate::lock::FencingToken;
 use crate::run::output::finish_writing;
 use crate::run::{Assignment, HostLockOutcome};
 use crate::store::{Grant, Recorded, RunResult};
@@ -25,12 +27,22 @@ impl Runner {
     /// Dropping the future kills the job and leaves the lock to expire, so the run is recorded as lost. Stop a run
     /// through [`Runner::stop`] or [`Runner::stops`] instead.
     pub async fn supervise(&self, assignment: &Arc<Assignment>, grant: &Grant) -> SupervisionOutcome {
+        self.supervise_in(None, assignment, grant).await
+    }
+
+    /// Like [`Self::supervise`], for a run that occupies `slot`.
+    pub(crate) async fn supervise_in(
+        &self,
+        slot: Option<Arc<dyn RunSlot>>,
+        assignment: &Arc<Assignment>,
+        grant: &Grant,
+    ) -> SupervisionOutcome {
         let token = grant.token;
         if Deadline::of(grant.valid_until, &assignment.job.timing).term_at.has_passed() {
             return self.requeue(assignment, token, LEASE_TOO_SHORT).await;
         }
         if *self.stop.borrow() != StopLevel::No {
-            return self.requeue(assignment, token, "draining").await;
+            return self.requeue(assignment, token, DRAINING).await;
         }
         let host_lock = match self.take_host_lock(assignment).await {
             Some(HostLockOutcome::Ours(guard)) => Some(guard),
@@ -40,7 +52,7 @@ impl Runner {
         let cancel = self.stops.register(assignment.run);
         let held_since = BootInstant::now();
         let lease = self.keeper.start_renewing(token, grant.valid_until, assignment.lease_terms()).await;
-        let context = RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock };
+        let context = RunContext { lease, token, held_since, start_ping_sent: false, writer: None, host_lock, slot };
         self.run_attempts(assignment.clone(), context, cancel, None).await
     }
 
@@ -77,6 +89,7 @@ impl Runner {
                 AttemptOutcome::Ended(result) => result,
                 outcome => return self.conclude(assignment, context, outcome, began).await,
             };
+            context.begin_recording();
             let duration = BootInstant::now().since(began);
             match self.claim_retry(&assignment, &result, &context).await {
                 RetryDecision::Retry(next, delay) => {
@@ -87,8 +100,10 @@ impl Runner {
                         return self.conclude(assignment, context, outcome, began).await;
                     }
                 }
-                RetryDecision::Finish => return self.finish(&assignment, context, &result, began).await,
-                RetryDecision::Unknown => return self.abandon(&assignment, context).await,
+                RetryDecision::Queue(next) => {
+                    return self.finish(&assignment, context, &result, duration, Some(next)).await;
+                }
+                RetryDecision::Finish => return self.finish(&assignment, context, &result, duration, None).await,
             }
         }
     }
@@ -102,8 +117,12 @@ impl Runner {
         began: BootInstant,
     ) -> SupervisionOutcome {
         match outcome {
-            AttemptOutcome::Ended(result) => self.finish(&assignment, context, &result, began).await,
+            AttemptOutcome::Ended(result) => {
+                context.begin_recording();
+                self.finish(&assignment, context, &result, BootInstant::now().since(began), None).await
+            }
             AttemptOutcome::NotStarted(reason) => {
+                context.begin_recording();
                 context.lease.stop().await;
                 let requeued = self.requeue(&assignment, context.token, &reason).await;
                 // The previous attempt may have left a writer.
@@ -115,8 +134,7 @@ impl Runner {
         }
     }
 
-    /// Leaves the lock to expire, because it is unknown whether processes remain or which attempt is the current one.
-    /// Recovery then marks the run as lost.
+    /// Leaves the lock to expire, because it is unknown whether processes remain. Recovery then marks the run as lost.
     async fn abandon(&self, assignment: &Assignment, mut context: RunContext) -> SupervisionOutcome {
         context.lease.stop().await;
         events::run_abandoned(assignment.label(Some(context.token)));
@@ -127,19 +145,45 @@ impl Runner {
         SupervisionOutcome::Abandoned
     }
 
-    /// Stops renewing the lease, then records the result and releases the lock, then sends notifications.
+    /// Stops renewing the lease, then records the result and releases the lock, then sends notifications. If
+    /// `next` can be queued with the result, the trigger has not ended, so there are no notifications.
     async fn finish(
         &self,
         assignment: &Assignment,
         context: RunContext,
         result: &RunResult,
-        began: BootInstant,
+        duration: Duration,
+        next: Option<NextAttempt>,
     ) -> SupervisionOutcome {
-        let duration = BootInstant::now().since(began);
-        let RunContext { lease, token, held_since, start_ping_sent: _, mut writer, host_lock } = context;
+        let RunContext { lease, token, held_since, mut writer, host_lock, .. } = context;
         drop(host_lock);
         lease.stop().await;
         log_result(assignment.label(Some(token)), self.host.as_str(), result, duration);
+        if let Some(next) = next
+            && self.queue_retry(assignment, token, result, next).await
+        {
+            finish_writing(&mut writer).await;
+            return SupervisionOutcome::GivenBack;
+        }
+        self.record_and_notify(assignment, token, result, held_since).await;
+        finish_writing(&mut writer).await;
+        SupervisionOutcome::Ended
+    }
+
+    /// Fails a granted run without starting it. It is not retried, because the cause would be the same.
+    pub(crate) async fn refuse(&self, assignment: &Assignment, grant: &Grant, reason: String) {
+        let result = result_without_process(RunState::Failed, reason, self.clock.now());
+        log_result(assignment.label(Some(grant.token)), self.host.as_str(), &result, Duration::ZERO);
+        self.record_and_notify(assignment, grant.token, &result, BootInstant::now()).await;
+    }
+
+    async fn record_and_notify(
+        &self,
+        assignment: &Assignment,
+        token: FencingToken,
+        result: &RunResult,
+        held_since: BootInstant,
+    ) {
         // If recovery has already reported the run as lost, ping again only for a different result, and notify again
         // only for a success.
         let reported_lost = self.record_result(assignment, token, result, held_since).await == Recorded::AfterLoss;
@@ -149,7 +193,5 @@ impl Runner {
         if !reported_lost || result.state == RunState::Succeeded {
             self.notices.notify_result(&assignment.job, &assignment.trigger, result);
         }
-        finish_writing(&mut writer).await;
-        SupervisionOutcome::Ended
     }
 }

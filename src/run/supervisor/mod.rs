@@ -12,6 +12,7 @@ mod start;
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use tokio::sync::watch;
 
 use super::output::FileWriter;
@@ -26,11 +27,15 @@ pub use cancellation::{CancelListener, Cancellations};
 pub(super) use leased_tree::{LeasedTree, ORPHAN_CLEANUP_TIME, TreeEvent, limit_to_lease, sleep_until};
 pub(super) use monitor::JobProcess;
 pub use record::NO_FREE_SLOT;
+pub(crate) use record::RESULT_GRACE;
 pub(super) use result::{StopCause, log_result, result_without_process};
 pub use spawn_backoff::SpawnBackoff;
 
 /// The requeue reason for a run whose lease ends before the job can start.
 const LEASE_TOO_SHORT: &str = "too_little_time_left";
+
+/// The requeue reason on a host that is shutting down.
+const DRAINING: &str = "draining";
 
 /// The services and state that all runs of a daemon share.
 #[derive(Debug)]
@@ -92,6 +97,19 @@ pub enum SupervisionOutcome {
     LetGo,
 }
 
+/// A run's share of its host's `max_running_jobs`, through which the daemon also learns what the run is doing.
+#[async_trait]
+pub(crate) trait RunSlot: Send + Sync {
+    /// Reports that an attempt is over and that the database has yet to learn this.
+    fn begin_recording(&self);
+
+    /// Frees the slot for a retry delay. The failed attempt has been recorded.
+    fn release(&self);
+
+    /// Waits for a slot after [`Self::release`]. Cancel safe.
+    async fn reacquire(&self);
+}
+
 /// The state shared by the first attempt and its retries, which all run under one lease.
 pub(super) struct RunContext {
     pub(super) lease: Lease,
@@ -102,6 +120,14 @@ pub(super) struct RunContext {
     pub(super) writer: Option<FileWriter>,
     /// Held if the job may run offline. Released when no process remains, without waiting for the database.
     pub(super) host_lock: Option<HostLockGuard>,
+    /// `None` if the caller counts no slots, or holds one until the run ends.
+    pub(super) slot: Option<Arc<dyn RunSlot>>,
+}
+
+impl RunContext {
+    fn begin_recording(&self) {
+        self.slot.iter().for_each(|slot| slot.begin_recording());
+    }
 }
 
 pub(super) enum AttemptOutcome {

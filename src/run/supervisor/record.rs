@@ -10,7 +10,11 @@ use crate::run::Assignment;
 use crate::store::{DownstreamJob, Finished, Grant, LockAtEnd, Recorded, RunResult, StoreError};
 use crate::trigger::{RunId, RunState, SkipReason};
 
-const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+const WRITE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
+
+/// The time after an outage within which a pending result is written: five seconds for a call that was sent during the
+/// outage to time out, the longest backoff, and a second for the write.
+pub(crate) const RESULT_GRACE: Duration = Duration::from_secs(8);
 
 /// How often a write is tried once the daemon is terminating its jobs and waits only for their results.
 const TRIES_DURING_SHUTDOWN: u32 = 5;
@@ -71,22 +75,34 @@ impl Runner {
         finished.recorded
     }
 
-    /// Repeats `write` until it succeeds. Returns its value and whether an earlier try may also have committed. Logs
-    /// the error and returns `None` if [`WriteRetries`] gives up.
+    /// Like [`Self::repeat_write`], for a write that nothing can replace. Logs the error.
     async fn write_with_retries<T, F>(&self, label: RunLabel<'_>, write: impl Fn() -> F) -> Option<(T, bool)>
     where
         F: Future<Output = Result<T, StoreError>>,
     {
-        let (mut stop, mut retries) = (self.stop.clone(), WriteRetries::new());
+        let written = self.repeat_write(WriteRetries::new(), write).await;
+        written.inspect_err(|error| events::run_unrecorded(label, &error.to_string())).ok()
+    }
+
+    /// Repeats `write` until it succeeds or `retries` gives up. Returns its value and whether an earlier try may also
+    /// have committed.
+    pub(super) async fn repeat_write<T, F>(
+        &self,
+        mut retries: WriteRetries,
+        write: impl Fn() -> F,
+    ) -> Result<(T, bool), StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let mut stop = self.stop.clone();
         loop {
             let error = match write().await {
-                Ok(value) => return Some((value, retries.maybe_committed)),
+                Ok(value) => return Ok((value, retries.maybe_committed)),
                 Err(error) => error,
             };
             let level = *stop.borrow_and_update();
             if !retries.should_retry(&error, level) {
-                events::run_unrecorded(label, &error.to_string());
-                return None;
+                return Err(error);
             }
             tokio::select! {
                 () = tokio::time::sleep(retries.backoff.next_jittered()) => {}
@@ -100,15 +116,26 @@ impl Runner {
 pub(super) struct WriteRetries {
     pub(super) backoff: Backoff,
     /// Whether a try that got no answer may have committed.
-    pub(super) maybe_committed: bool,
+    maybe_committed: bool,
     shutdown_tries_left: u32,
     refused_since: Option<BootInstant>,
+    refusal_timeout: Duration,
 }
 
 impl WriteRetries {
     pub(super) fn new() -> Self {
+        Self::with_refusal_timeout(REFUSAL_TIMEOUT)
+    }
+
+    pub(super) fn with_refusal_timeout(refusal_timeout: Duration) -> Self {
         let shutdown_tries_left = TRIES_DURING_SHUTDOWN;
-        Self { backoff: WRITE_BACKOFF, maybe_committed: false, shutdown_tries_left, refused_since: None }
+        Self {
+            backoff: WRITE_BACKOFF,
+            maybe_committed: false,
+            shutdown_tries_left,
+            refused_since: None,
+            refusal_timeout,
+        }
     }
 
     /// Counts a failed try and returns whether to try again.
@@ -125,7 +152,7 @@ impl WriteRetries {
         error.is_transient()
             && level != StopLevel::Kill
             && self.shutdown_tries_left > 0
-            && refused_for < REFUSAL_TIMEOUT
+            && refused_for < self.refusal_timeout
     }
 }
 

@@ -1,24 +1,36 @@
-//! Retries a failed run under the same lease.
+//! Retries a failed run under the same lease, or queues the retry for any host if this one cannot run it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::record::WriteRetries;
-use super::{AttemptOutcome, CancelListener, RunContext, Runner, StopLevel};
+use super::{AttemptOutcome, CancelListener, DRAINING, LEASE_TOO_SHORT, NO_FREE_SLOT, RunContext, Runner, StopLevel};
 use crate::events;
 use crate::job::Retries;
 use crate::lease::LeaseState;
+use crate::lock::FencingToken;
 use crate::run::Assignment;
 use crate::store::{Retried, RunResult};
 use crate::trigger::{RunId, RunState};
 
+/// How long the database may refuse to queue a retry before the failure is recorded without one.
+const QUEUE_REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
+
 pub(super) enum RetryDecision {
     /// The failure is recorded and the next attempt is claimed. It starts after the delay.
     Retry(Arc<Assignment>, Duration),
+    /// This host cannot run the next attempt, which has to be queued together with the result.
+    Queue(NextAttempt),
     /// There is no further attempt. The result still has to be recorded.
     Finish,
-    /// The claim may have committed, but the database did not confirm it in time.
-    Unknown,
+}
+
+/// A retry to queue. An unanswered claim may have created it already.
+pub(super) struct NextAttempt {
+    run: RunId,
+    delay: Duration,
+    /// The requeue reason.
+    reason: &'static str,
 }
 
 impl Runner {
@@ -30,40 +42,64 @@ impl Runner {
         result: &RunResult,
         context: &RunContext,
     ) -> RetryDecision {
-        if result.state != RunState::Failed
-            || current.retries >= current.job.retries.most
-            || *self.stop.borrow() != StopLevel::No
-        {
+        if result.state != RunState::Failed || current.retries >= current.job.retries.most {
             return RetryDecision::Finish;
         }
         let (key, run) = (current.key(context.token), RunId::generate());
         let delay = retry_delay(&current.job.retries, current.retries + 1, fastrand::f64());
-        let lease = context.lease.watch();
-        let (mut stop, mut writes) = (self.stop.clone(), WriteRetries::new());
-        loop {
-            let level = *stop.borrow_and_update();
-            let error = match self.store.retry(&key, result, run, delay).await {
+        let (lease, mut stop, mut writes) = (context.lease.watch(), self.stop.clone(), WriteRetries::new());
+        let reason = loop {
+            if *stop.borrow_and_update() != StopLevel::No {
+                break DRAINING;
+            }
+            if !is_held(&lease.borrow()) {
+                break LEASE_TOO_SHORT;
+            }
+            match self.store.retry(&key, result, run, delay).await {
                 Ok(Retried::Claimed { attempt }) => {
                     return RetryDecision::Retry(Arc::new(current.retry(run, attempt)), delay);
                 }
-                Ok(Retried::Cancelled | Retried::Gone) => return RetryDecision::Finish,
-                Err(error) => error,
-            };
-            // A shutdown gives up the claim, unless it may have committed: only the database then knows which attempt
-            // has to be finished.
-            let try_again = writes.should_retry(&error, level) && (level == StopLevel::No || writes.maybe_committed);
-            if !try_again || !is_held(&lease.borrow()) {
-                return if writes.maybe_committed { RetryDecision::Unknown } else { RetryDecision::Finish };
+                Ok(Retried::Cancelled) => return RetryDecision::Finish,
+                Err(error) if writes.should_retry(&error, StopLevel::No) => {
+                    tracing::debug!(run = %key.run, "Cannot claim the next attempt and will retry: {error}");
+                }
+                Ok(Retried::Gone) | Err(_) => break LEASE_TOO_SHORT,
             }
-            tracing::debug!(run = %key.run, "Cannot claim the next attempt and will retry: {error}");
             tokio::select! {
                 () = tokio::time::sleep(writes.backoff.next_jittered()) => {}
-                Ok(_) = stop.wait_for(|current| *current != level) => {}
+                Ok(()) = stop.changed() => {}
+            }
+        };
+        RetryDecision::Queue(NextAttempt { run, delay, reason })
+    }
+
+    /// Records a failure, queues the next attempt and releases the lock, all in one transaction. Returns false if the
+    /// result still has to be recorded.
+    pub(super) async fn queue_retry(
+        &self,
+        current: &Assignment,
+        token: FencingToken,
+        result: &RunResult,
+        NextAttempt { run, delay, reason }: NextAttempt,
+    ) -> bool {
+        let (key, retries) = (current.key(token), WriteRetries::with_refusal_timeout(QUEUE_REFUSAL_TIMEOUT));
+        match self.repeat_write(retries, || self.store.queue_retry(&key, result, run, delay, reason)).await {
+            Ok((Retried::Claimed { attempt }, _)) => {
+                let next = current.retry(run, attempt);
+                events::run_retrying(next.label(Some(token)), delay);
+                events::run_given_back(next.label(Some(token)), reason);
+                true
+            }
+            Ok((Retried::Cancelled | Retried::Gone, _)) => false,
+            Err(error) => {
+                tracing::warn!(run = %key.run, "Cannot queue the retry of job {}: {error}", current.trigger);
+                false
             }
         }
     }
 
-    /// Waits for the retry delay. Returns the outcome of the next attempt if it must no longer start.
+    /// Waits for the retry delay without a run slot, and then for a slot. Returns the outcome of the next attempt if it
+    /// must no longer start.
     pub(super) async fn wait_before_retry(
         &self,
         next: &Assignment,
@@ -72,12 +108,19 @@ impl Runner {
         cancel: &mut CancelListener,
     ) -> Option<AttemptOutcome> {
         events::run_retrying(next.label(Some(context.token)), delay);
+        context.slot.iter().for_each(|slot| slot.release());
+        let ready = async {
+            tokio::time::sleep(delay).await;
+            // The lock keeps other jobs out between two attempts, but a host that stays full must not keep it forever.
+            let has_slot = tokio::time::timeout(next.job.start_deadline, context.slot.as_ref()?.reacquire()).await;
+            has_slot.is_err().then(|| AttemptOutcome::NotStarted(NO_FREE_SLOT.to_owned()))
+        };
         tokio::select! {
             biased;
             outcome = self.interrupted(context.lease.watch(), cancel) => Some(outcome),
             // The attempt can wait in the database instead, where any host takes it when it is due.
             () = self.handover.quiescing() => Some(AttemptOutcome::NotStarted("upgrading".to_owned())),
-            () = tokio::time::sleep(delay) => None,
+            outcome = ready => outcome,
         }
     }
 }

@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use tokio::sync::watch;
 
 use super::{
-    AttemptOutcome, CancelListener, JobProcess, LEASE_TOO_SHORT, RunContext, Runner, StopCause, StopLevel,
+    AttemptOutcome, CancelListener, DRAINING, JobProcess, LEASE_TOO_SHORT, RunContext, Runner, StopCause, StopLevel,
     inject_panic, limit_to_lease, result_without_process,
 };
 use crate::clock::BootInstant;
@@ -116,14 +116,20 @@ impl Runner {
         tokio::select! {
             biased;
             // A closed channel means that the daemon is gone, which also counts as a shutdown.
-            _ = stop.wait_for(|level| *level != StopLevel::No) => AttemptOutcome::NotStarted("draining".to_owned()),
+            _ = stop.wait_for(|level| *level != StopLevel::No) => AttemptOutcome::NotStarted(DRAINING.to_owned()),
             cause = cancel.cancelled() => self.stopped_before_start(&StopCause::Cancelled(cause)),
             outcome = lease_ended => outcome,
         }
     }
 
     fn stopped_before_start(&self, cause: &StopCause) -> AttemptOutcome {
-        AttemptOutcome::Ended(result_without_process(cause.state(), cause.reason().into_owned(), self.clock.now()))
+        match cause.state() {
+            // Nothing was executed, so the attempt can still run under another lease.
+            RunState::Lost => AttemptOutcome::NotStarted(LEASE_TOO_SHORT.to_owned()),
+            state => {
+                AttemptOutcome::Ended(result_without_process(state, cause.reason().into_owned(), self.clock.now()))
+            }
+        }
     }
 
     async fn spawn_and_monitor(

@@ -121,6 +121,23 @@ impl Runs for PostgresStore {
         .await
     }
 
+    async fn queue_retry(
+        &self,
+        key: &RunKey,
+        result: &RunResult,
+        next: RunId,
+        pause: Duration,
+        reason: &str,
+    ) -> Result<Retried, StoreError> {
+        let _wake = self.wake_on_drop();
+        with_fallback(|text| async move {
+            let query = self.result_query(sql::QUEUE_RETRY, key, result, text).bind(*next.as_uuid());
+            let query = query.bind(millis(pause)).bind(text.encode(reason));
+            retried(&self.release_and_notify(self.work.call("queue a retry").await?, query).await?)
+        })
+        .await
+    }
+
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
@@ -191,6 +208,12 @@ impl Runs for PostgresStore {
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
         let _wake = self.wake_on_drop();
         self.recover_runs(expected_now).await
+    }
+
+    async fn close_overdue(&self) -> Result<Recovered, StoreError> {
+        let _wake = self.wake_on_drop();
+        let overdue = self.fetch_map("recover runs", self.query(sql::OVERDUE), rows::overdue_run).await?;
+        Ok(Recovered { overdue, ..Recovered::default() })
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {

@@ -8,13 +8,17 @@ use crate::store::rows::{self, Row, column};
 use crate::store::{Recovered, StoreError};
 
 impl SqliteStore {
-    pub(super) async fn recover_runs(&self, expected: Option<Expected>) -> Result<Recovered, StoreError> {
+    pub(super) async fn recover_runs(
+        &self,
+        expected: Option<Expected>,
+        marks_lost: bool,
+    ) -> Result<Recovered, StoreError> {
         let mut recovered = Recovered::default();
         let stuck = self.find_stuck_runs("recover runs").await?;
         let expected_now = expected.map(|expected| expected.at(BootInstant::now()));
         let clock_is_trusted =
             expected_now.is_none_or(|expected| (stuck.now - expected).abs() <= TimeDelta::seconds(1));
-        let (any_lost, any_overdue) = (clock_is_trusted && stuck.lost, stuck.overdue);
+        let (any_lost, any_overdue) = (marks_lost && clock_is_trusted && stuck.lost, stuck.overdue);
         if !any_lost && !any_overdue {
             return Ok(recovered);
         }

@@ -132,23 +132,29 @@ impl Runs for SqliteStore {
         pause: Duration,
     ) -> Result<Retried, StoreError> {
         let mut transaction = self.begin("schedule a retry").await?;
-        let outcome = transaction.retry(key, result, next, pause).await?;
+        let outcome = transaction.retry(key, result, next, pause, false).await?;
+        transaction.commit_and_return(outcome).await
+    }
+
+    async fn queue_retry(
+        &self,
+        key: &RunKey,
+        result: &RunResult,
+        next: RunId,
+        pause: Duration,
+        reason: &str,
+    ) -> Result<Retried, StoreError> {
+        let mut transaction = self.begin("queue a retry").await?;
+        let outcome = transaction.retry(key, result, next, pause, true).await?;
+        if matches!(outcome, Retried::Claimed { .. }) {
+            transaction.give_back(&RunKey { run: next, ..key.clone() }, reason).await?;
+        }
         transaction.commit_and_return(outcome).await
     }
 
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let mut transaction = self.begin("requeue a run").await?;
-        let mut requeued = transaction.optional(key_query(sql::CANCEL_INSTEAD_OF_REQUEUE, key)).await?.is_some();
-        if !requeued {
-            requeued = transaction.optional(key_query(sql::REQUEUE, key).bind(reason.to_owned())).await?.is_some();
-        }
-        if requeued && transaction.own_grant(&key.resource, &key.owner, Some(key.token)).await?.is_some() {
-            transaction.free_lock(&key.resource, key.token).await?;
-        }
-        if requeued {
-            transaction.free_forced(&key.resource, key.token).await?;
-            transaction.all(sqlx::query(sql::EXTEND_FOR_RESTART).bind(key.run.to_string())).await?;
-        }
+        let requeued = transaction.give_back(key, reason).await?;
         transaction.commit_and_return(requeued).await
     }
 
@@ -173,7 +179,11 @@ impl Runs for SqliteStore {
     }
 
     async fn recover(&self, expected_now: Option<Expected>) -> Result<Recovered, StoreError> {
-        self.recover_runs(expected_now).await
+        self.recover_runs(expected_now, true).await
+    }
+
+    async fn close_overdue(&self) -> Result<Recovered, StoreError> {
+        self.recover_runs(None, false).await
     }
 
     async fn missed(&self, filter: &RunFilter) -> Result<Vec<MissedRow>, StoreError> {
@@ -272,26 +282,30 @@ impl Transaction {
         Ok(())
     }
 
-    /// Finishes one attempt and claims the next under the same lease, which is checked but not modified.
+    /// Finishes one attempt and claims the next under the same lease, which is checked but not modified. See
+    /// `cronlatch_retry_v3` in `postgres/functions` for `requeues`.
     async fn retry(
         &mut self,
         key: &RunKey,
         result: &RunResult,
         next: RunId,
         pause: Duration,
+        requeues: bool,
     ) -> Result<Retried, StoreError> {
         let lookup = key_query(sql::RETRY_STATE, key)
             .bind(key.resource.as_str())
             .bind(key.owner.reveal())
-            .bind(next.to_string());
+            .bind(next.to_string())
+            .bind(requeues);
         let Some(row) = self.optional(lookup).await? else { return Ok(Retried::Gone) };
         let claimed = Retried::Claimed { attempt: rows::attempt_number(&row)? };
         let state = column::<RunState>(&row, "state")?;
-        if !matches!(state, RunState::Claimed | RunState::Running) {
+        let is_left_lost = state == RunState::Lost && !column::<bool>(&row, "has_successor")?;
+        if !(matches!(state, RunState::Claimed | RunState::Running) || requeues && is_left_lost) {
             // This may be a repeated call whose first reply was lost.
             return Ok(if column(&row, "made")? { claimed } else { Retried::Gone });
         }
-        if !column::<bool>(&row, "live")? {
+        if !requeues && !column::<bool>(&row, "live")? {
             return Ok(Retried::Gone);
         }
         if column(&row, "cancelled")? {
@@ -306,6 +320,21 @@ impl Transaction {
             .bind(timestamp(saturating_add(now, pause)));
         self.all(query).await?;
         Ok(claimed)
+    }
+
+    async fn give_back(&mut self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
+        let mut requeued = self.optional(key_query(sql::CANCEL_INSTEAD_OF_REQUEUE, key)).await?.is_some();
+        if !requeued {
+            requeued = self.optional(key_query(sql::REQUEUE, key).bind(reason.to_owned())).await?.is_some();
+        }
+        if requeued && self.own_grant(&key.resource, &key.owner, Some(key.token)).await?.is_some() {
+            self.free_lock(&key.resource, key.token).await?;
+        }
+        if requeued {
+            self.free_forced(&key.resource, key.token).await?;
+            self.all(sqlx::query(sql::EXTEND_FOR_RESTART).bind(key.run.to_string())).await?;
+        }
+        Ok(requeued)
     }
 
     /// Queues a downstream job if it is due.

@@ -52,7 +52,7 @@ async fn a_replacing_trigger_stops_waiting_when_a_run_of_its_job_starts() {
     let _slot = fixture.slots.try_acquire();
     fixture.dispatch("job", 0);
     fixture.until(3_000).await;
-    let _active = fixture.slots.track(&replacing);
+    let _active = fixture.slots.track(&replacing, None);
     assert_eq!(fixture.finish().await, ["run job@0 at 3000 without a slot"]);
 }
 

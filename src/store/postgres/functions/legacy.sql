@@ -34,3 +34,7 @@
 --   cronlatch_claim_v4(uuid, text, timestamptz, text, text, integer, text, text, uuid, text, text, text, bigint,
 --       timestamptz, timestamptz, text, bigint, bigint, integer)
 --   cronlatch_take_v4(uuid, text, uuid, text, text, text, bigint, timestamptz, timestamptz)
+
+-- Superseded by migration 0019.
+--   cronlatch_retry_v2(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
+--       bigint, bigint, uuid, bigint)

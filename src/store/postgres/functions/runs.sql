@@ -14,10 +14,13 @@ ALTER FUNCTION cronlatch_start_v1 SET enable_seqscan = off SET jit = off;
 -- Records the result of one attempt and claims the next under the same lease, without changing the lock. Writes nothing
 -- if the lease has expired or cancellation was requested. Safe to repeat after a lost response. The caller waits out
 -- the retry delay (p_pause_ms), so the start deadline begins after it.
-CREATE OR REPLACE FUNCTION cronlatch_retry_v2(
+--
+-- With p_requeues, the caller requeues the next attempt in the same transaction, so no lease is needed. The run may then
+-- also have been marked as lost, unless that queued a rerun.
+CREATE OR REPLACE FUNCTION cronlatch_retry_v3(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
     p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
-    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_next uuid, p_pause_ms bigint,
+    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_next uuid, p_pause_ms bigint, p_requeues boolean,
     OUT outcome text, OUT attempt integer
 ) LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
@@ -34,18 +37,23 @@ BEGIN
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    IF r.state NOT IN ('claimed', 'running') THEN
-        -- The same again: its first answer was lost.
+    IF r.state = 'lost' AND p_requeues THEN
+        IF EXISTS (SELECT FROM runs n WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target
+                   AND n.origin = r.origin AND n.attempt > r.attempt) THEN
+            RETURN;
+        END IF;
+    ELSIF r.state NOT IN ('claimed', 'running') THEN
+        -- A repeated call, whose first answer was lost.
         SELECT n.attempt INTO attempt FROM runs n
         WHERE n.id = p_next AND n.attempt = r.attempt + 1 AND n.job = r.job AND n.scheduled_at = r.scheduled_at
-          AND n.target = r.target AND n.origin = r.origin AND n.owner = p_public_owner AND n.token = p_token
-          AND n.state IN ('claimed', 'running');
+          AND n.target = r.target AND n.origin = r.origin
+          AND (p_requeues OR n.owner = p_public_owner AND n.token = p_token AND n.state IN ('claimed', 'running'));
         IF FOUND THEN
             outcome := 'claimed';
         END IF;
         RETURN;
     END IF;
-    IF NOT EXISTS (
+    IF NOT p_requeues AND NOT EXISTS (
         SELECT FROM distributed_locks l
         WHERE l.resource = p_resource AND l.owner = p_owner AND l.token = p_token AND l.released_at IS NULL
           AND l.expires_at > t) THEN

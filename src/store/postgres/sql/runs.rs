@@ -28,7 +28,13 @@ pub const REQUEUE: &str =
 
 pub const RETRY: &str = "
 SELECT outcome, attempt
-FROM cronlatch_retry_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
+FROM cronlatch_retry_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, false)";
+
+pub const QUEUE_RETRY: &str = "
+SELECT outcome, attempt,
+       CASE WHEN outcome = 'claimed' THEN cronlatch_give_back_v3($15, $2, $3, $4, $5, $17) END AS given,
+       cronlatch_has_waiters_v1($4) AS has_waiters
+FROM cronlatch_retry_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, true)";
 
 /// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target. They are
 /// materialized before sorting. On a table that was never analyzed, the planner would otherwise expect so many that it

@@ -188,8 +188,11 @@ SELECT c.now, r.state, r.job, r.scheduled_at, r.attempt + 1 AS attempt,
                  AND l.expires_at > c.now) AS live,
        EXISTS (SELECT 1 FROM runs n
                WHERE n.id = $6 AND n.attempt = r.attempt + 1 AND n.job = r.job AND n.scheduled_at = r.scheduled_at
-                 AND n.target = r.target AND n.origin = r.origin AND n.owner = $2 AND n.token = $3
-                 AND n.state IN ('waiting', 'claimed', 'running') AND n.state <> 'waiting') AS made
+                 AND n.target = r.target AND n.origin = r.origin
+                 AND ($7 OR n.owner = $2 AND n.token = $3 AND n.state IN ('claimed', 'running'))) AS made,
+       EXISTS (SELECT 1 FROM runs n
+               WHERE n.job = r.job AND n.scheduled_at = r.scheduled_at AND n.target = r.target AND n.origin = r.origin
+                 AND n.attempt > r.attempt) AS has_successor
 FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = $3";
 
 /// Inserts the next attempt under the same lease. Its host observes the retry delay, so the start deadline counts from
