@@ -1,6 +1,7 @@
 //! Checks that involve several jobs: duplicate names, `after` dependencies and shared locks.
 
 mod collisions;
+mod inheritance;
 mod joins;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -9,9 +10,10 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};
 
 use super::document::{Located, Location};
+use super::job_keys::parameters::RawParameter;
 use super::problem::{Problem, Problems};
 use super::raw_job::{JobTable, RawJob};
-use crate::job::{JobName, RunOn};
+use crate::job::{Job, JobName, RunOn};
 use crate::lock::Resource;
 use crate::text::spelling::closest_match;
 
@@ -41,6 +43,10 @@ struct Entry {
     /// Set only if the job names a lock.
     lock: Option<Located<Resource>>,
     runs_offline: bool,
+    /// `None` if the value is invalid.
+    parameters: Option<Vec<RawParameter>>,
+    /// False if the parameters come from `[defaults]`.
+    has_own_parameters: bool,
 }
 
 impl JobIndex {
@@ -51,7 +57,7 @@ impl JobIndex {
             let message = format!("A job with this name is already defined at `{}`.", first.location.file_and_line());
             return Some(job.location.problem(message, "Rename or remove one of them."));
         }
-        let run_on = &keys.placement.run_on;
+        let (run_on, parameters) = (&keys.placement.run_on, &keys.process.parameters);
         let entry = Entry {
             location: job.location.clone(),
             order: self.jobs.len(),
@@ -60,6 +66,8 @@ impl JobIndex {
             upstream: keys.schedule.upstream().to_vec(),
             lock: keys.lock.located().cloned(),
             runs_offline: keys.placement.runs_offline(),
+            parameters: (!parameters.is_invalid()).then(|| parameters.value_or(Vec::new())),
+            has_own_parameters: !job.keys.process.parameters.is_absent(),
         };
         self.jobs.insert(job.name.clone(), entry);
         None
@@ -75,6 +83,7 @@ impl JobIndex {
         let mut problems = Problems::default();
         problems.extend(self.cycles());
         problems.extend(self.lock_conflicts());
+        problems.extend(self.inheritance_problems());
         for (job, entry, upstream) in self.edges() {
             if upstream.value == *job {
                 let message = format!("Job {job} cannot run after itself.");
@@ -125,6 +134,25 @@ impl JobIndex {
                 format!("Job {} ({defined_at}) is disabled, so job {job} never runs automatically.", upstream.value);
             Some(upstream.location.problem(message, "Enable the upstream job, or disable this job too."))
         })
+    }
+
+    /// Warns about each lock whose jobs differ in `run_on`, because `LOCK` and `LOCK@HOST` are different locks. `jobs`
+    /// are the valid jobs.
+    pub fn split_lock_warnings<'a>(&self, jobs: impl Iterator<Item = &'a Job>) -> Vec<Problem> {
+        let (per_host, shared): (Vec<_>, Vec<_>) =
+            jobs.filter(|job| job.enabled).partition(|job| job.placement.run_on == RunOn::Every);
+        let mut per_host: BTreeMap<_, _> = per_host.into_iter().map(|job| (&job.resource, &job.name)).collect();
+        let warning = |job: &Job| {
+            let (one, every, lock) = (&job.name, per_host.remove(&job.resource)?, job.resource.as_str());
+            // A job can name the default lock of another, which then has no `lock` key.
+            let key = [every, one].into_iter().find_map(|job| self.jobs.get(job)?.lock.as_ref())?;
+            let message = format!(
+                "Jobs {one} and {every} name the same lock but do not exclude each other: {every} runs on every host \
+                 and takes \"{lock}@HOST\", while {one} takes \"{lock}\"."
+            );
+            Some(key.location.problem(message, "Give both jobs the same `run_on`, or use separate locks."))
+        };
+        shared.into_iter().filter_map(warning).collect()
     }
 
     /// Warns about each `[locks.NAME]` table that no job uses and whose name resembles a lock that has no table. Other

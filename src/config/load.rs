@@ -142,6 +142,7 @@ impl Loader {
             self.warnings.extend(self.index.warnings().chain(unread_files(&dir)));
             self.warnings.extend(self.index.join_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
             self.warnings.extend(self.index.collision_warnings(self.jobs.iter().map(|(_, job, _)| &**job), self.now));
+            self.warnings.extend(self.index.split_lock_warnings(self.jobs.iter().map(|(_, job, _)| &**job)));
             if all_files_parsed {
                 self.warnings.extend(self.index.unused_lock_warnings(&lock_tables));
             }

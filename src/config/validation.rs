@@ -9,7 +9,7 @@ use chrono_tz::Tz;
 use super::digest::Digest;
 use super::document::Field;
 use super::job_keys::catch_up;
-use super::job_keys::parameters::missing_default;
+use super::job_keys::parameters::{self, inherit_without_upstream, missing_default};
 use super::job_keys::timing::RawTiming;
 use super::lock_slots::lock_of_slot;
 use super::problem::Problem;
@@ -65,8 +65,13 @@ impl Validator<'_> {
         self.validate_key_groups();
         let upstream = self.keys.schedule.upstream();
         let runs_automatically = |schedule: &Schedule| !schedule.is_manual() || !upstream.is_empty();
-        if schedule.as_ref().is_some_and(runs_automatically) {
-            self.problems.extend(missing_default(&self.keys.process.parameters));
+        if schedule.is_some()
+            && upstream.is_empty()
+            && let Some(problem) = inherit_without_upstream(&self.job.keys.process.parameters)
+        {
+            self.problems.push(problem);
+        } else if schedule.as_ref().is_some_and(runs_automatically) {
+            self.problems.extend(missing_default(self.keys));
         }
         let (Some(schedule), Some(command), Some(timing), true) = (schedule, command, timing, self.problems.is_empty())
         else {
@@ -85,7 +90,7 @@ impl Validator<'_> {
             overlap,
             timeout: keys.timeout.value(),
             env,
-            parameters: keys.process.parameters.value_or(Vec::new()),
+            parameters: keys.process.parameters.value_or(Vec::new()).into_iter().map(|raw| raw.parameter).collect(),
             directory: keys.process.directory.value(),
             process: keys.process.resolve(),
             success_codes: keys.outcome.success_codes.value_or(SuccessCodes::default()),
@@ -211,6 +216,7 @@ fn variables(keys: &RawJob, lock_slots: Option<u32>) -> BTreeMap<String, String>
         expect_duration: keys.expect_duration.value().flatten(),
         store_output: keys.output.store.value(),
         lock_slots,
+        inherit: parameters::inherited(keys),
     };
     // The default has no entry, so jobs without the key keep their digest.
     let linger = keys.linger.value().filter(|linger| *linger != Job::DEFAULT_LINGER);

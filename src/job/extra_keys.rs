@@ -4,6 +4,7 @@
 //! the digest and the handover state without a change to either format. Hosts compare digests, so a key with its
 //! default value must not be serialized, and the form of the others must not change.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,9 @@ pub(crate) struct ExtraKeys {
     /// `slots` in the `[locks.NAME]` table of the job's lock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_slots: Option<u32>,
+    /// The names of the parameters with `inherit = true`, if the job has upstream jobs.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub inherit: BTreeSet<String>,
 }
 
 /// The range in which the duration of a run is normal.
@@ -47,6 +51,11 @@ impl Job {
     /// How many holders may share the job's lock.
     pub(crate) fn lock_slots(&self) -> u32 {
         self.extra_keys().lock_slots.unwrap_or(1)
+    }
+
+    /// Whether a downstream run takes the value of this parameter from its upstream runs.
+    pub(crate) fn inherits(&self, parameter: &str) -> bool {
+        self.extra_keys().inherit.contains(parameter)
     }
 
     pub(crate) fn extra_keys(&self) -> ExtraKeys {

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
+use super::Job;
+
 /// In bytes. Larger input belongs in a file.
 const MAX_VALUE_BYTES: usize = 4_096;
 
@@ -120,6 +122,18 @@ pub fn validate_parameters(declared: &[Parameter], given: &BTreeMap<String, Stri
     match declared.iter().find(is_missing) {
         Some(missing) => Err(format!("parameter {} is required because it has no default", missing.name)),
         None => Ok(()),
+    }
+}
+
+impl Job {
+    pub(crate) fn parameter(&self, name: &str) -> Option<&Parameter> {
+        self.parameters.iter().find(|parameter| parameter.name == name)
+    }
+
+    /// Like [`validate_parameters`], for a run that may have upstream runs. An inherited parameter is not required.
+    pub(crate) fn validate_with_inherited(&self, given: &BTreeMap<String, String>) -> Result<(), String> {
+        let is_own = |parameter: &&Parameter| given.contains_key(&parameter.name) || !self.inherits(&parameter.name);
+        validate_parameters(&self.parameters.iter().filter(is_own).cloned().collect::<Vec<_>>(), given)
     }
 }
 

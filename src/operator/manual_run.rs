@@ -1,6 +1,7 @@
 //! Validates and submits manual triggers.
 
 pub(crate) mod idempotency;
+mod parameters;
 mod rerun;
 
 use chrono::{DateTime, Utc};
@@ -196,8 +197,11 @@ impl RunRequest {
         if !job.enabled {
             return Err(Refusal::invalid(format!("it is disabled in {file} (`enabled = false`)")));
         }
-        validate_parameters(&job.parameters, &self.particulars.parameters)
-            .map_err(|error| Refusal::invalid(error.to_string()))?;
+        match &self.particulars {
+            ManualDetails { rerun_of: Some(_), parameters } => job.validate_with_inherited(parameters),
+            ManualDetails { rerun_of: None, parameters } => validate_parameters(&job.parameters, parameters),
+        }
+        .map_err(Refusal::invalid)?;
         let may_run = |host: &HostRow| job.placement.admits(&host.name, &host.labels);
         if live.iter().any(|host| self.allows_host(&host.name) && may_run(host)) {
             return Ok(());

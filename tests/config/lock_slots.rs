@@ -1,6 +1,6 @@
 //! The `[locks.NAME]` tables.
 
-use crate::config::fixtures::{job, load_valid, problems_of};
+use crate::config::fixtures::{job, load_valid, problems_of, warnings};
 
 #[test]
 fn slots_are_part_of_the_jobs_that_use_the_lock() {
@@ -8,6 +8,23 @@ fn slots_are_part_of_the_jobs_that_use_the_lock() {
     assert_eq!(digest("[locks.other]\nslots = 2"), digest(""));
     assert_ne!(digest("[locks.db]\nslots = 2"), digest(""));
     assert_ne!(digest("[locks.db]\nslots = 2"), digest("[locks.db]\nslots = 3"));
+}
+
+#[test]
+fn jobs_that_name_one_lock_but_differ_in_run_on_get_a_warning() {
+    let check = |first: &str, second: &str| {
+        let other = "[jobs.b]\nschedule = '0 4 * * *'\ncommand = ['/bin/true']";
+        let mut lines = warnings(&job(&format!("{first}\n{other}\n{second}")));
+        lines.retain(|line| line.contains("do not exclude each other"));
+        lines
+    };
+    let (one, every) = ("lock = 'db'", "lock = 'db'\nrun_on = 'every'");
+    let lines = check(one, every);
+    assert!(lines.len() == 1 && lines[0].contains("b runs on every host and takes \"db@HOST\""), "{lines:#?}");
+    assert_eq!(check("run_on = 'every'", "lock = 'job:a'").len(), 1);
+    for (first, second) in [(one, one), (every, every), ("", every), ("lock = 'db'\nenabled = false", every)] {
+        assert_eq!(check(first, second), [""; 0]);
+    }
 }
 
 #[test]

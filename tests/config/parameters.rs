@@ -50,3 +50,42 @@ fn a_manual_job_may_require_a_parameter() {
     let text = job("parameters = { day = {} }").replace("\"0 3 * * *\"", "[]");
     assert_eq!(load_valid(&text).jobs[0].parameters[0].default, None);
 }
+
+/// Job `a` has `upstream` as its parameters. Job `down` follows it, and has `keys` on line 10.
+fn chain(upstream: &str, keys: &str) -> String {
+    job(&format!("parameters = {{ {upstream} }}\n[jobs.down]\nshell = \"true\"\nafter = [\"a\"]\n{keys}"))
+}
+
+#[test]
+fn an_inherited_parameter_needs_no_default_and_changes_the_digest() {
+    let digest = |keys| load_valid(&chain("day.default = '1'", keys)).schedule_digest().to_string();
+    digest("parameters.day.inherit = true");
+    assert_eq!(digest("parameters.day = { default = '1', inherit = false }"), digest("parameters.day.default = '1'"));
+    assert_ne!(digest("parameters.day = { default = '1', inherit = true }"), digest("parameters.day.default = '1'"));
+}
+
+#[test]
+fn inherit_in_the_defaults_applies_to_downstream_jobs() {
+    let defaults = "[defaults]\nparameters.day = { default = '1', inherit = true }";
+    load_valid(&job(&format!("[jobs.down]\nshell = 'true'\nafter = ['a']\n{defaults}")));
+    let lines = problems_of(&chain("", defaults));
+    assert!(lines.len() == 1 && lines[0].contains("jobs.down.after"), "{lines:#?}");
+}
+
+#[test]
+fn inherit_is_rejected_where_it_cannot_work() {
+    let inherit = "parameters.day.inherit = true";
+    let other = "[jobs.b]\nshell = 'true'\nschedule = '0 3 * * *'\nparameters.day.default = '2'";
+    let join = chain("day.default = '1'", &format!("{inherit}\n{other}")).replace("[\"a\"]", "['a', 'b']");
+    for (text, line, expected) in [
+        (job(inherit), 6, "Only a downstream job can inherit a parameter. Set `inherit` in the job that has `after`"),
+        (chain("dya.default = '1'", inherit), 10, "has a parameter day. Declare it in job a, or remove `inherit`."),
+        (chain("day.default = '1'", "parameters.day = { inherit = true, values = ['2'] }"), 10, "is not one of 2"),
+        (join, 10, "Jobs a and b have different defaults for parameter day."),
+        (chain("day = '1'", inherit), 6, "Expected a table"),
+    ] {
+        let lines = problems_of(&text);
+        let place = format!("cronlatch.toml:{line}:");
+        assert!(lines.len() == 1 && lines[0].starts_with(&place) && lines[0].contains(expected), "{text}: {lines:#?}");
+    }
+}

@@ -73,8 +73,10 @@ pub static LIMITS: LazyLock<Keys> = LazyLock::new(|| Keys::read_by(RawLimits::re
 pub static OUTPUT_KEEP: LazyLock<Keys> =
     LazyLock::new(|| Keys::read_by(RawOutputKeep::read, "in a job's `output_keep`"));
 
-pub static PARAMETER: Keys =
-    Keys { context: "in an entry of a job's `parameters`", known: &["description", "default", "values", "pattern"] };
+pub static PARAMETER: Keys = Keys {
+    context: "in an entry of a job's `parameters`",
+    known: &["description", "default", "values", "pattern", "inherit"],
+};
 
 pub static STDIN: Keys = Keys { context: "in a job's `stdin`", known: &["file"] };
 

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::command::read_env;
-use super::parameters::read_parameters;
+use super::parameters::{RawParameter, read_parameters};
 use super::pass_env::read_pass_env;
 use crate::config::document::{
     Field, InvalidValue, LIMITS, Located, Location, STDIN, Value, key, key_group, secret_key,
 };
 use crate::config::duration::SECOND;
-use crate::job::{Job, Limits, Parameter, ProcessSetup, Stdin, Umask};
+use crate::job::{Job, Limits, ProcessSetup, Stdin, Umask};
 
 /// No program can be loaded into a smaller address space.
 const MIN_MEMORY: u64 = 1024 * 1024;
@@ -26,7 +26,7 @@ key_group! {
         pub env: Field<BTreeMap<String, String>> = key("env", read_env),
         pub env_file: Field<PathBuf> = key("env_file", Value::absolute_path),
         pub pass_env: Field<BTreeSet<String>> = key("pass_env", read_pass_env),
-        pub parameters: Field<Vec<Parameter>> = key("parameters", read_parameters),
+        pub parameters: Field<Vec<RawParameter>> = key("parameters", read_parameters),
         pub directory: Field<PathBuf> = key("directory", Value::absolute_path),
         pub umask: Field<Umask> = key("umask", read_umask),
         /// Secret because the text may contain a password.

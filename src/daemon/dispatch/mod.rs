@@ -3,7 +3,7 @@
 //! Work comes from three sources: `dispatcher` takes scheduled triggers, `manual` takes `cronlatch trigger` requests,
 //! and `waiting` takes runs that are queued in the database. They share the later stages: `admission` (a run slot),
 //! `claim` (the retry loop) and `executor` (supervision until the run ends). `standby` keeps the hosts of a large fleet
-//! from all claiming the same late triggers.
+//! from all claiming the same late triggers, and `inheritance` finds the parameters of downstream runs.
 
 mod admission;
 mod blocked;
@@ -11,6 +11,7 @@ mod claim;
 mod claim_mutex;
 mod dispatcher;
 mod executor;
+mod inheritance;
 mod manual;
 mod standby;
 mod waiting;

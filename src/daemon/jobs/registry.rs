@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::definition_history::{DefinitionHistory, Definitions, DefinitionsSnapshot};
 use super::job_set::JobSet;
 use crate::daemon::context::Context;
-use crate::job::{Job, JobName, OnCrash, validate_parameters};
+use crate::job::{Job, JobName, OnCrash};
 use crate::store::{PausedJob, WaitingRun};
 use crate::trigger::{ManualDetails, Origin, TriggerKind};
 
@@ -143,7 +143,7 @@ impl JobRegistry {
 
 /// Whether this definition accepts the parameters of a manual trigger. Another host may have a newer one that does.
 pub(crate) fn accepts_parameters(job: &Job, details: &ManualDetails) -> bool {
-    validate_parameters(&job.parameters, &details.parameters).is_ok()
+    job.validate_with_inherited(&details.parameters).is_ok()
 }
 
 /// Whether the configuration files were valid when they were last read. Clones share the flag.

@@ -178,7 +178,8 @@ impl Submission<'_> {
         };
         let status =
             if redirect_to.is_some() { "A host has claimed it." } else { "The first available host will run it." };
-        Ok(Success { text: format!("Requested a run of {name}. {status}"), redirect_to })
+        let sentences = [vec![format!("Requested a run of {name}. {status}")], start.uninherited(plan.jobs())];
+        Ok(Success { text: sentences.concat().join(" "), redirect_to })
     }
 
     /// Waits briefly for a host to claim the trigger and returns the resulting run.
@@ -229,7 +230,7 @@ impl Submission<'_> {
         match store.pause(&name, &request).await? {
             Paused::Paused { from, closed } => {
                 let paused = pause::paused(&name, from, until, row.now, "it is resumed");
-                Ok([paused, pause::still_running(row.under_way), pause::recorded_as_missed(closed)].concat().into())
+                Ok([paused, pause::continuing(&name, row.under_way), pause::recorded_as_missed(closed)].concat().into())
             }
             Paused::Over => {
                 let now = timestamp::utc(row.now);

@@ -12,7 +12,7 @@ use serde_json::json;
 use self::follow::{Request, RequestWatcher};
 use crate::cli::args::{parse_parameter, resolve_time};
 use crate::cli::lookup::unregistered_job;
-use crate::cli::output::output_tail;
+use crate::cli::output::{output_tail, print_stderr};
 use crate::cli::process::requester;
 use crate::cli::{Database, Failure, print, print_json, print_notice, timestamp};
 use crate::clock::human;
@@ -99,7 +99,9 @@ impl Trigger {
         let at = self.start_time(db, row.now)?;
         let file = path.display().to_string();
         let in_file = local_job.map(|job| LocalJob { job, file: &file });
-        let recorded = db.query(async |store| self.start(at).submit(store, &row, in_file).await)??;
+        let start = self.start(at);
+        let recorded = db.query(async |store| start.submit(store, &row, in_file).await)??;
+        start.uninherited(&db.config().jobs).iter().for_each(|warning| print_stderr(&format!("{warning}\n")));
         let mut requests: Vec<_> =
             recorded.into_iter().map(|recorded| Request { id: recorded.request, at: recorded.at, run: None }).collect();
         let watcher = RequestWatcher { db, job: &self.job, quiet: self.options.json };

@@ -63,7 +63,7 @@ struct Triggered {
     job: String,
     start_at: String,
     requests: Vec<RequestedRun>,
-    /// The downstream jobs that a rerun will not start.
+    /// The downstream jobs that a rerun will not start, or that do not inherit a parameter of a trigger.
     warnings: Vec<String>,
 }
 
@@ -151,7 +151,7 @@ async fn plan_trigger(api: &ApiState, caller: Caller, job: JobName, input: &Inpu
         RefusalKind::Senseless if request.host.is_some() && can_run => input.invalid("host", &refusal.text),
         _ => conflict(refusal),
     })?;
-    Ok(Plan { request, targets, warnings: Vec::new() })
+    Ok(Plan { warnings: request.uninherited(&api.metrics.local_jobs()), request, targets })
 }
 
 /// Rerun a finished run with the same scheduled time and parameters.
