@@ -23,6 +23,8 @@ use chrono::{DateTime, Utc};
 pub(crate) use self::inputs::HealthInputs;
 use self::placement::Definitions;
 use super::ClusterStatus;
+use super::history::failed_upstream;
+use super::history::line::Line;
 use super::time_zones::mismatches;
 use crate::clock::counted;
 use crate::job::Job;
@@ -169,7 +171,10 @@ pub(crate) fn problems(status: &ClusterStatus, inputs: &HealthInputs, now: DateT
     let needs_attention =
         |problem: &Problem| problem.kind == Kind::TooLong || !problem.finding.job.as_deref().is_some_and(is_suspended);
     of_jobs.retain(needs_attention);
-    of_jobs.extend(chains::blocked_jobs(&inputs.dependencies, &of_jobs).into_iter().filter(needs_attention));
+    for blocked in inputs.blocked.iter().filter(|blocked| !is_suspended(&blocked.job)) {
+        let cause = failed_upstream(blocked).filter(|cause| !is_suspended(cause));
+        of_jobs.extend(cause.map(|cause| chains::problem(blocked, cause)));
+    }
     of_jobs.extend(notifications::problems(&inputs.undelivered, now));
     with(cluster::problems(status, now), of_jobs)
 }
@@ -217,7 +222,8 @@ pub(crate) fn local_problems<'a>(
 ///
 /// `cronlatch status --check` reads more than these two inputs, and so can find more.
 pub fn findings(status: &ClusterStatus, outcomes: &[RunRow], now: DateTime<Utc>) -> Vec<Finding> {
-    let inputs = HealthInputs { outcomes: outcomes.to_vec(), ..HealthInputs::default() };
+    let mut inputs = HealthInputs::default();
+    inputs.set_outcomes(&Vec::from_iter(outcomes.iter().cloned().map(Line::from)));
     problems(status, &inputs, now).into_iter().map(|problem| problem.finding).collect()
 }
 

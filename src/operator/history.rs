@@ -4,12 +4,13 @@ mod blocked;
 pub(crate) mod chain;
 pub(crate) mod json;
 pub(crate) mod latest;
+pub(crate) mod line;
 pub(crate) mod page;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use uuid::Uuid;
 
-pub(crate) use self::blocked::{UPSTREAM_FAILED, failed_upstream};
+pub(crate) use self::blocked::{UPSTREAM_FAILED, failed_upstream, latest_blocked};
 use super::timestamp;
 use crate::job::JobName;
 use crate::store::{MissedRow, RunFilter, RunRow, SharedStore, StoreError};
@@ -75,7 +76,7 @@ impl From<Vec<RunRow>> for Found {
     }
 }
 
-/// Finds the active or newest run of the job named `text`, or else a run by ID as in [`find`]. A job name takes
+/// Finds the active run of the job named `text` or that of its latest scheduled time, or else a run by ID as in [`find`]. A job name takes
 /// precedence, since it may look like part of an ID. Cancel safe.
 pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found, StoreError> {
     if let Ok(job) = JobName::new(text) {
@@ -85,7 +86,12 @@ pub async fn find_by_job_or_id(store: &SharedStore, text: &str) -> Result<Found,
                 return Ok(Found::One(Box::new(row)));
             }
         }
-        if let Some(row) = newest_run(store, &job).await? {
+        let latest = latest::read_latest_runs(store, std::slice::from_ref(&job)).await?.remove(job.as_str());
+        let row = match latest.and_then(|latest| latest.run?.entry.id()) {
+            Some(run) => run_by_id(store, run).await?,
+            None => newest_run(store, &job).await?,
+        };
+        if let Some(row) = row {
             return Ok(Found::One(Box::new(row)));
         }
     }

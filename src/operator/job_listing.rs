@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 
 use super::history::json::{EntryJson, RunJson};
 use super::history::latest::{Latest, read_latest};
+use super::history::line::Line;
 use super::history::open_runs;
 use super::{millis, timestamp};
 use crate::job::{Accepts, Job, JobName, Parameter};
@@ -100,7 +101,7 @@ impl ListedJob {
             paused_until: pause.and_then(|pause| pause.until).map(timestamp::json),
             paused_by: pause.and_then(|pause| pause.by.clone()),
             paused_reason: pause.and_then(|pause| pause.reason.clone()),
-            last_run: self.latest.run.as_ref().map(RunJson::from),
+            last_run: self.latest.run.as_ref().and_then(Line::run).map(RunJson::from),
             last_trigger: self.latest.trigger.as_ref().map(EntryJson::from),
             configured: job.is_some(),
             next_at: self.next_at(now).map(timestamp::json),
@@ -136,7 +137,7 @@ pub(crate) struct JobJson {
     paused_until: Option<String>,
     paused_by: Option<String>,
     paused_reason: Option<String>,
-    /// The run with the latest scheduled time, without its output. A cancelled request for a future time does not count.
+    /// The last run for the latest scheduled time, without its output. A withdrawn request does not count.
     last_run: Option<RunJson>,
     /// The latest trigger that has ended: a run without its output, missed triggers or one that an upstream job blocks.
     last_trigger: Option<EntryJson>,

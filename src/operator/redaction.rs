@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::health::HealthInputs;
 use super::held_locks::HeldLock;
 use super::history::Entry;
+use super::history::line::Line;
 use super::run_details::RunContext;
 use crate::store::queues::{Waiter, Waiting};
 use crate::store::{Attempt, CommandHolder, HeldBy, RunRow, Timeline};
@@ -58,9 +59,9 @@ impl Redact for RunRow {
     }
 }
 
-impl Redact for Entry {
+impl Redact for Line {
     fn redact(&mut self) {
-        if let Self::Run(run) = self {
+        if let Entry::Run(run) = &mut self.entry {
             run.redact();
         }
     }
@@ -177,6 +178,7 @@ fn has_operators_reason(parent: &str, fields: &Map<String, Value>) -> bool {
 /// Removes what the messages about problems would quote.
 pub(crate) fn redact_health(inputs: &mut HealthInputs) {
     inputs.outcomes.redact();
+    inputs.missed.redact();
     inputs.displaced.redact();
     inputs.displaced.iter_mut().filter_map(|run| run.held.as_mut()).for_each(|held| held.holding = None);
     for error in inputs.undelivered.iter_mut().filter_map(|queue| queue.error.as_mut()) {

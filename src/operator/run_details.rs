@@ -117,15 +117,23 @@ pub fn explain_state(row: &RunRow, now: DateTime<Utc>) -> Option<String> {
         SkipReason::AlreadyWaiting => "an earlier trigger of the job was already waiting",
         SkipReason::Superseded => "it was superseded by a later trigger of the job",
     });
-    let missed = || reason.and_then(MissedReason::from_column).map(describe_missed_reason);
     match row.state {
         RunState::Skipped => skipped.map(str::to_owned),
-        RunState::Missed => missed().map(str::to_owned).or_else(|| reason.map(describe_reason)),
-        RunState::Waiting => {
-            Some(skipped.map_or_else(|| "no host has claimed it yet".to_owned(), |_| "its lock is held".to_owned()))
-        }
+        RunState::Missed => describe_miss(row),
+        RunState::Waiting if skipped.is_some() || row.blocked_by.is_some() => Some("its lock is held".to_owned()),
+        RunState::Waiting => Some("it needs a host and its lock".to_owned()),
         _ => state_reason(row, now).map(|reason| describe_reason(&reason)),
     }
+}
+
+/// Explains why a run was missed. Its row does not always show whether it waited for a host or for its lock.
+pub(super) fn describe_miss(row: &RunRow) -> Option<String> {
+    let reason = row.reason.as_deref()?;
+    Some(match MissedReason::from_column(reason) {
+        Some(MissedReason::StartDeadline) if row.wait_until.is_some() => "it waited too long to start".to_owned(),
+        Some(known) => describe_missed_reason(known).to_owned(),
+        None => describe_reason(reason),
+    })
 }
 
 /// Returns the remaining delay of a retry that is claimed but not yet due.

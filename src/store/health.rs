@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
+use super::outcomes::{is_continued, is_decisive, is_unexcused, repeats};
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
 use crate::fleet::HostName;
@@ -19,14 +20,12 @@ pub trait HealthRecords: Send + Sync {
     /// Returns the recorded jobs of each host, and the database's time. A host without a daemon is kept for a week.
     async fn host_jobs(&self) -> Result<(Vec<HostJobs>, DateTime<Utc>), StoreError>;
 
-    /// Returns the latest outcome and, of the runs scheduled since, the newest `streak` that were skipped or replaced,
-    /// in no particular order and without output.
-    ///
-    /// An outcome is a run that succeeded, failed, was lost, was stopped by a shutdown or was missed outside a pause or
-    /// blackout, unless another attempt at its trigger is pending. Runs scheduled in the future are ignored.
+    /// Returns the runs from which the latest outcome is chosen, the misses of earlier times that were recorded after it,
+    /// and, of the runs scheduled since, the newest `streak` that were skipped or replaced. They are in no particular
+    /// order and have no output. Attempts that are being retried and runs scheduled in the future are left out.
     async fn latest_runs(&self, streak: u32) -> Result<Vec<Attempt>, StoreError>;
 
-    /// Returns the latest range of triggers that were missed outside a pause or blackout.
+    /// Returns the latest range of triggers whose miss is a problem.
     async fn latest_missed_ranges(&self) -> Result<Vec<MissedRow>, StoreError>;
 
     /// Deletes a host's dead daemons, ends its drain and marks its jobs as forgotten. Its runs and watermarks stay, so
@@ -75,55 +74,52 @@ FROM {clock} LEFT JOIN host_jobs j ON true"
 });
 
 /// Selects the jobs and targets `p` that health covers.
-const IS_COVERED: &str = "p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))";
+pub(super) const IS_COVERED: &str = "p.digest <> '' AND (p.target = '' OR p.target IN (SELECT name FROM hosts))";
 
-/// Each job's latest outcome, and up to `$1` skipped or replaced runs since then. `CASE` keeps the planner on the trigger
-/// index, which it reads from the newest run to the outcome. A run can be recorded just before its scheduled time.
-/// A rerun has the time of its request, so it is left out if it would hide the failure of a later trigger.
-const LATEST_RUNS: Sql = Sql::Composed(|dialect| {
+/// How many of the cluster's newest misses are searched for those that were recorded late.
+const RECENT_MISSES: u32 = 2_000;
+
+/// Selects [`HealthRecords::latest_runs`] for the jobs and targets `p` that meet `is_covered`, with a streak of `$1`.
+///
+/// It reads the trigger index from the newest run back to the first decisive one that is not a manual rerun. Every rerun
+/// of that time or a later one was requested since. A run can be recorded just before its scheduled time.
+pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
     let until = dialect.plus("cronlatch_now_v1()", "1 minute");
-    let request = dialect.pick("cronlatch_request_of_v1(q.origin)", "q.origin");
-    let latest_outcome = format!(
-        "FROM runs q
-        WHERE q.job = p.job AND q.target = p.target AND q.scheduled_at <= (SELECT until FROM clock)
-          AND CASE q.state WHEN 'missed' THEN coalesce(q.reason, '') NOT IN ('paused', 'blackout')
-                           WHEN 'cancelled' THEN q.reason LIKE 'drained%'
-                           ELSE q.state IN ('succeeded', 'failed', 'lost') END
-          AND NOT EXISTS (
-              SELECT 1 FROM runs o
-              WHERE o.job = q.job AND o.scheduled_at = q.scheduled_at AND o.target = q.target AND o.origin = q.origin
-                AND o.attempt > q.attempt AND o.state IN ('waiting', 'claimed', 'running'))
-          AND NOT coalesce((
-              SELECT EXISTS (
-                  SELECT 1 FROM runs o
-                  WHERE o.job = q.job AND o.target = q.target AND o.scheduled_at > e.rerun_at
-                    AND CASE WHEN o.trigger NOT IN ('schedule', 'catch_up', 'after') THEN false
-                             WHEN o.state = 'missed' THEN coalesce(o.reason, '') NOT IN ('paused', 'blackout')
-                             WHEN o.state = 'cancelled' THEN o.reason LIKE 'drained%'
-                             ELSE o.state IN ('failed', 'lost') END
-              ) OR EXISTS (
-                  SELECT 1 FROM trigger_ranges t
-                  WHERE t.job = q.job AND t.target = q.target AND t.range_to > e.rerun_at AND t.kind = 'missed'
-                    AND t.reason NOT IN ('paused', 'blackout'))
-              FROM requests e WHERE e.id = {request} AND e.rerun_at IS NOT NULL), false)
-        ORDER BY q.scheduled_at DESC, q.created_at DESC, q.attempt DESC LIMIT 1"
+    let of = |job: &str| {
+        format!(
+            "FROM runs q WHERE q.job = {job}.job AND q.target = {job}.target AND q.scheduled_at <= (SELECT until FROM clock)"
+        )
+    };
+    let (of_progress, of_latest) = (of("p"), of("l"));
+    let is_outcome = format!("{} AND NOT {}", is_decisive("q"), is_continued("q"));
+    let newest = format!(
+        "{of_progress} AND {is_outcome} AND {} IS NULL ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
+        repeats(dialect, "q")
     );
-    let since = dialect.pick("l.since", "coalesce((SELECT scheduled_at FROM runs WHERE id = l.id), '')");
+    let outcomes = format!("{of_latest} AND q.scheduled_at >= l.since AND {is_outcome}");
     let displaced = format!(
-        "FROM runs q
-        WHERE q.job = l.job AND q.target = l.target AND q.scheduled_at >= {since}
-          AND q.scheduled_at <= (SELECT until FROM clock)
+        "{of_latest} AND q.scheduled_at >= l.since
           AND CASE q.state WHEN 'skipped' THEN true WHEN 'cancelled' THEN q.reason LIKE 'replaced%' END
         ORDER BY q.scheduled_at DESC LIMIT $1"
+    );
+    let late_misses = format!(
+        "SELECT m.id FROM (
+        SELECT id, job, target, scheduled_at, finished_at, reason FROM runs
+        WHERE state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND state = 'missed'
+        ORDER BY created_at DESC LIMIT {RECENT_MISSES}
+    ) m JOIN latest l ON l.job = m.job AND l.target = m.target
+    WHERE m.scheduled_at < l.since AND m.finished_at > l.finished_at AND {}",
+        is_unexcused("m")
     );
     match dialect {
         Dialect::Postgres => format!(
             "WITH clock AS MATERIALIZED (SELECT {until} AS until), latest AS MATERIALIZED (
-    SELECT p.job, p.target, l.id, coalesce(l.scheduled_at, '-infinity') AS since
-    FROM job_progress p LEFT JOIN LATERAL (SELECT q.id, q.scheduled_at {latest_outcome}) l ON true WHERE {IS_COVERED}
+    SELECT p.job, p.target, coalesce(l.scheduled_at, '-infinity') AS since, l.finished_at
+    FROM job_progress p LEFT JOIN LATERAL (SELECT q.scheduled_at, q.finished_at {newest}) l ON true WHERE {is_covered}
 ), wanted AS (
-    SELECT id FROM latest WHERE id IS NOT NULL
+    SELECT s.id FROM latest l CROSS JOIN LATERAL (SELECT q.id {outcomes} OFFSET 0) s
     UNION ALL SELECT s.id FROM latest l CROSS JOIN LATERAL (SELECT q.id {displaced}) s
+    UNION ALL {late_misses}
 )
 SELECT {RUN_COLUMNS}, {ATTEMPT_COLUMNS}
 FROM wanted w CROSS JOIN LATERAL (SELECT * FROM runs WHERE id = w.id OFFSET 0) r
@@ -134,10 +130,12 @@ LEFT JOIN LATERAL (
         ),
         Dialect::Sqlite => format!(
             "WITH clock AS MATERIALIZED (SELECT {until} AS until), latest AS MATERIALIZED (
-    SELECT p.job, p.target, (SELECT q.id {latest_outcome}) AS id FROM job_progress p WHERE {IS_COVERED}
+    SELECT p.job, p.target, coalesce(l.scheduled_at, '') AS since, l.finished_at
+    FROM job_progress p LEFT JOIN runs l ON l.rowid = (SELECT q.rowid {newest}) WHERE {is_covered}
 ), wanted AS MATERIALIZED (
-    SELECT id FROM latest WHERE id IS NOT NULL
+    SELECT s.id FROM latest l CROSS JOIN runs s WHERE s.rowid IN (SELECT q.rowid {outcomes})
     UNION ALL SELECT s.id FROM latest l CROSS JOIN runs s WHERE s.rowid IN (SELECT q.rowid {displaced})
+    UNION ALL {late_misses}
 )
 SELECT {RUN_COLUMNS}, {ATTEMPT_COLUMNS}
 FROM wanted w CROSS JOIN runs r ON r.id = w.id LEFT JOIN runs b ON b.id = r.blocked_by
@@ -145,15 +143,16 @@ LEFT JOIN holds h ON h.id = (
     SELECT id FROM holds WHERE r.blocked_by IS NULL AND resource = r.held_lock AND acquired_at = r.held_since)"
         ),
     }
-});
+}
+
+const LATEST_RUNS: Sql = Sql::Composed(|dialect| latest_runs(dialect, IS_COVERED));
 
 const LATEST_MISSED_RANGES: Sql = Sql::Composed(|dialect| {
     let now = dialect.pick("(SELECT cronlatch_now_v1())", "cronlatch_now_v1()");
     let latest = format!(
-        "FROM trigger_ranges
-    WHERE job = p.job AND target = p.target AND kind = 'missed' AND reason NOT IN ('paused', 'blackout')
-      AND range_to <= {now}
-    ORDER BY range_to DESC LIMIT 1"
+        "FROM trigger_ranges g WHERE job = p.job AND target = p.target AND kind = 'missed' AND {} AND range_to <= {now}
+    ORDER BY range_to DESC LIMIT 1",
+        is_unexcused("g")
     );
     let range = match dialect {
         Dialect::Postgres => format!("LATERAL (SELECT * {latest}) t"),

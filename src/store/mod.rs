@@ -63,6 +63,7 @@ mod manual;
 mod notices;
 mod open;
 pub(crate) mod outbox;
+mod outcomes;
 pub(crate) mod output;
 mod pages;
 mod pool;

@@ -194,8 +194,8 @@ pub trait Reports: Send + Sync {
 
     /// Returns the latest outcome for each job and target with a watermark, ordered by job and target, without output.
     ///
-    /// [`Notices::standing`](super::Notices::standing) defines outcomes; a trigger that is being retried has none yet.
-    /// Ranges of missed triggers are not included.
+    /// The latest scheduled time that succeeded or failed decides, and a manual rerun counts for the time that it repeats.
+    /// A trigger that is being retried has no outcome yet. Ranges of missed triggers are not included.
     async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError>;
 
     /// Returns the last success of each registered job that has one, ordered by name. For a job with `run_on =

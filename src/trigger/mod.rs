@@ -26,6 +26,7 @@
 mod compat;
 mod id;
 mod manual;
+pub(crate) mod outcome;
 mod rank;
 mod signal;
 mod state;

@@ -146,14 +146,9 @@ column_enum! {
 }
 
 impl MissedReason {
-    /// Returns whether the miss counts as a failure. It does not if it was intended or a later run replaces it.
+    /// Returns whether the miss counts as a failure. It does unless the user's own setting caused it.
     pub fn is_failure(self) -> bool {
-        match self {
-            Self::StartDeadline | Self::TooOld | Self::NoCatchUp | Self::TooMany | Self::NoHost | Self::Parameters => {
-                true
-            }
-            Self::Superseded | Self::Paused | Self::Edited | Self::Blackout | Self::Drained | Self::Restored => false,
-        }
+        !matches!(self, Self::Superseded | Self::Paused | Self::Blackout)
     }
 
     /// Returns the database values of the reasons that count as failures.

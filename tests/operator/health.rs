@@ -12,23 +12,23 @@ use crate::support::schedule::{EVERY_SECOND, Schedule};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
 /// A configuration with the database and no jobs.
-struct Monitor(PathBuf);
+pub(super) struct Monitor(PathBuf);
 
 impl Monitor {
-    fn new(fleet: &Fleet, database: &Database) -> Self {
+    pub(super) fn new(fleet: &Fleet, database: &Database) -> Self {
         fleet.configure("monitor", &Schedule::new(fleet, database).on("monitor"));
         Self(fleet.config_path("monitor"))
     }
 
     #[track_caller]
-    fn run(&self, arguments: &[&str], code: i32) -> String {
+    pub(super) fn run(&self, arguments: &[&str], code: i32) -> String {
         let output = run_cli(&self.0, arguments);
         assert_eq!(output.code, code, "{arguments:?}: {output:?}");
         output.stdout
     }
 
     /// Returns each problem as its kind and its job, if it has one.
-    fn problems(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<String> {
         let output = run_cli(&self.0, &["status", "--check", "--json"]);
         let objects: Vec<serde_json::Value> = serde_json::from_str(&output.stdout).unwrap();
         assert_eq!(output.code == 0, objects.is_empty(), "{output:?}");

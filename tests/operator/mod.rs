@@ -8,6 +8,7 @@ mod dead_hosts;
 mod health;
 mod libpq;
 mod names;
+mod outcomes;
 mod roles;
 mod secrets;
 mod shared_database;

@@ -65,8 +65,8 @@ impl Jobs {
 }
 
 fn cells(job: &ListedJob, now: DateTime<Utc>) -> Vec<String> {
-    let last_trigger = job.latest.trigger.as_ref().map(|entry| {
-        let (state, at) = match entry {
+    let last_trigger = job.latest.trigger.as_ref().map(|line| {
+        let (state, at) = match &line.entry {
             Entry::Run(run) => (run.state.as_str(), run.finished_at.unwrap_or(run.scheduled_at)),
             Entry::Range(range) => (range_state(range), range.to),
         };

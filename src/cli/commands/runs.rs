@@ -17,8 +17,9 @@ use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, parse};
 use crate::operator::did_you_mean;
 use crate::operator::history::json::{DetailsJson, EntryJson};
+use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
-use crate::operator::history::{Entry, StateFilter, describe_range, entries, parse_state_filter};
+use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
 use crate::operator::history::{find, newest, newest_run, range_state};
 use crate::operator::run_details::{RunContext, blocked_by, describe_holder, memory, parameters};
 use crate::operator::run_details::{run_duration, state_reason, state_reason_with_attempt};
@@ -93,6 +94,7 @@ impl Runs {
         if let (Some(host), true) = (&self.host, entries.is_empty()) {
             note_unknown_host(&db, host)?;
         }
+        let entries = db.query(async |store| Line::read(store, entries).await)?;
         if self.json {
             return print_json(&entries.iter().map(|entry| json!(EntryJson::from(entry))).collect::<Vec<_>>());
         }
@@ -102,7 +104,7 @@ impl Runs {
         let now = Utc::now();
         let cells: Vec<_> = entries.iter().map(|entry| entry_cells(entry, now)).collect();
         print(&table(&COLUMNS, &cells, width()))?;
-        match entries.iter().rev().find_map(Entry::id) {
+        match entries.iter().rev().find_map(|line| line.entry.id()) {
             // The ID column may have been omitted on a terminal.
             Some(id) if width().is_some() && entries.len() >= usize::try_from(self.limit).unwrap_or(usize::MAX) => {
                 print(&format!("For older runs, repeat the command with `--before {id}`.\n"))
@@ -161,8 +163,8 @@ fn require_known(db: &Database, job: &JobName, path: &Path) -> Result<(), Failur
     if ran { Ok(()) } else { Err(unknown_job(db, job.as_str(), path)) }
 }
 
-fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
-    match entry {
+fn entry_cells(line: &Line, now: DateTime<Utc>) -> Vec<String> {
+    match &line.entry {
         Entry::Run(row) => vec![
             row.job.clone(),
             timestamp::utc(row.scheduled_at),
@@ -170,7 +172,10 @@ fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
             row.state.to_string(),
             row.host.clone().unwrap_or_default(),
             run_duration(row).unwrap_or_default(),
-            state_reason_with_attempt(row, now),
+            match (state_reason_with_attempt(row, now), line.remark()) {
+                (reason, Some(remark)) if !reason.is_empty() => format!("{reason}; {remark}"),
+                (reason, remark) => remark.unwrap_or(reason),
+            },
             row.run.to_string(),
         ],
         Entry::Range(missed) => vec![
@@ -180,7 +185,7 @@ fn entry_cells(entry: &Entry, now: DateTime<Utc>) -> Vec<String> {
             range_state(missed).to_owned(),
             missed.target.as_str().to_owned(),
             String::new(),
-            describe_range(missed),
+            line.remark().unwrap_or_default(),
             String::new(),
         ],
     }

@@ -18,7 +18,7 @@ use crate::clock::DatabaseClock;
 use crate::daemon::{ConfigValidity, Daemon, JobSet};
 use crate::fleet::HostName;
 use crate::job::JobName;
-use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
 use crate::run::LiveOutputs;
 use crate::store::{RunRow, SharedStore};
 
@@ -47,7 +47,8 @@ pub struct PageData {
     pub(in crate::http) poller: Arc<SnapshotPoller>,
     /// The newest runs of each job on one page of the job list.
     pub(super) recent_runs: QueryCache<Vec<JobName>, Vec<RunRow>>,
-    pub(super) run_lists: QueryCache<RunListQuery, Vec<Entry>>,
+    pub(super) last_triggers: QueryCache<Vec<JobName>, Vec<Line>>,
+    pub(super) run_lists: QueryCache<RunListQuery, Vec<Line>>,
     /// Keyed by the run ID or ID suffix in the URL.
     pub(super) runs: QueryCache<String, RunLookup>,
     pub(super) timelines: QueryCache<TimelineParams, TimelineModel>,
@@ -66,6 +67,7 @@ impl PageData {
             config_is_valid: daemon.config_validity(),
             poller: Arc::default(),
             recent_runs: QueryCache::cheap(),
+            last_triggers: QueryCache::cheap(),
             run_lists: QueryCache::cheap(),
             runs: QueryCache::cheap(),
             timelines: QueryCache::expensive(),

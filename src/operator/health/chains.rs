@@ -1,27 +1,47 @@
-//! The jobs that wait for an upstream job whose last trigger did not succeed.
+//! The jobs that an upstream job keeps from running.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
 
 use super::{Kind, Problem};
+use crate::operator::history::chain::Graph;
+use crate::operator::history::{failed_upstream, latest_blocked};
+use crate::operator::timestamp;
+use crate::store::{Extensions, MissedRow, SharedStore, StoreError};
+use crate::trigger::outcome::Verdict;
 
-/// `dependencies` holds pairs of a job and one of its upstream jobs. `problems` are those of the jobs' own runs.
-pub(super) fn blocked_jobs(dependencies: &[(String, String)], problems: &[Problem]) -> Vec<Problem> {
-    let mut downstream: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    dependencies.iter().for_each(|(job, upstream)| downstream.entry(upstream).or_default().push(job));
-    let failures =
-        problems.iter().filter(|problem| matches!(problem.kind, Kind::Failed | Kind::Interrupted | Kind::Missed));
-    let mut pending: Vec<_> =
-        failures.filter_map(|problem| problem.finding.job.as_deref()).map(|job| (job, job)).collect();
-    let (mut seen, mut blocked) = (pending.iter().map(|(job, _)| *job).collect::<BTreeSet<_>>(), Vec::new());
-    while let Some((upstream, cause)) = pending.pop() {
-        for &job in downstream.get(upstream).into_iter().flatten().filter(|job| seen.insert(**job)) {
-            let text = format!(
-                "Job {job} depends on job {cause}, whose last trigger did not succeed. Use `cronlatch rerun` on that \
-                 trigger; `cronlatch trigger` would start a chain for a new time instead."
-            );
-            blocked.push(Problem::new(Kind::UpstreamFailed, format!("{job} is blocked by {cause}"), text).of_job(job));
-            pending.push((job, cause));
-        }
+/// Returns the latest trigger of each job that a problem upstream blocks, unless both the job and the cause have
+/// succeeded for a later time. Cancel safe.
+pub(super) async fn read_blocked(
+    store: &SharedStore,
+    graph: &Graph,
+    now: DateTime<Utc>,
+) -> Result<Vec<MissedRow>, StoreError> {
+    if graph.downstream_jobs().next().is_none() {
+        return Ok(Vec::new());
     }
-    blocked
+    let mut successes: BTreeMap<String, BTreeMap<String, DateTime<Utc>>> = BTreeMap::new();
+    for (job, target, at) in Extensions::of(store).chains().latest_successes().await? {
+        successes.entry(job).or_default().insert(target, at.unwrap_or(DateTime::UNIX_EPOCH));
+    }
+    let since = |job: &str| {
+        let upstream = graph.ancestors([job]).into_iter().filter_map(|job| successes.get(job));
+        upstream.chain([successes.get(job)?]).flat_map(BTreeMap::values).min().copied()
+    };
+    let still_blocks = |line: &MissedRow, cause: Verdict| {
+        let is_behind = |job: &str| Some(*successes.get(job)?.get(line.target.as_str())? < line.to);
+        let cause_is_behind = || failed_upstream(line).and_then(is_behind) == Some(true);
+        cause == Verdict::Problem && is_behind(&line.job).is_some_and(|is_behind| is_behind || cause_is_behind())
+    };
+    latest_blocked(store, graph, since, still_blocks, now).await
+}
+
+pub(super) fn problem(blocked: &MissedRow, cause: &str) -> Problem {
+    let (job, at) = (&blocked.job, timestamp::utc(blocked.to));
+    let text = format!(
+        "Job {job} depends on job {cause}, whose trigger at {at} did not succeed. Use `cronlatch rerun` on that \
+         trigger; `cronlatch trigger` would start a chain for a new time instead."
+    );
+    Problem::new(Kind::UpstreamFailed, format!("{job} is blocked by {cause}"), text).of_job(job)
 }

@@ -2,15 +2,21 @@
 
 use chrono::{DateTime, Utc};
 
+use super::chains::read_blocked;
 use super::placement::jobs_of_stopped_hosts;
 use super::starvation::{STREAK, is_displaced};
 use crate::job::JobName;
 use crate::job::outline::HostJobs;
+use crate::operator::history::Entry;
+use crate::operator::history::chain::Graph;
+use crate::operator::history::line::Line;
 use crate::operator::time_zones::host_versions;
 use crate::store::outbox::Undelivered;
 use crate::store::{Attempt, Extensions, HostTzdata, MissedRow, RunRow, SharedStore, StoreError};
+use crate::trigger::RunState;
+use crate::trigger::outcome::{Verdict, latest_outcome};
 
-/// What health needs besides [`ClusterStatus`](crate::operator::ClusterStatus). Reading it takes a fixed number of
+/// What health needs besides [`ClusterStatus`](crate::operator::ClusterStatus). Reading it takes a few
 /// queries, which return a few rows for each job.
 ///
 /// Runs and ranges are left out for removed jobs, and for the per-host triggers of a host that has no daemon because it
@@ -21,12 +27,12 @@ pub(crate) struct HealthInputs {
     pub read_at: DateTime<Utc>,
     /// The current jobs, sorted.
     pub names: Vec<JobName>,
-    /// The latest outcome of each job and target.
+    /// The latest outcome of each job and target among its runs.
     pub outcomes: Vec<RunRow>,
     /// The newest runs since that outcome that were skipped or replaced, newest first.
     pub displaced: Vec<Attempt>,
-    /// The latest range of missed triggers of each job and target.
-    pub missed: Vec<MissedRow>,
+    /// For each job and target, the missed run or range that is still a problem.
+    pub missed: Vec<Line>,
     /// The jobs that each host registered last.
     pub host_jobs: Vec<HostJobs>,
     /// The jobs that only a stopped host has, with that host.
@@ -34,6 +40,8 @@ pub(crate) struct HealthInputs {
     pub tzdata: Vec<HostTzdata>,
     /// Pairs of a job and one of its upstream jobs.
     pub dependencies: Vec<(String, String)>,
+    /// The blocked triggers that are still a problem, one for each job.
+    pub blocked: Vec<MissedRow>,
     pub undelivered: Vec<Undelivered>,
 }
 
@@ -52,30 +60,61 @@ impl HealthInputs {
         let runs = records.latest_runs(STREAK).await?.into_iter().filter(|run| is_current(&run.row.job));
         let (mut displaced, outcomes): (Vec<_>, Vec<_>) = runs.partition(|run| is_displaced(&run.row));
         displaced.sort_by_key(|run| std::cmp::Reverse(run.row.scheduled_at));
-        let mut outcomes: Vec<_> = outcomes.into_iter().map(|run| run.row).collect();
-        outcomes.sort_by(|a, b| (&a.job, a.target.as_str()).cmp(&(&b.job, b.target.as_str())));
-        let mut missed = records.latest_missed_ranges().await?;
-        missed.retain(|range| is_current(&range.job));
+        let mut lines = Line::read(store, Vec::from_iter(outcomes.into_iter().map(|run| run.row))).await?;
+        let ranges = records.latest_missed_ranges().await?.into_iter().filter(|range| is_current(&range.job));
+        lines.extend(ranges.map(|range| Line::from(Entry::Range(range))));
         let tzdata = host_versions(store).await?.hosts;
-        let dependencies = extensions.chains().dependencies().await?;
-        let dependencies =
-            dependencies.into_iter().filter(|it| is_current(&it.job)).map(|it| (it.job, it.upstream)).collect();
+        let graph = Graph::read(store).await?;
+        let dependencies = graph.pairs().filter(|(job, _)| is_current(job)).collect();
+        let mut blocked = read_blocked(store, &graph, read_at).await?;
+        blocked.retain(|line| is_current(&line.job));
+        blocked.sort_by(|a, b| a.job.cmp(&b.job));
+        blocked.dedup_by(|a, b| a.job == b.job);
         let undelivered = extensions.outbox().undelivered().await?;
-        Ok(Self {
+        let mut inputs = Self {
             read_at,
             names,
-            outcomes,
             displaced,
-            missed,
             host_jobs,
             left_behind,
             tzdata,
             dependencies,
+            blocked,
             undelivered,
-        })
+            ..Self::default()
+        };
+        inputs.set_outcomes(&lines);
+        Ok(inputs)
+    }
+
+    /// Chooses `outcomes` and `missed` from the latest runs and ranges of all jobs.
+    pub(super) fn set_outcomes(&mut self, lines: &[Line]) {
+        let jobs = Line::group(lines);
+        let among_runs = |lines: &Vec<&Line>| {
+            let runs = Vec::from_iter(lines.iter().copied().filter(|line| line.run().is_some()));
+            latest_outcome(&runs, Line::record)?.run().cloned()
+        };
+        self.outcomes = jobs.values().filter_map(among_runs).collect();
+        self.missed = jobs.values().filter_map(|lines| standing_miss(lines)).cloned().collect();
     }
 
     pub(crate) fn has_job(&self, job: &str) -> bool {
         self.names.binary_search_by(|name| name.as_str().cmp(job)).is_ok()
     }
+}
+
+/// Returns the miss that is the latest outcome. A miss can also be recorded after later triggers have succeeded, as when
+/// a run gives up after days of waiting. It then stands until it is repaired or the job succeeds again.
+fn standing_miss<'a>(lines: &[&'a Line]) -> Option<&'a Line> {
+    let is_miss = |line: &&Line| {
+        line.record().verdict == Verdict::Problem && line.run().is_none_or(|run| run.state == RunState::Missed)
+    };
+    let latest = latest_outcome(lines, Line::record)?;
+    if latest.record().verdict == Verdict::Problem {
+        return Some(latest).filter(is_miss);
+    }
+    let clears =
+        |line: &Line, miss: &Line| line.counts_for() >= miss.counts_for() && line.ended_at() >= miss.ended_at();
+    let is_cleared = |miss: &Line| lines.iter().any(|line| !is_miss(line) && clears(line, miss));
+    lines.iter().copied().filter(is_miss).filter(|miss| !is_cleared(miss)).max_by_key(|miss| miss.counts_for())
 }

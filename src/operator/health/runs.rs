@@ -7,9 +7,12 @@ use chrono::{DateTime, Utc};
 use super::placement::Definitions;
 use super::{HealthInputs, Kind, Problem, argument, starvation, subject};
 use crate::clock::human;
+use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
+use crate::operator::run_details::describe_miss;
 use crate::operator::why::{describe_missed_reason, describe_reason};
 use crate::operator::{ClusterStatus, timestamp};
-use crate::store::{Attempt, MissedRow, RunRow};
+use crate::store::{Attempt, RunRow};
 use crate::trigger::{MissedReason, RunState};
 
 /// The latest triggers of one job and target.
@@ -19,7 +22,7 @@ pub(super) struct Latest<'a> {
     /// Newest first.
     pub displaced: Vec<&'a Attempt>,
     pub open: Vec<&'a RunRow>,
-    range: Option<&'a MissedRow>,
+    miss: Option<&'a Line>,
 }
 
 pub(super) fn problems(
@@ -35,37 +38,22 @@ pub(super) fn problems(
     inputs.outcomes.iter().for_each(|run| jobs.entry(key(run)).or_default().outcome = Some(run));
     inputs.displaced.iter().for_each(|run| jobs.entry(key(&run.row)).or_default().displaced.push(run));
     status.open.iter().for_each(|run| jobs.entry(key(run)).or_default().open.push(run));
-    for range in &inputs.missed {
-        jobs.entry((&range.job, range.target.as_str())).or_default().range = Some(range);
-    }
+    inputs
+        .missed
+        .iter()
+        .for_each(|line| jobs.entry((line.job(), line.target().as_str())).or_default().miss = Some(line));
     let mut problems = Vec::new();
     for latest in jobs.values() {
-        let range = latest.range.filter(|range| !latest.has_trigger_after(range.to));
-        problems.extend(range.map(|range| missed(&range.job, range.target.as_str(), range.to, &range.reason)));
-        // Of two misses, only the later one is reported.
-        let outcome = latest.outcome.filter(|run| range.is_none() || run.state != RunState::Missed);
-        problems.extend(outcome.and_then(|run| outcome_problem(run, latest, definitions, now)));
+        problems.extend(latest.miss.map(missed).or_else(|| outcome_problem(latest.outcome?, definitions, now)));
         problems.extend(latest.open.iter().filter_map(|run| too_long(run, definitions, now)));
         problems.extend(starvation::problem(latest, definitions, now));
     }
     problems
 }
 
-impl Latest<'_> {
-    /// Whether a later trigger has an outcome or is about to get one, as a catch-up run is.
-    fn has_trigger_after(&self, at: DateTime<Utc>) -> bool {
-        self.outcome.iter().chain(&self.open).any(|run| run.scheduled_at > at)
-    }
-}
-
-fn outcome_problem(
-    run: &RunRow,
-    latest: &Latest<'_>,
-    definitions: &Definitions<'_>,
-    now: DateTime<Utc>,
-) -> Option<Problem> {
+fn outcome_problem(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {
     let (job, target, id) = (&run.job, run.target.as_str(), run.run.short());
-    let (name, reason) = (subject(job, target), run.reason.as_deref().unwrap_or_default());
+    let name = subject(job, target);
     let last_run = |what: &str| {
         let ended = timestamp::relative(run.finished_at.unwrap_or(run.scheduled_at).min(now), now);
         format!("The last run of {job}{} {what} {ended} (run {id})", on_host(run))
@@ -81,12 +69,6 @@ fn outcome_problem(
             let text = format!("{what} and was not rerun. Check for partial work, then run `cronlatch rerun {id}`.");
             Problem::new(Kind::Interrupted, format!("{name} was stopped by a shutdown"), text)
         }
-        RunState::Missed
-            if reason == MissedReason::Superseded.as_str() && latest.has_trigger_after(run.scheduled_at) =>
-        {
-            return None;
-        }
-        RunState::Missed => missed(job, target, run.scheduled_at, reason),
         RunState::Succeeded => {
             let took = (run.finished_at? - run.started_at?).to_std().unwrap_or_default();
             let min = definitions.expected_duration(run).min.filter(|min| took < *min)?;
@@ -98,18 +80,21 @@ fn outcome_problem(
             );
             Problem::new(Kind::TooShort, format!("{name} finished too quickly"), text)
         }
-        RunState::Waiting | RunState::Claimed | RunState::Running | RunState::Skipped => return None,
+        RunState::Waiting | RunState::Claimed | RunState::Running | RunState::Skipped | RunState::Missed => {
+            return None;
+        }
     };
     Some(problem.of_run(run))
 }
 
-fn missed(job: &str, target: &str, at: DateTime<Utc>, reason: &str) -> Problem {
+fn missed(line: &Line) -> Problem {
+    let (job, target, at) = (line.job(), line.target().as_str(), line.counts_for());
     let (name, argument_time, at) = (subject(job, target), timestamp::json(at), timestamp::utc(at));
-    let why = match MissedReason::from_column(reason) {
-        // The usual description promises a later run, which this job did not have.
-        Some(MissedReason::Superseded) => "no host could run it on time",
-        Some(known) => describe_missed_reason(known),
-        None => reason,
+    let why = match &line.entry {
+        Entry::Run(run) => describe_miss(run).unwrap_or_default(),
+        Entry::Range(range) => {
+            MissedReason::from_column(&range.reason).map_or(&*range.reason, |it| describe_missed_reason(it)).to_owned()
+        }
     };
     let host = if target.is_empty() { String::new() } else { format!(" --host {}", argument(target)) };
     let text = format!(
@@ -117,7 +102,9 @@ fn missed(job: &str, target: &str, at: DateTime<Utc>, reason: &str) -> Problem {
          To run it now, use `cronlatch rerun {} --scheduled-at {argument_time}{host}`.",
         argument(job)
     );
-    Problem::new(Kind::Missed, format!("{name} was missed"), text).of_job(job)
+    let mut problem = Problem::new(Kind::Missed, format!("{name} was missed"), text).of_job(job);
+    problem.finding.run = line.entry.id();
+    problem
 }
 
 fn too_long(run: &RunRow, definitions: &Definitions<'_>, now: DateTime<Utc>) -> Option<Problem> {

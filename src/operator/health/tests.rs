@@ -11,6 +11,7 @@ use crate::job::outline::{HostJobs, JobOutline};
 use crate::job::{ExpectedDuration, JobName, Placement, RunOn};
 use crate::lock::FencingToken;
 use crate::operator::HostRoster;
+use crate::operator::history::Entry;
 use crate::store::{Attempt, HeldBy, MissedRow, PausedJob, TokenCounter};
 use crate::trigger::{Origin, RangeKind, Target, TriggerKind};
 
@@ -172,25 +173,41 @@ fn only_the_last_stopped_host_of_a_job_is_expected_back() {
     assert!(blamed(&[host_jobs("b", JobOutline { placement, ..JobOutline::default() })]).is_empty());
 }
 
-#[test]
-fn a_missed_range_counts_until_a_later_trigger_runs() {
-    let mut cluster = Cluster::new();
-    cluster.inputs.missed.push(MissedRow {
+fn missed_range(age: i64, recorded: i64, reason: &str) -> MissedRow {
+    MissedRow {
         job: "job".to_owned(),
         target: Target::fleet(),
         kind: RangeKind::Missed,
-        from: ago(90),
-        to: ago(60),
+        from: ago(age + 30),
+        to: ago(age),
         count: 2,
-        reason: "superseded".to_owned(),
-        recorded_at: ago(0),
-    });
-    cluster.inputs.outcomes = vec![run(120, RunState::Succeeded, None)];
-    assert_eq!(cluster.kinds(), [Kind::Missed]);
-    cluster.status.open = vec![run(30, RunState::Waiting, Some("catch_up"))];
-    assert_eq!(cluster.kinds(), []);
-    (cluster.status.open, cluster.inputs.outcomes) = (Vec::new(), vec![run(30, RunState::Succeeded, None)]);
-    assert_eq!(cluster.kinds(), []);
+        reason: reason.to_owned(),
+        recorded_at: ago(recorded),
+    }
+}
+
+#[test]
+fn a_miss_counts_until_it_is_repaired_or_the_job_succeeds_again() {
+    let kinds = |lines: &[&Line]| {
+        let mut cluster = Cluster::new();
+        cluster.inputs.set_outcomes(&Vec::from_iter(lines.iter().copied().cloned()));
+        cluster.kinds()
+    };
+    let success = |age| Line::from(run(age, RunState::Succeeded, None));
+    let rerun_for = |age| Line { repeats: Some(ago(age)), ..success(10) };
+    let range = Line::from(Entry::Range(missed_range(60, 40, "too_old")));
+    let expired =
+        Line::from(RunRow { finished_at: Some(ago(40)), ..run(60, RunState::Missed, Some("start_deadline")) });
+    for miss in [&range, &expired] {
+        assert_eq!(kinds(&[&success(120), miss]), [Kind::Missed]);
+        assert_eq!(kinds(&[miss, &rerun_for(90)]), [Kind::Missed]);
+        assert_eq!(kinds(&[miss, &rerun_for(60)]), []);
+        assert_eq!(kinds(&[miss, &success(30)]), []);
+        // The later trigger had already succeeded when the miss was recorded.
+        assert_eq!(kinds(&[miss, &success(50)]), [Kind::Missed]);
+        assert_eq!(kinds(&[miss, &success(50), &rerun_for(60)]), []);
+    }
+    assert_eq!(kinds(&[&Entry::Range(missed_range(60, 40, "superseded")).into()]), []);
 }
 
 #[test]
@@ -258,9 +275,11 @@ fn a_failure_is_listed_before_the_jobs_that_it_blocks() {
     let mut cluster = Cluster::new();
     let upstream = RunRow { job: "upstream".to_owned(), ..run(60, RunState::Failed, None) };
     cluster.inputs.outcomes = vec![upstream];
-    let pairs = [("middle", "upstream"), ("last", "middle"), ("last", "upstream"), ("unaffected", "other")];
-    cluster.inputs.dependencies = pairs.map(|(job, upstream)| (job.to_owned(), upstream.to_owned())).into();
-    assert_eq!(cluster.kinds(), [Kind::Failed, Kind::UpstreamFailed, Kind::UpstreamFailed]);
+    cluster.inputs.blocked = vec![missed_range(60, 59, "upstream_failed; upstream")];
+    assert_eq!(cluster.kinds(), [Kind::Failed, Kind::UpstreamFailed]);
+    let pause = PausedJob { job: "upstream".to_owned(), from: ago(0), until: None, by: None, reason: None };
+    cluster.status.paused.push(pause);
+    assert_eq!(cluster.kinds(), []);
 }
 
 #[test]

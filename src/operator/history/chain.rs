@@ -11,6 +11,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use crate::job::schedule::Schedule;
 use crate::job::{Job, JobName};
 use crate::store::{Extensions, MissedRow, OpenStart, RunRow, SharedStore, StoreError};
+use crate::trigger::outcome::{Verdict, last_ended};
 use crate::trigger::{MissedReason, RangeKind, RunState};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
@@ -55,6 +56,11 @@ impl Graph {
     /// Returns the jobs that have upstream jobs.
     pub(crate) fn downstream_jobs(&self) -> impl Iterator<Item = &str> {
         self.upstream.keys().map(String::as_str)
+    }
+
+    /// Returns each job with each of its upstream jobs.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (String, String)> {
+        self.upstream.iter().flat_map(|(job, upstream)| upstream.iter().map(|upstream| (job.clone(), upstream.clone())))
     }
 
     pub(crate) fn ancestors<'a>(&self, jobs: impl IntoIterator<Item = &'a str>) -> BTreeSet<&str> {
@@ -121,14 +127,14 @@ pub(crate) struct Cause<'a> {
     pub outcome: Outcome<'a>,
 }
 
-/// The state of one trigger, including its retries and reruns.
+/// The state of one trigger as its downstream jobs see it. They are started by any success, whatever follows it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Outcome<'a> {
     Succeeded(&'a RunRow),
     Active(&'a RunRow),
     /// A rerun was requested, and no host has claimed it yet.
     Requested,
-    /// Every run ended without success. This is the last.
+    /// Every run ended without success. This one gives the outcome.
     Ended(&'a RunRow),
     /// The trigger is part of a missed or paused range.
     Unrun(&'a MissedRow),
@@ -140,6 +146,13 @@ impl<'a> Outcome<'a> {
         match self {
             Self::Succeeded(run) | Self::Active(run) | Self::Ended(run) => Some(run),
             Self::Requested | Self::Unrun(_) | Self::Absent => None,
+        }
+    }
+
+    pub(crate) fn verdict(self) -> Option<Verdict> {
+        match self {
+            Self::Unrun(range) => Some(range.record().verdict),
+            _ => self.run().map(RunRow::verdict),
         }
     }
 
@@ -227,23 +240,32 @@ impl Records {
         let mut runs = Extensions::of(store).chains().runs_for(triggers).await?;
         runs.sort_by_key(|(_, run)| (run.scheduled_at, run.attempt));
         self.runs.clear();
-        for (at, run) in runs {
+        for (at, run) in runs.into_iter().filter(|(_, run)| !run.is_withdrawn()) {
             self.runs.entry(at).or_default().entry(run.job.clone()).or_default().push(run);
         }
         Ok(())
     }
 
-    /// Returns the scheduled times within `within` at which any of `jobs` may have failed, each with those jobs. Reads
-    /// the latest `limit` failed triggers, and as many missed ones, up to `per_range` from one range. Cancel safe.
+    /// Leaves out the reruns that are requested or open, so that each failure stands until it is repaired.
+    pub(crate) fn drop_open_reruns(&mut self) {
+        self.requests.clear();
+        for (at, jobs) in &mut self.runs {
+            jobs.values_mut().for_each(|runs| runs.retain(|run| run.state.is_final() || run.scheduled_at == *at));
+        }
+    }
+
+    /// Returns the scheduled times within `within` at which any of `jobs` may have failed, each with those jobs. A job's
+    /// runs are searched from the time that it comes with. Reads the latest `limit` failed triggers, and as many missed
+    /// ones, up to `per_range` from one range. Cancel safe.
     pub(crate) async fn failures(
         &self,
         store: &SharedStore,
-        jobs: &[&str],
+        jobs: &[(&str, DateTime<Utc>)],
         within: &Range<DateTime<Utc>>,
         (limit, per_range): (u32, usize),
     ) -> Result<BTreeMap<DateTime<Utc>, Vec<String>>, StoreError> {
         let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        let failed = Extensions::of(store).chains().failed_triggers(jobs, within, limit).await?;
+        let failed = Extensions::of(store).chains().failed_triggers(jobs, within.end, limit).await?;
         let missed = self.ranges.iter().filter(|it| is_failure(&it.range));
         let missed = missed.flat_map(|it| it.times(within).take(per_range).map(|at| (it.range.job.clone(), at)));
         for (job, at) in failed.into_iter().chain(missed.take(limit as usize)) {
@@ -276,7 +298,7 @@ impl Records {
         (runs().find(|run| run.state == RunState::Succeeded).map(Outcome::Succeeded))
             .or_else(|| runs().find(|run| !run.state.is_final()).map(Outcome::Active))
             .or_else(|| self.requests.iter().any(is_rerun).then_some(Outcome::Requested))
-            .or_else(|| runs().next().map(Outcome::Ended))
+            .or_else(|| last_ended(&Vec::from_iter(runs()), |run| run.record(Some(at))).map(Outcome::Ended))
             .or_else(|| self.ranges.iter().find(covers).map(|it| Outcome::Unrun(&it.range)))
             .unwrap_or(Outcome::Absent)
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::line::Line;
 use super::{Entry, UPSTREAM_FAILED, failed_upstream, range_state};
 use crate::lock::FencingToken;
 use crate::operator::run_details::RunContext;
@@ -75,6 +76,16 @@ impl From<&RunRow> for RunJson {
     }
 }
 
+/// A run in a listing.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ListedRun)]
+pub(crate) struct ListedRunJson {
+    #[serde(flatten)]
+    run: RunJson,
+    /// For a manual rerun, the scheduled time that it repeats.
+    rerun_scheduled_at: Option<String>,
+}
+
 /// Triggers that have no run: they were missed, paused, in a blackout or blocked by an upstream failure.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = TriggerRange)]
@@ -88,6 +99,8 @@ pub(crate) struct RangeJson {
     scheduled_until: String,
     target: String,
     count: u64,
+    /// How many of the triggers have since been rerun successfully.
+    made_up: u64,
     /// `missed`, `paused`, `blackout` or `skipped`.
     state: &'static str,
     reason: String,
@@ -96,8 +109,8 @@ pub(crate) struct RangeJson {
     finished_at: String,
 }
 
-impl From<&MissedRow> for RangeJson {
-    fn from(range: &MissedRow) -> Self {
+impl RangeJson {
+    fn new(range: &MissedRow, made_up: u64) -> Self {
         let upstream = failed_upstream(range);
         Self {
             id: None,
@@ -106,6 +119,7 @@ impl From<&MissedRow> for RangeJson {
             scheduled_until: timestamp::json(range.to),
             target: range.target.as_str().to_owned(),
             count: range.count,
+            made_up,
             state: range_state(range),
             reason: upstream.map_or(range.reason.as_str(), |_| UPSTREAM_FAILED).to_owned(),
             upstream: upstream.map(str::to_owned),
@@ -119,15 +133,16 @@ impl From<&MissedRow> for RangeJson {
 #[serde(untagged)]
 #[schema(as = HistoryEntry)]
 pub(crate) enum EntryJson {
-    Run(RunJson),
+    Run(ListedRunJson),
     Range(RangeJson),
 }
 
-impl From<&Entry> for EntryJson {
-    fn from(entry: &Entry) -> Self {
-        match entry {
-            Entry::Run(run) => Self::Run(RunJson::from(&**run)),
-            Entry::Range(range) => Self::Range(range.into()),
+impl From<&Line> for EntryJson {
+    fn from(line: &Line) -> Self {
+        let rerun_scheduled_at = line.repeats.map(timestamp::json);
+        match &line.entry {
+            Entry::Run(run) => Self::Run(ListedRunJson { run: RunJson::from(&**run), rerun_scheduled_at }),
+            Entry::Range(range) => Self::Range(RangeJson::new(range, line.made_up)),
         }
     }
 }

@@ -2,40 +2,48 @@
 
 use std::collections::HashMap;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 
 use super::Entry;
-use super::blocked::blocked_triggers;
+use super::blocked::latest_blocked;
+use super::chain::Graph;
+use super::line::Line;
 use crate::job::JobName;
-use crate::store::{Extensions, MissedRow, RunRow, SharedStore, StoreError};
-use crate::trigger::RunState;
+use crate::store::{Extensions, RunRow, SharedStore, StoreError};
+use crate::trigger::outcome::{Verdict, last_ended};
 
-/// How many runs of a job are read. The next size is tried only for jobs that have no ended run among them.
-const SEARCH_SIZES: [u32; 4] = [1, 16, 256, 4_096];
+/// How many runs of a job are read. The next size is tried only for jobs whose last trigger is not certain yet.
+const SEARCH_SIZES: [u32; 4] = [2, 16, 256, 4_096];
 
-/// A trigger can be recorded just before its scheduled time.
-const EARLY: TimeDelta = TimeDelta::minutes(1);
-
-/// Neither field has a request that was cancelled before a time that is still in the future. Runs have no output.
-#[derive(Debug, Default)]
+/// A manual rerun counts for the time that it repeats, and a withdrawn request does not count. Runs have no output.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Latest {
-    /// The run with the latest scheduled time.
-    pub run: Option<RunRow>,
-    /// The latest trigger that has ended: a run, a missed range or a blocked trigger. Pauses and blackouts do not count.
-    pub trigger: Option<Entry>,
+    /// The last run for the latest scheduled time.
+    pub run: Option<Line>,
+    /// The outcome of the latest trigger that has ended: a run, a missed range or a blocked trigger. Pauses and blackouts
+    /// do not count.
+    pub trigger: Option<Line>,
 }
 
 impl Latest {
-    fn scheduled_at(&self) -> Option<DateTime<Utc>> {
-        self.trigger.as_ref().map(|entry| match entry {
-            Entry::Run(run) => run.scheduled_at,
-            Entry::Range(range) => range.to,
-        })
+    /// `lines` are the newest of one job.
+    fn of(lines: &[Line]) -> Self {
+        let triggers = || lines.iter().filter(|line| !line.run().is_some_and(RunRow::is_withdrawn));
+        let order = |line: &&Line| (line.counts_for(), line.run().map(|run| (run.scheduled_at, run.attempt, run.run)));
+        let mut latest = Self { run: triggers().max_by_key(order).cloned(), trigger: None };
+        let of_targets = Line::group(triggers()).into_values().filter_map(|lines| last_ended(&lines, Line::record));
+        of_targets.for_each(|line| latest.add(line.clone()));
+        latest
     }
 
-    fn add_range(&mut self, range: MissedRow) {
-        if self.scheduled_at() < Some(range.to) {
-            self.trigger = Some(Entry::Range(range));
+    /// Among the hosts of a job that runs on every host, one with a problem speaks for the scheduled time.
+    fn add(&mut self, line: Line) {
+        let order = |line: &Line| {
+            let record = line.record();
+            (record.counts_for, line.run().is_some(), record.verdict == Verdict::Problem, line.ended_at())
+        };
+        if self.trigger.as_ref().map(order) < Some(order(&line)) {
+            self.trigger = Some(line);
         }
     }
 }
@@ -46,58 +54,40 @@ pub(crate) async fn read_latest(
     names: &[JobName],
     now: DateTime<Utc>,
 ) -> Result<HashMap<String, Latest>, StoreError> {
+    let mut latest = read_latest_runs(store, names).await?;
+    // A trigger without a run matters only if it is later than the job's last one with a run.
+    let since = |job: &str| Some(latest.get(job)?.trigger.as_ref().map_or(DateTime::UNIX_EPOCH, Line::counts_for));
+    let mut ranges = Extensions::of(store).health().latest_missed_ranges().await?;
+    ranges.extend(latest_blocked(store, &Graph::read(store).await?, since, |_, _| true, now).await?);
+    ranges.retain(|range| since(&range.job).is_some_and(|since| since < range.to));
+    for line in Line::read(store, ranges.into_iter().map(Entry::Range)).await? {
+        latest.entry(line.job().to_owned()).or_default().add(line);
+    }
+    Ok(latest)
+}
+
+/// Like [`read_latest`], without the triggers that have no run.
+pub(super) async fn read_latest_runs(
+    store: &SharedStore,
+    names: &[JobName],
+) -> Result<HashMap<String, Latest>, StoreError> {
     let mut latest: HashMap<_, _> = names.iter().map(|name| (name.to_string(), Latest::default())).collect();
     let mut pending = names.to_vec();
     for size in SEARCH_SIZES {
-        let mut counts: HashMap<String, u32> = HashMap::new();
-        for run in store.newest_of_each(&pending, size).await? {
-            *counts.entry(run.job.clone()).or_default() += 1;
-            let is_withdrawn = run.state == RunState::Cancelled && run.claimed_at.is_none() && run.scheduled_at > now;
-            let Some(job) = latest.get_mut(&run.job).filter(|job| job.trigger.is_none() && !is_withdrawn) else {
-                continue;
-            };
-            job.run.get_or_insert_with(|| run.clone());
-            job.trigger = run.state.is_final().then(|| Entry::Run(Box::new(run)));
+        let lines = Line::read(store, store.newest_of_each(&pending, size).await?).await?;
+        pending.clear();
+        for lines in lines.chunk_by(|a, b| a.job() == b.job()) {
+            let (found, job) = (Latest::of(lines), lines[0].job());
+            // A run that was not read counts for no later time than the oldest row that was.
+            let oldest = lines.iter().map(|line| line.record().scheduled_at).min();
+            if lines.len() == size as usize && found.trigger.as_ref().map(Line::counts_for) <= oldest {
+                pending.extend(JobName::new(job));
+            }
+            latest.insert(job.to_owned(), found);
         }
-        pending.retain(|name| counts.get(name.as_str()) == Some(&size) && latest[name.as_str()].trigger.is_none());
         if pending.is_empty() {
             break;
         }
     }
-    for range in Extensions::of(store).health().latest_missed_ranges().await? {
-        if let Some(job) = latest.get_mut(&range.job) {
-            job.add_range(range);
-        }
-    }
-    add_blocked(store, &mut latest, now).await?;
     Ok(latest)
-}
-
-/// Searches for all downstream jobs at once. If some of them fill the result, the search is repeated for the others.
-async fn add_blocked(
-    store: &SharedStore,
-    latest: &mut HashMap<String, Latest>,
-    now: DateTime<Utc>,
-) -> Result<(), StoreError> {
-    // A trigger matters only if it is later than the job's own last one.
-    let mut pending: HashMap<String, DateTime<Utc>> = HashMap::new();
-    for dependency in Extensions::of(store).chains().dependencies().await? {
-        if let Some(job) = latest.get(&dependency.job) {
-            pending.insert(dependency.job, job.scheduled_at().unwrap_or(DateTime::UNIX_EPOCH));
-        }
-    }
-    while let Some(since) = pending.values().min().copied() {
-        let (within, limit) = (since..now + EARLY, u32::try_from(pending.len()).unwrap_or(u32::MAX));
-        let is_later = |line: &MissedRow| pending.get(&line.job).is_some_and(|own| *own < line.to);
-        let lines = blocked_triggers(store, |job| pending.contains_key(job), is_later, &within, limit).await?;
-        let is_complete = lines.len() < pending.len();
-        for line in lines {
-            pending.remove(&line.job);
-            latest.entry(line.job.clone()).or_default().add_range(line);
-        }
-        if is_complete {
-            break;
-        }
-    }
-    Ok(())
 }

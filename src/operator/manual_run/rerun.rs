@@ -7,14 +7,12 @@ use chrono::{DateTime, TimeDelta, Utc};
 use crate::fleet::HostName;
 use crate::job::JobName;
 use crate::operator::history::chain::{Graph, Outcome, Records};
-use crate::operator::history::{Entry, entries, newest};
+use crate::operator::history::latest::{Latest, read_latest};
+use crate::operator::history::line::Line;
 use crate::operator::why::{blocked_finding, rerun_command};
 use crate::operator::{Refusal, timestamp};
-use crate::store::{RunFilter, RunRow, SharedStore, StoreError};
-use crate::trigger::{ManualDetails, RangeKind, RerunOf, RunState, TriggerKind};
-
-/// How many lines of the history are searched for the latest scheduled trigger.
-const MAX_RERUNS_SKIPPED: u32 = 200;
+use crate::store::{RunRow, SharedStore, StoreError};
+use crate::trigger::{ManualDetails, RerunOf};
 
 /// The inputs of a manual trigger that repeats an earlier one.
 #[derive(Clone, Debug)]
@@ -46,33 +44,22 @@ impl Repetition {
         Ok(Self::new(job, row.target.as_str(), RerunOf { run: row.run, scheduled_at }, original))
     }
 
-    /// Repeats the job's latest trigger, unless that is its newest run. The trigger may have been missed or blocked, and
-    /// the newest run may be the successful rerun of an earlier time. Cancel safe.
+    /// Repeats the job's latest trigger, even if it was missed or blocked. Returns `None` if it has none. Cancel safe.
     pub(crate) async fn of_latest_trigger(
         store: &SharedStore,
         job: &JobName,
     ) -> Result<Option<Result<Self, Refusal>>, StoreError> {
-        let list = async |limit| entries(store, &RunFilter { job: Some(job.clone()), ..newest(limit) }, &[]).await;
-        let scheduled = |entry: &Entry| match entry {
-            Entry::Range(range) => {
-                (range.kind == RangeKind::Missed && range.count > 0).then(|| (range.to, range.target.clone()))
-            }
-            Entry::Run(run) => matches!(run.kind, TriggerKind::Schedule | TriggerKind::CatchUp | TriggerKind::After)
-                .then(|| (run.scheduled_at, run.target.clone())),
+        let Some(state) = store.job_standing(job).await? else { return Ok(None) };
+        let latest = read_latest(store, std::slice::from_ref(job), state.now).await?.remove(job.as_str());
+        let Latest { run, trigger } = latest.unwrap_or_default();
+        // An open run is chosen, and refused, unless a later trigger has ended.
+        let is_open = |line: &Line| line.run().is_some_and(|run| !run.state.is_final());
+        let Some(line) = trigger.into_iter().chain(run.filter(is_open)).max_by_key(Line::counts_for) else {
+            return Ok(None);
         };
-        let latest = match list(1).await?.pop() {
-            Some(range @ Entry::Range(_)) => scheduled(&range),
-            Some(Entry::Run(run)) if run.state == RunState::Succeeded => {
-                let Some(of) = store.started_by(&run.origin).await?.and_then(|by| by.particulars.rerun_of) else {
-                    return Ok(None);
-                };
-                list(MAX_RERUNS_SKIPPED).await?.iter().find_map(scheduled).filter(|(at, _)| *at > of.scheduled_at)
-            }
-            _ => None,
-        };
-        match latest {
-            Some((at, target)) => Self::of_time(store, job, at, Some(target.as_str())).await.map(Some),
-            None => Ok(None),
+        match line.run() {
+            Some(run) => Self::of_run(store, run).await.map(Some),
+            None => Self::of_time(store, job, line.counts_for(), Some(line.target().as_str())).await.map(Some),
         }
     }
 

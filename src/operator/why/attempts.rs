@@ -1,6 +1,6 @@
 //! Explains one attempt of a trigger: which host ran it, what blocked it and how it ended.
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::unclaimed::{describe_missed_reason, pause_details};
 use super::{Evidence, Finding};
@@ -24,7 +24,7 @@ pub(super) fn finding(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>)
         }
         RunState::Lost => ("lost", describe_run(evidence, attempt, job)),
         RunState::Skipped => ("skipped", describe_skipped(attempt)),
-        RunState::Missed => ("missed", describe_missed(evidence, attempt)),
+        RunState::Missed => ("missed", describe_missed(evidence, attempt) + &describe_blocker(attempt)),
     };
     let prefix = match (row.target.as_str(), row.attempt) {
         ("", ..=1) => String::new(),
@@ -74,8 +74,8 @@ fn describe_run(evidence: &Evidence, attempt: &Attempt, job: Option<&Job>) -> St
     let verb = if row.state.is_final() { "Ran" } else { "Running" };
     // The run's own web page removes "; run ID" from this sentence.
     let mut sentence = format!("{verb} on {host} ({cause}; run {}).", row.run);
-    if let (Some(held), Some(claimed)) = (&attempt.held, row.claimed_at) {
-        let waited = elapsed(attempt.created_at, claimed);
+    if let (Some(held), Some(until)) = (&attempt.held, row.claimed_at.or(row.finished_at)) {
+        let waited = elapsed(attempt.created_at, until);
         sentence.push_str(&format!(" It first waited {waited}: {}.", describe_lock(held, attempt.created_at)));
     }
     let started = row.started_at.map(|at| ("started", at));
@@ -160,9 +160,19 @@ fn describe_lock(held: &HeldBy, at: DateTime<Utc>) -> String {
         let left = held.left.map(|left| format!(" (for up to {} more)", human(left))).unwrap_or_default();
         return format!("{lock} had been force-released by {by} and was not free yet{left}");
     }
-    let since = held.since.map(|since| format!(" since {} ({} earlier)", timestamp::utc(since), elapsed(since, at)));
+    let since = held.since.map(|since| {
+        let earlier = if since <= at { format!(" ({} earlier)", elapsed(since, at)) } else { String::new() };
+        format!(" since {}{earlier}", timestamp::utc(since))
+    });
     let left = held.left.map(|left| format!(", with {} left on the lease", human(left)));
     format!("{lock} was held by {}{}{}", describe_holder(held), since.unwrap_or_default(), left.unwrap_or_default())
+}
+
+/// Returns a sentence, with a leading space, about the holder that made a run wait. It is empty if there was none.
+fn describe_blocker(attempt: &Attempt) -> String {
+    let Some(held) = &attempt.held else { return String::new() };
+    let when = if held.since > Some(attempt.created_at) { "While it waited" } else { "When it became due" };
+    format!(" {when}, {}.", describe_lock(held, attempt.created_at))
 }
 
 fn describe_skipped(attempt: &Attempt) -> String {
@@ -173,7 +183,7 @@ fn describe_skipped(attempt: &Attempt) -> String {
     match row.reason.as_deref().and_then(SkipReason::from_column) {
         Some(SkipReason::WaitTimedOut) => {
             let waited = waited.map(|waited| format!(" {waited}")).unwrap_or_default();
-            format!("Skipped: it timed out after waiting{waited} for its lock. When it became due, {holder}.")
+            format!("Skipped: it timed out after waiting{waited} for its lock.{}", describe_blocker(attempt))
         }
         Some(SkipReason::AlreadyWaiting) => {
             format!("Skipped: an earlier trigger of the job was already waiting, and {holder}.")
@@ -192,22 +202,26 @@ fn describe_waiting(attempt: &Attempt) -> String {
         row.wait_until.map_or_else(|| "no deadline".to_owned(), |at| format!("deadline {}", timestamp::utc(at)));
     let details = format!("{until}; run {}", row.run);
     match (&attempt.held, row.reason.as_deref()) {
-        (Some(held), _) => {
-            let holder = describe_lock(held, attempt.created_at);
-            format!("Waiting for its lock ({details}). When it became due, {holder}.")
+        (Some(_), _) | (None, Some("lock_held")) => {
+            format!("Waiting for its lock ({details}).{}", describe_blocker(attempt))
         }
-        (None, Some("lock_held")) => format!("Waiting for its lock ({details})."),
         (None, Some(reason)) => format!("Waiting for a host (reason `{reason}`, {details})."),
         (None, None) => format!("Waiting for a host ({details})."),
     }
 }
 
 fn describe_missed(evidence: &Evidence, attempt: &Attempt) -> String {
+    let waited = attempt.row.finished_at.map(|at| at - attempt.created_at).unwrap_or_default();
     match attempt.row.reason.as_deref().and_then(MissedReason::from_column) {
         Some(MissedReason::Paused) => {
             let pause = evidence.standing.as_ref().and_then(|standing| standing.pause.as_ref());
             let details = pause.map(|pause| pause_details(pause.by.as_deref(), pause.reason.as_deref()));
             format!("Missed: the job was paused{}.", details.unwrap_or_default())
+        }
+        // An owed run waits far longer than `start_deadline`, and may have spent that time in the queue of its lock.
+        Some(MissedReason::StartDeadline) if attempt.held.is_some() || waited >= TimeDelta::days(7) => {
+            let awaited = if attempt.held.is_some() { "its lock" } else { "a host" };
+            format!("Missed: it gave up after waiting {} for {awaited}.", human(waited.to_std().unwrap_or_default()))
         }
         Some(reason) => format!("Missed: {}.", describe_missed_reason(reason)),
         None => format!("Missed: {}.", describe_reason(attempt.row.reason.as_deref().unwrap_or("no host claimed it"))),

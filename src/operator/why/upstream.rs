@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::Finding;
 use super::unclaimed::for_target;
@@ -16,8 +16,10 @@ use crate::trigger::RunState;
 /// The records of a job and of all jobs upstream of it, within a range of scheduled times.
 pub(crate) struct ChainEvidence<'a> {
     graph: &'a Graph,
-    job: &'a str,
+    job: &'a JobName,
     records: Records,
+    /// The job's manual reruns, by the time that they repeat.
+    reruns: Vec<(DateTime<Utc>, Attempt)>,
     /// The latest scheduled times at which an upstream job failed, even if it has been repaired since.
     pub failure_times: Vec<DateTime<Utc>>,
 }
@@ -33,27 +35,40 @@ impl<'a> ChainEvidence<'a> {
     ) -> Result<Self, StoreError> {
         let upstream = Vec::from_iter(graph.ancestors([job.as_str()]));
         let records = Records::read(store, &upstream, within).await?;
-        let failures = records.failures(store, &upstream, within, (limit, limit as usize)).await?;
-        Ok(Self { graph, job: job.as_str(), records, failure_times: failures.into_keys().collect() })
+        let since = Vec::from_iter(upstream.iter().map(|job| (*job, within.start)));
+        let failures = records.failures(store, &since, within, (limit, limit as usize)).await?;
+        Ok(Self { graph, job, records, reruns: Vec::new(), failure_times: failures.into_keys().collect() })
     }
 
     /// Reads the runs for the times that are to be explained. Cancel safe.
     pub(crate) async fn load(&mut self, store: &SharedStore, times: &[DateTime<Utc>]) -> Result<(), StoreError> {
-        let mut jobs: BTreeSet<&str> = self.graph.ancestors([self.job]);
-        jobs.insert(self.job);
+        let job = self.job.as_str();
+        let mut jobs: BTreeSet<&str> = self.graph.ancestors([job]);
+        jobs.insert(job);
         let triggers: Vec<_> = times.iter().flat_map(|at| jobs.iter().map(|job| (*job, *at))).collect();
-        self.records.load_runs(store, &triggers).await
+        self.records.load_runs(store, &triggers).await?;
+        for &at in times {
+            for run in self.records.runs(job, at).iter().filter(|run| run.scheduled_at != at) {
+                let own_time = run.scheduled_at..run.scheduled_at + TimeDelta::milliseconds(1);
+                let attempt = store.attempts(self.job, &own_time).await?.into_iter().find(|it| it.row.run == run.run);
+                self.reruns.extend(attempt.map(|attempt| (at, attempt)));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the job's manual reruns for `at`. Their rows have the time of the request.
     pub(crate) fn reruns(&self, at: DateTime<Utc>) -> impl Iterator<Item = Attempt> {
-        let reruns = self.records.runs(self.job, at).iter().filter(move |run| run.scheduled_at != at);
-        reruns.map(|run| Attempt { row: run.clone(), instance: None, created_at: run.scheduled_at, held: None })
+        self.reruns.iter().filter(move |(repeats, _)| *repeats == at).map(|(_, attempt)| attempt.clone())
     }
 
     /// Returns a finding for each target on which an upstream job keeps the job from running for `at`.
     pub(crate) fn findings(&self, at: DateTime<Utc>) -> Vec<Finding> {
-        self.graph.causes(&self.records, self.job, at).iter().map(|causes| blocked_finding(causes, at)).collect()
+        self.graph
+            .causes(&self.records, self.job.as_str(), at)
+            .iter()
+            .map(|causes| blocked_finding(causes, at))
+            .collect()
     }
 }
 

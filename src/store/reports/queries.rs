@@ -10,11 +10,12 @@ use crate::fleet::{HostName, HostRow};
 use crate::job::JobName;
 use crate::lock::Resource;
 use crate::store::backend::{Backend, Sql};
-use crate::store::health::HealthRecords;
+use crate::store::health::{HealthRecords, latest_runs};
 use crate::store::pages::HistoryPages;
 use crate::store::rows::{self, ATTEMPT_COLUMNS, HOST_COLUMNS, RUN_COLUMNS, column, select_holds, select_lock_uses};
+use crate::store::runs::chains::Chains;
 use crate::store::{RunRow, StoreError};
-use crate::trigger::MissedReason;
+use crate::trigger::outcome::latest_outcome;
 
 #[doc(hidden)]
 #[async_trait]
@@ -47,7 +48,15 @@ impl<B: Backend> Reports for B {
     }
 
     async fn last_outcomes(&self) -> Result<Vec<RunRow>, StoreError> {
-        self.read("read the latest job results", LAST_OUTCOMES).bind(MissedReason::failures()).map(rows::run_row).await
+        let query = self.read("read the latest job results", LAST_OUTCOMES).unprepared();
+        let runs = query.bind(0_u32).map(rows::run_row).await?;
+        let mut runs = Vec::from_iter(&runs);
+        let repeated = self.repeated_times(&runs).await?;
+        runs.sort_by_key(|run| (&run.job, run.target.as_str()));
+        let of_jobs = runs.chunk_by(|a, b| a.job == b.job && a.target == b.target);
+        let outcome =
+            |runs| latest_outcome(runs, |run: &RunRow| run.record(repeated.get(run.origin.as_str()).copied()));
+        Ok(of_jobs.filter_map(outcome).cloned().collect())
     }
 
     async fn last_successes(&self, host: &HostName) -> Result<Vec<LastSuccess>, StoreError> {
@@ -132,23 +141,7 @@ ORDER BY p.target"
     )
 });
 
-/// The latest outcome of each job and target, using the trigger index.
-const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| {
-    let in_failures = dialect.in_list("$1");
-    format!(
-        "SELECT {RUN_COLUMNS}, NULL AS output_tail
-FROM job_progress p JOIN runs r ON r.id = (
-    SELECT q.id FROM runs q
-    WHERE q.job = p.job AND q.target = p.target
-      AND (q.state IN ('succeeded', 'failed', 'lost') OR q.state = 'missed' AND q.reason {in_failures})
-      AND NOT EXISTS (
-          SELECT 1 FROM runs o
-          WHERE o.job = q.job AND o.scheduled_at = q.scheduled_at AND o.target = q.target AND o.origin = q.origin
-            AND o.attempt > q.attempt AND o.state IN ('waiting', 'claimed', 'running'))
-    ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1)
-WHERE p.digest <> '' ORDER BY r.job, r.target"
-    )
-});
+const LAST_OUTCOMES: Sql = Sql::Composed(|dialect| latest_runs(dialect, "p.digest <> ''"));
 
 /// The job's `last_success_at` bounds the search, because no later run succeeded. A job that changed from running on
 /// every host to running on one has two targets.

@@ -3,6 +3,7 @@
 //! A trigger that an upstream failure blocks has no row. Readers derive it from the upstream runs, so it disappears as
 //! soon as a retry or rerun is pending, whichever version of the daemon recorded that.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 use async_trait::async_trait;
@@ -10,8 +11,11 @@ use chrono::{DateTime, Utc};
 
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, List, Sql};
+use crate::store::health::IS_COVERED;
+use crate::store::outcomes::repeats;
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{MissedRow, RunRow, StoreError};
+use crate::trigger::{Origin, Target};
 
 /// One entry in the `after` setting of a job.
 #[derive(Clone, Debug)]
@@ -34,11 +38,12 @@ pub trait Chains: Send + Sync {
     async fn dependencies(&self) -> Result<Vec<Dependency>, StoreError>;
 
     /// Returns the job and scheduled time of the latest `limit` triggers of `jobs` that have an attempt that ended
-    /// without success, and none that succeeded. A trigger is included even if a rerun has repaired it.
+    /// without success, and none that succeeded. Each job comes with the earliest time to search. A trigger is included
+    /// even if a rerun has repaired it.
     async fn failed_triggers(
         &self,
-        jobs: &[&str],
-        within: &Range<DateTime<Utc>>,
+        jobs: &[(&str, DateTime<Utc>)],
+        before: DateTime<Utc>,
         limit: u32,
     ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError>;
 
@@ -53,6 +58,15 @@ pub trait Chains: Send + Sync {
     /// Returns the runs for each job and scheduled time, with that time and without output. A manual rerun counts for
     /// the time that it repeats, not for the time in its own row.
     async fn runs_for(&self, triggers: &[(&str, DateTime<Utc>)]) -> Result<Vec<(DateTime<Utc>, RunRow)>, StoreError>;
+
+    /// Returns, by origin, the scheduled time that each manual rerun among `runs` repeats.
+    async fn repeated_times(&self, runs: &[&RunRow]) -> Result<HashMap<String, DateTime<Utc>>, StoreError>;
+
+    /// Returns each job, target and scheduled time within `ranges` that had no run and for which a rerun succeeded.
+    async fn made_up_times(&self, ranges: &[&MissedRow]) -> Result<Vec<(String, Target, DateTime<Utc>)>, StoreError>;
+
+    /// Returns each job and target that is part of a chain, with the latest scheduled time for which it succeeded.
+    async fn latest_successes(&self) -> Result<Vec<(String, String, Option<DateTime<Utc>>)>, StoreError>;
 }
 
 #[async_trait]
@@ -71,12 +85,13 @@ impl<B: Backend> Chains for B {
 
     async fn failed_triggers(
         &self,
-        jobs: &[&str],
-        within: &Range<DateTime<Utc>>,
+        jobs: &[(&str, DateTime<Utc>)],
+        before: DateTime<Utc>,
         limit: u32,
     ) -> Result<Vec<(String, DateTime<Utc>)>, StoreError> {
+        let (jobs, since) = jobs.iter().copied().unzip();
         let query = self.read("list failed triggers", FAILED_TRIGGERS).unprepared();
-        let query = query.bind(jobs).bind(within.start).bind(within.end).bind(limit);
+        let query = query.bind(before).bind(limit).bind([List::Texts(jobs), List::Times(since)]);
         query.map(|row| Ok((column(row, "job")?, column(row, "scheduled_at")?))).await
     }
 
@@ -94,6 +109,29 @@ impl<B: Backend> Chains for B {
         let (jobs, times) = triggers.iter().copied().unzip();
         let query = self.read("read runs", RUNS_FOR).bind([List::Texts(jobs), List::Times(times)]);
         query.map(|row| Ok((column(row, "counts_for")?, rows::run_row(row)?))).await
+    }
+
+    async fn repeated_times(&self, runs: &[&RunRow]) -> Result<HashMap<String, DateTime<Utc>>, StoreError> {
+        let schedule = Origin::schedule();
+        let origins = Vec::from_iter(runs.iter().filter(|run| run.origin != schedule).map(|run| run.origin.as_str()));
+        if origins.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let query = self.read("read which times were rerun", REPEATED_TIMES).bind(origins);
+        Ok(query.map(|row| Ok((column(row, "origin")?, column(row, "rerun_at")?))).await?.into_iter().collect())
+    }
+
+    async fn made_up_times(&self, ranges: &[&MissedRow]) -> Result<Vec<(String, Target, DateTime<Utc>)>, StoreError> {
+        let Some(from) = ranges.iter().map(|range| range.from).min() else { return Ok(Vec::new()) };
+        let query = self.read("read which times were rerun", MADE_UP_TIMES).unprepared();
+        let query = query.bind(Vec::from_iter(ranges.iter().map(|range| range.job.as_str()))).bind(from);
+        let query = query.bind(ranges.iter().map(|range| range.to).max());
+        query.map(|row| Ok((column(row, "job")?, column(row, "target")?, column(row, "rerun_at")?))).await
+    }
+
+    async fn latest_successes(&self) -> Result<Vec<(String, String, Option<DateTime<Utc>>)>, StoreError> {
+        let query = self.read("read the latest successes", LATEST_SUCCESSES).unprepared();
+        query.map(|row| Ok((column(row, "job")?, column(row, "target")?, column(row, "counts_for")?))).await
     }
 }
 
@@ -139,14 +177,53 @@ WHERE EXISTS (SELECT 1 FROM job_progress p WHERE p.job = u.job AND p.digest <> '
 
 /// `OFFSET 0` makes PostgreSQL probe the trigger index for each failure, instead of joining all successes.
 const FAILED_TRIGGERS: Sql = Sql::Composed(|dialect| {
-    let (in_jobs, fence) = (dialect.in_list("$1"), dialect.pick("OFFSET 0", ""));
+    let jobs = dialect.pick(
+        "unnest($3::text[], $4::timestamptz[]) AS i (job, since) JOIN",
+        "(SELECT value ->> 0 AS job, value ->> 1 AS since FROM json_each($3)) i CROSS JOIN",
+    );
+    let fence = dialect.pick("OFFSET 0", "");
     format!(
-        "SELECT DISTINCT r.job, r.scheduled_at FROM runs r
-WHERE r.job {in_jobs} AND r.scheduled_at >= $2 AND r.scheduled_at < $3
-  AND r.state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND NOT EXISTS (
-      SELECT 1 FROM runs o
-      WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.state = 'succeeded' {fence})
-ORDER BY r.scheduled_at DESC LIMIT $4"
+        "SELECT DISTINCT r.job, r.scheduled_at
+FROM {jobs} runs r ON r.job = i.job AND r.scheduled_at >= i.since AND r.scheduled_at < $1
+WHERE r.state IN ('failed', 'cancelled', 'lost', 'skipped', 'missed') AND NOT EXISTS (
+    SELECT 1 FROM runs o
+    WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.state = 'succeeded' {fence})
+ORDER BY r.scheduled_at DESC LIMIT $2"
+    )
+});
+
+const REPEATED_TIMES: Sql = Sql::Composed(|dialect| {
+    let origins = dialect.pick("unnest($1::text[]) AS r (origin)", "(SELECT value AS origin FROM json_each($1)) r");
+    format!(
+        "SELECT * FROM (SELECT r.origin, {} AS rerun_at FROM {origins}) r WHERE rerun_at IS NOT NULL",
+        repeats(dialect, "r")
+    )
+});
+
+/// A range can span times that have a run of their own.
+const MADE_UP_TIMES: Sql = Sql::Composed(|dialect| {
+    let in_jobs = dialect.in_list("$1");
+    format!(
+        "SELECT DISTINCT r.job, r.target, q.rerun_at FROM requests q CROSS JOIN runs r
+WHERE q.rerun_at >= $2 AND q.rerun_at <= $3 AND q.job {in_jobs} AND r.job = q.job
+  AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = CAST(q.id AS text) AND r.state = 'succeeded'
+  AND NOT EXISTS (SELECT 1 FROM runs o WHERE o.job = r.job AND o.scheduled_at = q.rerun_at AND o.target = r.target)"
+    )
+});
+
+/// Only the reruns since the newest other success can count for a later time than it does.
+const LATEST_SUCCESSES: Sql = Sql::Composed(|dialect| {
+    let (repeats, until) = (repeats(dialect, "r"), dialect.plus("(SELECT cronlatch_now_v1())", "1 minute"));
+    let successes = format!(
+        "FROM runs r WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded' AND r.scheduled_at <= {until}"
+    );
+    format!(
+        "SELECT p.job, p.target, (
+    SELECT max(coalesce({repeats}, r.scheduled_at)) {successes} AND r.scheduled_at >= coalesce(
+        (SELECT r.scheduled_at {successes} AND {repeats} IS NULL ORDER BY r.scheduled_at DESC LIMIT 1),
+        '1970-01-01T00:00:00.000Z')) AS counts_for
+FROM job_progress p
+WHERE {IS_COVERED} AND p.job IN (SELECT job FROM job_upstreams UNION SELECT upstream FROM job_upstreams)"
     )
 });
 

@@ -20,6 +20,7 @@ use crate::job::JobName;
 use crate::job::instant::TimeDirection;
 use crate::operator::cancel::{cancel_pending, describe_outcome};
 use crate::operator::history::json::{DetailsJson, EntryJson};
+use crate::operator::history::line::Line;
 use crate::operator::history::page::{PageFilter, Position};
 use crate::operator::history::{parse_state_filter, run_by_id};
 use crate::operator::run_details::{RunContext, printable};
@@ -66,7 +67,7 @@ pub async fn list_runs(
     if let (Some(job), true) = (&filter.job, page.entries.is_empty()) {
         lookup::require_job(&api, job).await?;
     }
-    let runs = page.entries.iter().map(EntryJson::from).collect();
+    let runs = Line::read(&api.store, page.entries).await?.iter().map(EntryJson::from).collect();
     caller.json(&RunPage { runs, next_cursor: page.next.map(|position| position.to_string()) })
 }
 

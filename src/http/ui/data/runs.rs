@@ -5,8 +5,9 @@ use chrono::TimeDelta;
 use crate::daemon::JobSet;
 use crate::http::ui::fields::Fields;
 use crate::job::JobName;
-use crate::operator::history::{Entry, StateFilter, entries, parse_state_filter};
+use crate::operator::history::line::Line;
 use crate::operator::history::{Found, find, newest};
+use crate::operator::history::{StateFilter, entries, parse_state_filter};
 use crate::operator::redaction::Visibility;
 use crate::operator::run_details::RunContext;
 use crate::operator::why::{Evidence, Finding, JobContext};
@@ -34,10 +35,10 @@ impl RunListQuery {
         }
     }
 
-    pub async fn load(&self, store: &SharedStore) -> Result<Vec<Entry>, StoreError> {
+    pub async fn load(&self, store: &SharedStore) -> Result<Vec<Line>, StoreError> {
         let states: Vec<StateFilter> = self.state.iter().filter_map(|name| parse_state_filter(name).ok()).collect();
         let filter = RunFilter { job: self.job.clone(), before: self.before, ..newest(self.limit) };
-        entries(store, &filter, &states).await
+        Line::read(store, entries(store, &filter, &states).await?).await
     }
 }
 
@@ -46,7 +47,7 @@ impl RunListQuery {
 pub enum RunLookup {
     None,
     One(Box<RunDetails>),
-    Many(Vec<Entry>),
+    Many(Vec<Line>),
 }
 
 #[derive(Debug)]
@@ -54,7 +55,7 @@ pub struct RunDetails {
     pub row: RunRow,
     pub context: RunContext,
     /// All attempts for the same trigger, including this one.
-    pub attempts: Vec<Entry>,
+    pub attempts: Vec<Line>,
     /// The explanation of the trigger's outcome.
     pub findings: Vec<Finding>,
 }
@@ -68,11 +69,7 @@ pub async fn look_up_run(
     let row = match find(store, id).await? {
         Found::None => return Ok(RunLookup::None),
         Found::One(row) => visibility.apply(*row),
-        Found::Many(rows) => {
-            return Ok(RunLookup::Many(
-                visibility.apply(rows).into_iter().map(|row| Entry::Run(Box::new(row))).collect(),
-            ));
-        }
+        Found::Many(rows) => return Ok(RunLookup::Many(visibility.apply(Line::read(store, rows).await?))),
     };
     let context = visibility.apply(RunContext::read(store, &row).await?);
     let (mut attempts, mut findings) = (Vec::new(), Vec::new());
@@ -80,7 +77,7 @@ pub async fn look_up_run(
         let at = row.scheduled_at;
         let mut all = visibility.apply(store.attempts(&name, &(at..at + TimeDelta::milliseconds(1))).await?);
         all.retain(|other| other.row.target == row.target && other.row.origin == row.origin);
-        attempts = all.iter().map(|other| Entry::Run(Box::new(other.row.clone()))).collect();
+        attempts = all.iter().map(|other| Line::from(other.row.clone())).collect();
         let standing = JobContext::gather(store, &name).await?;
         let evidence = Evidence::gather(store, &name, at, all, standing).await?;
         findings = evidence.findings(plan.find(&name).map(AsRef::as_ref));

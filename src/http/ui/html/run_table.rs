@@ -6,7 +6,8 @@ use maud::{Markup, html};
 
 use super::components::{job_link, relative_and_absolute_time, run_reason, state_link};
 use super::prose::with_local_times;
-use crate::operator::history::{Entry, describe_range, failed_upstream, range_state};
+use crate::operator::history::line::Line;
+use crate::operator::history::{Entry, failed_upstream, range_state};
 use crate::operator::run_details::run_duration;
 use crate::store::{MissedRow, RunRow};
 
@@ -18,7 +19,7 @@ pub enum JobColumn {
 }
 
 pub fn run_table<'a>(
-    entries: impl IntoIterator<Item = &'a Entry>,
+    lines: impl IntoIterator<Item = &'a Line>,
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
@@ -36,10 +37,11 @@ pub fn run_table<'a>(
                 }
             }
             tbody {
-                @for entry in entries {
-                    @match entry {
-                        Entry::Run(row) => (run_row(row, job_column, zone, now)),
-                        Entry::Range(range) => (range_row(range, job_column, zone, now)),
+                @for line in lines {
+                    @let remark = line.remark().map(|remark| with_local_times(&remark, zone));
+                    @match &line.entry {
+                        Entry::Run(row) => (run_row(row, remark, job_column, zone, now)),
+                        Entry::Range(range) => (range_row(range, remark, job_column, zone, now)),
                     }
                 }
             }
@@ -47,7 +49,7 @@ pub fn run_table<'a>(
     }
 }
 
-fn run_row(row: &RunRow, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn run_row(row: &RunRow, remark: Option<String>, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         tr data-run=(row.run) {
             td.first { (state_link(row)) }
@@ -55,13 +57,13 @@ fn run_row(row: &RunRow, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) ->
             td.at { (relative_and_absolute_time(row.scheduled_at, zone, now)) }
             td.took { @if let Some(duration) = run_duration(row) { (duration) } }
             td.host { @if let Some(host) = &row.host { (host) } }
-            td.why { (run_reason(row, now)) }
+            td.why { (run_reason(row, now)) @if let Some(remark) = remark { " " span.soft { (remark) } } }
         }
     }
 }
 
 /// A row for a range of triggers that did not produce runs.
-fn range_row(range: &MissedRow, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
+fn range_row(range: &MissedRow, remark: Option<String>, job_column: JobColumn, zone: Tz, now: DateTime<Utc>) -> Markup {
     html! {
         tr {
             td.first { span.state data-state=(range_state(range)) { (range_state(range)) } }
@@ -72,8 +74,8 @@ fn range_row(range: &MissedRow, job_column: JobColumn, zone: Tz, now: DateTime<U
             td.why {
                 @if let Some(upstream) = failed_upstream(range) {
                     "upstream job " (job_link(upstream)) " did not succeed"
-                } @else {
-                    (with_local_times(&describe_range(range), zone))
+                } @else if let Some(remark) = remark {
+                    (remark)
                 }
             }
         }

@@ -35,6 +35,7 @@ use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
 use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
 use crate::store::RunRow;
 use crate::trigger::RunState;
 
@@ -112,10 +113,7 @@ async fn timed_runs(ui: &UiState, latest: &SnapshotState, job: &JobName) -> Opti
         let name = state.map(|state| state.as_str().to_owned());
         let query = RunListQuery { job: Some(job.clone()), state: name, before: None, limit: RUNS_PER_PAGE };
         let found = load_runs(ui, latest, &query).await?;
-        runs.extend(found.iter().filter_map(|entry| match entry {
-            Entry::Run(run) if duration_of(run).is_some() => Some(RunRow::clone(run)),
-            _ => None,
-        }));
+        runs.extend(found.iter().filter_map(Line::run).filter(|run| duration_of(run).is_some()).cloned());
         if state.is_none() && (runs.len() >= MIN_DURATIONS || found.len() < RUNS_PER_PAGE as usize) {
             break;
         }

@@ -104,13 +104,13 @@ fn action(
     is_enabled: bool,
 ) -> Markup {
     let path = run_path(row.run);
-    let retry = attempts.iter().find(|attempt| matches!(attempt, Entry::Run(run) if !run.state.is_final()));
+    let retry = attempts.iter().find(|attempt| matches!(&attempt.entry, Entry::Run(run) if !run.state.is_final()));
     let rerun = snapshot.and_then(|snapshot| snapshot.reruns.iter().find(|rerun| rerun.repeats(row.run)));
     let is_paused = snapshot.is_some_and(|snapshot| snapshot.situation.paused.iter().any(|it| it.job == row.job));
     html! {
         @if !row.state.is_final() {
             (forms::cancel(viewer, row, &path))
-        } @else if let Some(retry) = retry.and_then(Entry::id) {
+        } @else if let Some(retry) = retry.and_then(|line| line.entry.id()) {
             p.soft { "Another attempt is in progress (run " (run_link(retry)) ")." }
         } @else if let Some(rerun) = rerun {
             p.soft {

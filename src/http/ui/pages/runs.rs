@@ -22,7 +22,7 @@ use crate::http::ui::paths::{job_path, link, with_query};
 use crate::http::ui::state::UiState;
 use crate::http::ui::viewer::Viewer;
 use crate::job::JobName;
-use crate::operator::history::Entry;
+use crate::operator::history::line::Line;
 use crate::trigger::{RangeKind, RunId, RunState};
 
 const PATH: &str = "/runs";
@@ -70,14 +70,14 @@ pub fn state_select(selected_state: Option<&str>) -> Markup {
 
 /// Renders the runs as a table with pagination links.
 pub fn run_list(
-    found: Option<&Vec<Entry>>,
+    found: Option<&Vec<Line>>,
     query: &RunListQuery,
     job_column: JobColumn,
     zone: Tz,
     now: DateTime<Utc>,
 ) -> Markup {
     let Some(found) = found else { return html! { p.soft { "Cannot load the run history." } } };
-    let last = found.iter().rev().find_map(Entry::id).filter(|_| found.len() >= RUNS_PER_PAGE as usize);
+    let last = found.iter().rev().find_map(|line| line.entry.id()).filter(|_| found.len() >= RUNS_PER_PAGE as usize);
     html! {
         @if found.is_empty() { p.soft { "No runs found." } } @else { (run_table(found, job_column, zone, now)) }
         @if query.before.is_some() || last.is_some() {

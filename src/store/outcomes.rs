@@ -1,0 +1,76 @@
+//! The terms of [`trigger::outcome`](crate::trigger::outcome) for rows, and in SQL for queries that fetch its input.
+//!
+//! Each function takes the alias of a row of `runs`, unless it says otherwise.
+
+use chrono::{DateTime, Utc};
+
+use super::backend::Dialect;
+use super::{MissedRow, RunRow};
+use crate::trigger::outcome::{Record, Verdict};
+use crate::trigger::{MissedReason, RunState, TriggerKind};
+
+impl RunRow {
+    pub(crate) fn verdict(&self) -> Verdict {
+        Verdict::of(self.state, self.reason.as_deref())
+    }
+
+    /// `repeats` is the scheduled time that a manual rerun repeats.
+    pub(crate) fn record(&self, repeats: Option<DateTime<Utc>>) -> Record<'_> {
+        Record {
+            counts_for: repeats.unwrap_or(self.scheduled_at),
+            scheduled_at: self.scheduled_at,
+            origin: Some(&self.origin),
+            attempt: self.attempt,
+            verdict: self.verdict(),
+        }
+    }
+
+    /// Whether the row stands for a request that was cancelled before its time, which is not a trigger of the job.
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        (self.kind, self.state, self.claimed_at) == (TriggerKind::Manual, RunState::Cancelled, None)
+            && self.finished_at.is_some_and(|at| at < self.scheduled_at)
+    }
+}
+
+impl MissedRow {
+    pub(crate) fn record(&self) -> Record<'static> {
+        let verdict = Verdict::of_range(self.kind, &self.reason);
+        Record { counts_for: self.to, scheduled_at: self.to, origin: None, attempt: 0, verdict }
+    }
+}
+
+/// Whether a missed run or range has a reason that makes it a [`Verdict::Problem`].
+pub(super) fn is_unexcused(row: &str) -> String {
+    let excused = MissedReason::ALL.iter().filter(|reason| !reason.is_failure());
+    let excused: Vec<_> = excused.map(|reason| format!("'{reason}'")).collect();
+    format!("coalesce({row}.reason, '') NOT IN ({})", excused.join(", "))
+}
+
+/// See [`Verdict::is_decisive`]. `CASE` keeps the planner from choosing an index by the state.
+pub(super) fn is_decisive(run: &str) -> String {
+    format!(
+        "CASE {run}.state WHEN 'missed' THEN {} WHEN 'cancelled' THEN coalesce({run}.reason, '') LIKE 'drained%'
+     ELSE {run}.state IN ('succeeded', 'failed', 'lost') END",
+        is_unexcused(run)
+    )
+}
+
+/// Whether a later attempt at the same trigger is open.
+pub(super) fn is_continued(run: &str) -> String {
+    format!(
+        "EXISTS (
+    SELECT 1 FROM runs later
+    WHERE later.job = {run}.job AND later.scheduled_at = {run}.scheduled_at AND later.target = {run}.target
+      AND later.origin = {run}.origin AND later.attempt > {run}.attempt
+      AND later.state IN ('waiting', 'claimed', 'running'))"
+    )
+}
+
+/// The scheduled time that a manual rerun repeats, or null for any other run.
+pub(super) fn repeats(dialect: Dialect, run: &str) -> String {
+    let request = match dialect {
+        Dialect::Postgres => format!("cronlatch_request_of_v1({run}.origin)"),
+        Dialect::Sqlite => format!("{run}.origin"),
+    };
+    format!("(SELECT request.rerun_at FROM requests request WHERE request.id = {request})")
+}
