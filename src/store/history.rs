@@ -91,9 +91,10 @@ pub struct MissedRow {
 /// The retention policy for one step of [`Runs::prune`](super::Runs::prune).
 #[derive(Clone, Debug)]
 pub struct Retention {
-    /// How long rows are kept, unless a job exceeds `keep_runs`.
+    /// How long rows are kept, unless a job exceeds `keep_runs`. Each job's latest outcome and latest success, and
+    /// the rows that open runs depend on, are always kept.
     pub keep: Duration,
-    /// The number of runs kept per job. Failed and lost runs and the last success are kept for `keep` regardless.
+    /// The number of runs kept per job. Failed and lost runs are kept for `keep` regardless.
     pub keep_runs: u32,
     /// The age below which nothing is pruned, because the trigger could still be claimed.
     pub horizon: Duration,

@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::job::JobName;
 use cronlatch::job::schedule::Schedule;
 use cronlatch::operator::history::{Entry, StateFilter, entries};
-use cronlatch::store::{Claim, DownstreamJob, Finished, JobRegistration, ManualRequest, RunFilter, RunKey};
+use cronlatch::store::{Claim, DownstreamJob, Finished, JobRegistration, ManualRequest, Retention, RunFilter, RunKey};
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, RunState, Target, Trigger, TriggerKind};
 use uuid::Uuid;
 
@@ -21,6 +21,8 @@ on_both_databases!(
     a_repair_in_pruned_history_is_recorded_as_missed,
     every_kind_of_failure_blocks_until_another_attempt_is_pending,
     a_trigger_is_blocked_only_where_and_when_it_was_due,
+    a_chain_that_is_open_is_not_pruned,
+    pruning_keeps_what_the_repair_of_a_join_needs,
 );
 
 const JOBS: [(&str, &[&str]); 5] =
@@ -126,6 +128,15 @@ impl Pipeline {
         let mut blocked: Vec<_> = entries.into_iter().filter_map(describe).collect();
         blocked.sort();
         blocked
+    }
+
+    /// Prunes all that can be pruned, by count and by age.
+    async fn prune(&self, db: &TestDb) {
+        db.freeze_clock(noon() + TimeDelta::seconds(5)).await;
+        for keep in [100 * DAY, Duration::ZERO] {
+            let retention = Retention { keep, keep_runs: 0, horizon: Duration::ZERO, after: None };
+            self.host.store.prune(&retention).await.unwrap();
+        }
     }
 
     async fn blocked(&self) -> Vec<String> {
@@ -276,4 +287,34 @@ async fn a_trigger_is_blocked_only_where_and_when_it_was_due(db: &TestDb) {
     assert_eq!(here.blocked().await, NONE);
     here.register(&JOBS).await;
     assert_eq!(here.blocked().await, NONE, "the failure is older than the dependency");
+}
+
+async fn a_chain_that_is_open_is_not_pruned(db: &TestDb) {
+    let jobs = Pipeline::new(db).await;
+    let slow = jobs.host.run(&jobs.claim("b", day(3))).await;
+    for days in [4, 3, 2, 1] {
+        jobs.run("a", day(days), RunState::Succeeded).await;
+        jobs.run_waiting("").await;
+    }
+    jobs.prune(db).await;
+    assert_eq!(db.count("runs", "job IN ('a', 'one')").await, 6, "only the day before the open run is pruned");
+    jobs.finish("b", &slow, RunState::Succeeded).await;
+    assert_eq!(jobs.run_waiting("").await, ["join 3", "last 3"]);
+    jobs.prune(db).await;
+    assert_eq!(db.count("runs", "true").await, 5, "the latest success of each job");
+}
+
+async fn pruning_keeps_what_the_repair_of_a_join_needs(db: &TestDb) {
+    let jobs = Pipeline::new(db).await;
+    jobs.run("b", day(3), RunState::Failed).await;
+    jobs.run("b", day(1) + SECOND, RunState::Succeeded).await;
+    for days in [3, 2, 1] {
+        jobs.run("a", day(days), RunState::Succeeded).await;
+    }
+    db.sql("DELETE FROM runs WHERE job = 'one'").await;
+    jobs.prune(db).await;
+    assert_eq!(db.count("runs", "job = 'a'").await, 2);
+    assert_eq!(jobs.blocked().await, ["join 3 b", "last 3 b"]);
+    let queued = jobs.rerun("b", day(3), RunState::Succeeded).await.followed;
+    assert_eq!(row(&jobs.host.store, queued[0].1).await.state, RunState::Waiting);
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use cronlatch::job::JobName;
-use cronlatch::store::{Claimed, OutcomeSubject, Pruned, Retention, RunKey, RunResult};
-use cronlatch::trigger::{RunState, Trigger};
+use cronlatch::store::{Claimed, ManualRequest, OutcomeSubject, Pruned, Retention, RunKey, RunResult};
+use cronlatch::trigger::{ManualDetails, MissedReason, Origin, RunState, Trigger};
 
 use super::database::{TestDb, text};
 use super::fixtures::*;
@@ -21,6 +21,10 @@ on_both_databases!(
     the_run_limit_applies_per_job,
     old_released_locks_are_pruned_and_tokens_keep_rising,
     old_ranges_are_pruned,
+    the_latest_outcome_and_success_are_kept_however_old,
+    the_latest_missed_range_is_kept_until_the_job_runs_again,
+    an_open_run_keeps_its_request_and_its_earlier_attempts,
+    a_pause_is_kept_until_catch_up_has_accounted_for_it,
     a_pruning_step_is_bounded_and_returns_a_cursor,
     concurrent_pruning_causes_no_errors,
 );
@@ -141,9 +145,9 @@ async fn a_failed_attempt_is_pruned_with_a_later_one_that_did_not_fail(db: &Test
     }
     db.freeze_clock(day(20)).await;
     let none = Retention { keep_runs: 0, ..keep(1000) };
-    assert_eq!(host.store.prune(&none).await.unwrap().runs, 5);
-    // Both failures of day 2, and the last success.
-    assert_eq!(remaining(&host, "backup").await, [2, 2, 3]);
+    assert_eq!(host.store.prune(&none).await.unwrap().runs, 4);
+    // Both failures of day 2, and both attempts of the latest trigger.
+    assert_eq!(remaining(&host, "backup").await, [2, 2, 3, 3]);
     assert_eq!(host.store.prune(&none).await.unwrap().runs, 0);
     assert_eq!(host.store.claim(&host.claim("backup", day(0))).await.unwrap(), Claimed::Forgotten);
 }
@@ -164,8 +168,8 @@ async fn a_failure_that_is_still_the_triggers_outcome_is_kept(db: &TestDb) {
     };
     assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
     let none = Retention { keep_runs: 0, ..keep(1000) };
-    assert_eq!(host.store.prune(&none).await.unwrap().runs, 3);
-    assert_eq!(remaining(&host, "backup").await, [0, 1, 2]);
+    assert_eq!(host.store.prune(&none).await.unwrap().runs, 2);
+    assert_eq!(remaining(&host, "backup").await, [0, 1, 2, 2], "the latest trigger is kept whole");
     assert_eq!(failure_streak().await, Some((RunState::Failed, 3)));
 }
 
@@ -241,6 +245,94 @@ async fn old_ranges_are_pruned(db: &TestDb) {
     store.prune(&keep(3)).await.unwrap();
     assert_eq!(db.count("trigger_ranges", &format!("recorded_at = '{}'", text(day(8)))).await, 1);
     assert_eq!(db.count("trigger_ranges", "1 = 1").await, 1);
+}
+
+async fn the_latest_outcome_and_success_are_kept_however_old(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    let others = [(RunState::Failed, None), (RunState::Lost, None), (RunState::Cancelled, Some("drained"))];
+    let others = others.into_iter().chain([(RunState::Cancelled, Some("replaced")), (RunState::Skipped, None)]);
+    let misses = MissedReason::ALL.iter().map(|reason| (RunState::Missed, Some(reason.as_str())));
+    for (state, reason) in others.chain(misses) {
+        db.sql("DELETE FROM runs; UPDATE jobs SET pruned_through = NULL, last_success_at = NULL").await;
+        db.freeze_clock(day(-1)).await;
+        register_long_ago(db, &host, "backup", "digest").await;
+        let states = [RunState::Succeeded, RunState::Succeeded, RunState::Failed, state, RunState::Skipped];
+        for (number, state) in (0..).zip(states) {
+            run_at(db, &host, day(number), state).await;
+        }
+        let (reason, at) = (reason.unwrap_or_default(), text(day(3)));
+        db.sql(format!("UPDATE runs SET reason = '{reason}' WHERE scheduled_at = '{at}'")).await;
+        db.freeze_clock(day(400)).await;
+        let outcomes = host.store.last_outcomes().await.unwrap();
+        host.store.prune(&Retention { keep_runs: 0, ..keep(90) }).await.unwrap();
+        assert_eq!(host.store.last_outcomes().await.unwrap(), outcomes, "{state} {reason}");
+        let outcome = (outcomes[0].scheduled_at - noon()).num_days();
+        assert_eq!(remaining(&host, "backup").await, [1, outcome, 4], "{state} {reason}");
+    }
+    db.sql("UPDATE job_progress SET digest = ''").await;
+    assert_eq!(host.store.prune(&keep(90)).await.unwrap().runs, 3, "a removed job keeps nothing");
+}
+
+async fn the_latest_missed_range_is_kept_until_the_job_runs_again(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    db.freeze_clock(day(-1)).await;
+    register_long_ago(db, &host, "backup", "digest").await;
+    for (number, kind, reason) in [(0, "missed", "too_old"), (1, "missed", "no_host"), (2, "paused", "paused")] {
+        db.sql(format!(
+            "INSERT INTO trigger_ranges (job, kind, reason, range_from, range_to, count, recorded_at) \
+             VALUES ('backup', '{kind}', '{reason}', '{at}', '{at}', 1, '{at}')",
+            at = text(day(number))
+        ))
+        .await;
+    }
+    db.freeze_clock(day(400)).await;
+    host.store.prune(&keep(90)).await.unwrap();
+    assert_eq!(db.sql("SELECT reason FROM trigger_ranges").await, ["no_host"]);
+    run_at(db, &host, day(400), RunState::Succeeded).await;
+    host.store.prune(&keep(90)).await.unwrap();
+    assert_eq!(db.count("trigger_ranges", "true").await, 0);
+}
+
+async fn an_open_run_keeps_its_request_and_its_earlier_attempts(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    db.freeze_clock(day(0)).await;
+    let request = ManualRequest {
+        request: uuid::Uuid::now_v7(),
+        job: job("backup"),
+        host: Some(host.name.clone()),
+        by: "anna".to_owned(),
+        reason: None,
+        even_if_paused: false,
+        at: None,
+        particulars: ManualDetails::default(),
+    };
+    let mut claim = host.claim("backup", host.store.request_start(&request).await.unwrap());
+    claim.trigger.origin = Origin::from_column(request.request.to_string());
+    let first = host.run(&claim).await;
+    let retry = next_attempt(&first);
+    host.store.retry(&first, &failure(), retry.run, PAUSE).await.unwrap();
+    host.store.request_cancel(retry.run, &cancel()).await.unwrap();
+    db.sql("UPDATE requests SET done_at = made_at").await;
+    db.freeze_clock(day(6)).await;
+    host.store.prune(&keep(3)).await.unwrap();
+    assert_eq!([db.count("runs", "true").await, db.count("requests", "true").await], [2, 2]);
+    db.sql("UPDATE runs SET state = 'failed', finished_at = created_at").await;
+    host.store.prune(&keep(3)).await.unwrap();
+    assert_eq!([db.count("runs", "true").await, db.count("requests", "true").await], [0, 0]);
+}
+
+async fn a_pause_is_kept_until_catch_up_has_accounted_for_it(db: &TestDb) {
+    let host = Host::new(db, "web-1");
+    db.freeze_clock(day(0)).await;
+    host.register("backup", "digest").await;
+    let (from, until) = (text(day(1)), text(day(2)));
+    db.sql(format!("INSERT INTO pauses (job, paused_from, paused_until) VALUES ('backup', '{from}', '{until}')")).await;
+    db.freeze_clock(day(30)).await;
+    for expected in [1, 0] {
+        host.store.prune(&keep(3)).await.unwrap();
+        assert_eq!(db.count("pauses", "true").await, expected);
+        db.sql(format!("UPDATE job_progress SET caught_up_through = '{until}'")).await;
+    }
 }
 
 /// Inserts `runs` finished runs, an hour apart, for each of `jobs` jobs.
