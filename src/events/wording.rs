@@ -52,6 +52,7 @@ fn meaning(identifier: &str) -> Option<&'static str> {
         "no_room" => "this host has reached `max_running_jobs`",
         "not_seen_out" => "the daemon or the job's shim was killed during an offline run",
         "parameters" => "no live host has a definition of the job that accepts the parameters",
+        "parameters_unread" => "the inherited parameters could not be read from the database",
         "paused" => "the job was paused",
         "reloaded" => "the job was changed or removed by a reload",
         "replaced" => "a newer trigger of the job replaced it",
