@@ -17,7 +17,7 @@ pub struct OverdueLabel<'a> {
     pub target: &'a Target,
     /// The last success since monitoring began, if any.
     pub last_success: Option<DateTime<Utc>>,
-    /// The time without a success, excluding pauses.
+    /// The time without a success, excluding the time in which the job was not meant to run.
     pub quiet: Duration,
     /// The job's `alert_if_no_success` period.
     pub alert_after: Duration,

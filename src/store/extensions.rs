@@ -8,12 +8,14 @@
 //! fallback as a default body instead.
 
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use sqlx::sqlite::SqliteRow;
 use uuid::Uuid;
 
+use super::alerts::{AlertRecords, FailureSeries, Standing};
 use super::backend::{Backend, Statement};
 use super::health::HealthRecords;
 use super::manual::Submissions;
@@ -24,12 +26,14 @@ use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
 use super::runs::chains::Chains;
 use super::sessions::SharedSessions;
 use super::{
-    Acquire, Attempt, CommandHolder, Fleet, HostHeartbeat, ManualRequest, MissedRow, SharedStore, StoreError,
-    StoredStart, TimeZones,
+    Acquire, Attempt, CommandHolder, Fleet, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, SharedStore,
+    Silence, StoreError, StoredStart, TimeZones,
 };
 use crate::fleet::{HostName, InstanceId};
+use crate::job::JobName;
 use crate::job::outline::{HostJobs, JobOutlines};
 use crate::lock::Resource;
+use crate::trigger::Target;
 
 /// The later parts of a store, each of which is the store's own or a fallback.
 #[derive(Clone, Copy)]
@@ -75,6 +79,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn outbox(self) -> &'a dyn Outbox {
         self.0.outbox().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn alerts(self) -> &'a dyn AlertRecords {
+        self.0.alerts().unwrap_or(self.0)
     }
 
     pub(crate) fn output(self) -> &'a dyn StoredOutput {
@@ -210,6 +218,40 @@ impl HealthRecords for SharedStore {
 
     async fn forget_host(&self, _: &HostName) -> Result<bool, StoreError> {
         Err(unsupported("forget a host"))
+    }
+}
+
+/// Outcomes are ordered by when they ended, and a manual rerun is a trigger like any other.
+#[async_trait]
+impl AlertRecords for SharedStore {
+    async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError> {
+        Ok(self.standing(subject).await?.map(|outcome| {
+            let is_outdated = outcome.told.through >= Some(outcome.ended_at);
+            Standing { outcome, is_outdated, is_manual_rerun: false, series: None }
+        }))
+    }
+
+    async fn keep_series(&self, _: &JobName, _: &Target, _: FailureSeries) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn was_failing(&self, _: &JobName, _: &Target, _: DateTime<Utc>) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError> {
+        Ok(self.silences().await?.into_iter().find(|it| it.job == job.as_str() && it.target == *target))
+    }
+
+    async fn record_passed(
+        &self,
+        _: &JobName,
+        _: &Target,
+        _: DateTime<Utc>,
+        _: Duration,
+        _: Duration,
+    ) -> Result<bool, StoreError> {
+        Ok(false)
     }
 }
 

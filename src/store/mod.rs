@@ -41,6 +41,7 @@
 //! assume that the database keeps its commits, which asynchronous failover and `synchronous_commit = off` can violate.
 //! [`Restores`] detects and repairs such a loss afterwards.
 
+pub(crate) mod alerts;
 mod backend;
 mod batch;
 mod catch_up;

@@ -6,12 +6,12 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use uuid::Uuid;
 
+use super::alerts::AlertRecords;
 use super::backend::{Backend, Dialect, Query, Sql};
 use super::outbox::Outbox;
-use super::rows::{self, RUN_COLUMNS};
 use super::{RunRow, StoreError};
 use crate::job::JobName;
-use crate::trigger::{MissedReason, RunState, Target, Trigger};
+use crate::trigger::{RunState, Target, Trigger};
 
 /// The trigger or range of triggers whose outcome is looked up.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub struct TriggerOutcome {
     pub last_success: Option<DateTime<Utc>>,
     /// What has been notified so far.
     pub told: NotifiedState,
-    /// Whether a host currently holds the notification lease.
+    /// Whether a host currently holds the notification lease, or that of the job's overdue alert.
     pub is_being_told: bool,
 }
 
@@ -97,8 +97,9 @@ pub trait Notices: Send + Sync {
     /// [failure](crate::trigger::MissedReason::is_failure). A run that a shutdown cancelled counts as a failure.
     ///
     /// The last attempt determines a trigger's outcome, ignoring attempts that were cancelled, skipped or missed
-    /// without a failure. Outcomes are ordered by end time, not by scheduled time. Only the job's newest 10,000 runs,
-    /// in any state, are examined. A notification time in the database's future came from a wrong clock and is ignored.
+    /// without a failure. Outcomes are ordered by scheduled time, and a manual rerun counts for the time that it
+    /// repeats. Only the job's newest 10,000 runs, in any state, are examined. A notification time in the database's
+    /// future came from a wrong clock and is ignored.
     async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError>;
 
     /// Acquires the notification lease for `ttl`, which must not exceed five minutes. Idempotent for the same lease
@@ -126,18 +127,19 @@ pub trait Notices: Send + Sync {
     fn outbox(&self) -> Option<&dyn Outbox> {
         None
     }
+
+    /// Without these, alerts follow [`Self::standing`] alone.
+    #[doc(hidden)]
+    fn alerts(&self) -> Option<&dyn AlertRecords> {
+        None
+    }
 }
 
 #[doc(hidden)]
 #[async_trait]
 impl<B: Backend> Notices for B {
     async fn standing(&self, subject: &OutcomeSubject) -> Result<Option<TriggerOutcome>, StoreError> {
-        let (at, origin, from) = match subject {
-            OutcomeSubject::Trigger(trigger) => (trigger.scheduled_at, Some(trigger.origin.as_str()), None),
-            OutcomeSubject::Range { from, to, .. } => (*to, None, Some(*from)),
-        };
-        let query = self.read("read a job's notification state", STATE).bind(subject.job()).bind(subject.target());
-        query.bind(at).bind(origin).bind(from).bind(MissedReason::failures()).optional(rows::notification_state).await
+        Ok(self.standing_of(subject).await?.map(|standing| standing.outcome))
     }
 
     async fn start_telling(
@@ -161,6 +163,10 @@ impl<B: Backend> Notices for B {
     fn outbox(&self) -> Option<&dyn Outbox> {
         Some(self)
     }
+
+    fn alerts(&self) -> Option<&dyn AlertRecords> {
+        Some(self)
+    }
 }
 
 impl NotificationLease {
@@ -179,70 +185,6 @@ pub(super) fn is_available(dialect: Dialect, table: &str) -> String {
     OR {table}.telling_until <= cronlatch_now_v1() OR {table}.telling_until > {limit})"
     )
 }
-
-/// Reads a job's notification state as of one trigger or missed range.
-///
-/// A trigger's outcome is that of its newest attempt that is, or may become, an outcome. Other attempts are compared
-/// within the `recent` window, so that no plan reads the whole table. The window bounds the work for a job that is
-/// skipped repeatedly, and is not read for a success with no recovery notification due. A notification lease that was
-/// written while the clock was wrong is ignored.
-const STATE: Sql = Sql::Composed(|dialect| {
-    let (in_failures, lease_limit) = (dialect.in_list("$6"), dialect.plus("cronlatch_now_v1()", "5 minutes"));
-    format!(
-        "WITH told AS (
-    SELECT told_through AS through, recovery_due FROM notices
-    WHERE job = $1 AND target = $2 AND told_through <= cronlatch_now_v1()
-), own AS (
-    SELECT id, state, finished_at AS ended, scheduled_at AS at, CAST(1 AS bigint) AS count FROM (
-        SELECT id, state, finished_at, scheduled_at FROM runs r
-        WHERE job = $1 AND target = $2 AND scheduled_at = $3 AND origin = $4
-          AND state <> 'skipped' AND (state <> 'cancelled' OR reason = 'drained')
-          AND (state <> 'missed' OR reason {in_failures})
-        ORDER BY attempt DESC LIMIT 1
-    ) decides
-    WHERE state IN ('succeeded', 'failed', 'lost', 'missed', 'cancelled')
-    UNION ALL
-    SELECT NULL, 'missed', recorded_at, range_to, count FROM (
-        SELECT recorded_at, range_to, count FROM trigger_ranges
-        WHERE job = $1 AND target = $2 AND range_to = $3 AND range_from = $5 AND kind = 'missed' AND reason {in_failures}
-        ORDER BY id DESC LIMIT 1
-    ) decides
-), recent AS (
-    SELECT scheduled_at, target, origin, attempt, state, reason, finished_at FROM runs
-    WHERE job = $1 AND EXISTS (SELECT 1 FROM own WHERE state <> 'succeeded' OR (SELECT recovery_due FROM told))
-    ORDER BY scheduled_at DESC LIMIT 10000
-), decisive AS (
-    SELECT state, finished_at, scheduled_at,
-           row_number() OVER (PARTITION BY scheduled_at, origin ORDER BY attempt DESC) AS place
-    FROM recent
-    WHERE target = $2 AND state <> 'skipped' AND (state <> 'cancelled' OR reason = 'drained')
-      AND (state <> 'missed' OR reason {in_failures})
-), outcomes AS (
-    SELECT state, finished_at AS ended, scheduled_at AS at, CAST(1 AS bigint) AS count FROM decisive
-    WHERE place = 1 AND state IN ('succeeded', 'failed', 'lost', 'missed', 'cancelled')
-    UNION ALL
-    SELECT 'missed', recorded_at, range_to, count FROM trigger_ranges
-    WHERE job = $1 AND target = $2 AND kind = 'missed' AND reason {in_failures}
-), success AS (
-    SELECT s.ended, s.at FROM outcomes s CROSS JOIN own LEFT JOIN told ON true
-    WHERE s.state = 'succeeded' AND (s.ended, s.at) < (own.ended, own.at)
-      AND (own.state <> 'succeeded' OR s.ended < told.through)
-    ORDER BY s.ended DESC, s.at DESC LIMIT 1
-)
-SELECT own.state AS own_state, own.ended AS own_ended, success.ended AS last_success,
-       told.through, coalesce(told.recovery_due, false) AS recovery_due,
-       EXISTS (
-           SELECT 1 FROM notices
-           WHERE job = $1 AND target = $2 AND telling_until > cronlatch_now_v1() AND telling_until <= {lease_limit}
-       ) AS is_being_told,
-       CASE WHEN own.state = 'succeeded' THEN 0 ELSE own.count END + (
-           SELECT CAST(coalesce(sum(f.count), 0) AS bigint) FROM outcomes f
-           WHERE f.state <> 'succeeded' AND (f.ended, f.at) < (own.ended, own.at)
-             AND (success.ended IS NULL OR (f.ended, f.at) > (success.ended, success.at))) AS failures,
-       {RUN_COLUMNS}, r.output_tail
-FROM own LEFT JOIN told ON true LEFT JOIN success ON true LEFT JOIN runs r ON r.id = own.id"
-    )
-});
 
 const CLAIM: Sql = Sql::Composed(|dialect| {
     let (until, is_available) = (dialect.plus_millis("cronlatch_now_v1()", "$4"), is_available(dialect, "notices"));

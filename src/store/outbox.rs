@@ -137,6 +137,6 @@ pub trait Outbox: Send + Sync {
     /// Deletes what [`Self::undelivered`] reports for one job and destination, and returns the number of rows.
     async fn discard(&self, job: &str, destination: &Destination) -> Result<usize, StoreError>;
 
-    /// Deletes old closed rows, and the subscriptions of definitions that no daemon has any more.
+    /// Deletes old closed rows, and the subscriptions and overdue timers of jobs that no daemon has any more.
     async fn prune_outbox(&self) -> Result<(), StoreError>;
 }

@@ -1,16 +1,19 @@
 //! The shared state for `alert_if_no_success`.
 //!
 //! A *silence* is the time that a job has gone without a success. It begins with the last success, or when the job was
-//! first registered with the setting. Time during which the job is paused does not count.
+//! first registered with the setting. Time during which the job is not meant to run does not count.
+
+mod excused;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
+use self::excused::Excuses;
 use super::backend::{Backend, List, Sql};
 use super::notices::is_available;
-use super::rows::{self, millis};
+use super::rows::{self, column, millis};
 use super::{NotificationLease, StoreError};
 use crate::job::JobName;
 use crate::trigger::Target;
@@ -39,7 +42,8 @@ pub struct Silence {
     pub since: DateTime<Utc>,
     /// The last success since watching began, if any.
     pub last_success: Option<DateTime<Utc>>,
-    /// The length of the silence by the database's clock, excluding pauses.
+    /// The length of the silence by the database's clock. It excludes pauses, blackouts and time outside the active
+    /// period, including those of upstream jobs.
     pub quiet: Duration,
     /// Whether the job is paused now.
     pub is_paused: bool,
@@ -47,8 +51,8 @@ pub struct Silence {
     pub told_for: Option<DateTime<Utc>>,
     /// Whether a host currently holds the lease for this alert.
     pub is_being_told: bool,
-    /// Whether a recovery notification was sent since the last success, which makes one for the silence's end
-    /// redundant.
+    /// Whether a series of failures has its own recovery notification, sent during the silence or still due, which
+    /// makes one for the silence's end redundant.
     pub recovery_was_told: bool,
 }
 
@@ -117,7 +121,7 @@ impl<B: Backend> Silences for B {
     }
 
     async fn silences(&self) -> Result<Vec<Silence>, StoreError> {
-        self.read("check for overdue jobs", SILENCES).map(rows::alert_state).await
+        read(self, None).await
     }
 
     async fn start_alert(&self, lease: &NotificationLease, seen: &Silence, ttl: Duration) -> Result<bool, StoreError> {
@@ -128,6 +132,17 @@ impl<B: Backend> Silences for B {
     async fn stop_alert(&self, lease: &NotificationLease, told_for: Option<DateTime<Utc>>) -> Result<bool, StoreError> {
         lease.bind(self.write("record an overdue-job alert", RELEASE)).bind(told_for).has_row().await
     }
+}
+
+/// Returns the silences of one job, or of all.
+pub(super) async fn read(backend: &impl Backend, job: Option<&JobName>) -> Result<Vec<Silence>, StoreError> {
+    let query = backend.read("check for overdue jobs", SILENCES).bind(job);
+    let silences = query.map(|row| Ok((rows::alert_state(row)?, column(row, "now")?))).await?;
+    if silences.is_empty() {
+        return Ok(Vec::new());
+    }
+    let excuses = Excuses::read(backend, job).await?;
+    Ok(silences.into_iter().map(|(silence, now)| Silence { quiet: excuses.quiet(&silence, now), ..silence }).collect())
 }
 
 const ANY_ALERT: Sql = Sql::Same("SELECT job FROM silences LIMIT 1");
@@ -160,23 +175,30 @@ DELETE FROM silences WHERE (job, target) IN (
     SELECT i.value ->> 0, i.value ->> 1 FROM json_each($1) i WHERE i.value ->> 2 IS NULL)",
 };
 
+/// The success with which a silence began may have had a recovery too. Its end time is by a host's estimate of the clock,
+/// so a recovery counts only if it is later by more than that estimate can be wrong.
 const SILENCES: Sql = Sql::Composed(|dialect| {
-    let greatest = dialect.greatest();
+    let during_silence = dialect.plus("v.told_for", "1 second");
     format!(
-        "SELECT job, target, alert_after_ms, since, last_success, {greatest}(quiet_ms, 0) AS quiet_ms, is_paused, told_for,
-       is_being_told OR recovery_is_told AS is_being_told, recovery_was_told
-FROM cronlatch_silences_v1 ORDER BY job, target"
+        "SELECT job, target, alert_after_ms, since, last_success, is_paused, told_for, cronlatch_now_v1() AS now,
+       is_being_told OR recovery_is_told AS is_being_told,
+       recovery_was_told OR EXISTS (
+           SELECT 1 FROM notices n
+           WHERE n.job = v.job AND n.target = v.target AND n.told_through <= cronlatch_now_v1()
+             AND (n.recovery_due OR n.told_through > {during_silence})) AS recovery_was_told
+FROM cronlatch_silences_v1 v WHERE job = $1 OR $1 IS NULL ORDER BY job, target"
     )
 });
 
-/// `told_for` is checked under the row lock, so only one concurrent caller succeeds.
+/// `told_for` is checked under the row lock, so only one concurrent caller succeeds. A success since the silence was
+/// read prevents the alert, but not its end.
 const CLAIM: Sql = Sql::Composed(|dialect| {
     let (until, is_available) = (dialect.plus_millis("cronlatch_now_v1()", "$4"), is_available(dialect, "s"));
     format!(
         "UPDATE silences AS s SET teller = $3, telling_until = {until}
 FROM cronlatch_silences_v1 v
-WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target AND v.since = $5
-  AND s.told_for IS NOT DISTINCT FROM $6 AND {is_available}
+WHERE s.job = $1 AND s.target = $2 AND v.job = s.job AND v.target = s.target
+  AND s.told_for IS NOT DISTINCT FROM $6 AND (v.since = $5 OR $6 IS NOT NULL) AND {is_available}
 RETURNING 1"
     )
 });

@@ -10,7 +10,7 @@ use super::fixtures::*;
 
 on_both_databases!(
     failures_are_counted_back_to_the_last_success_of_the_same_job_and_target,
-    outcomes_are_ordered_by_finish_time_not_scheduled_time,
+    a_series_follows_scheduled_times_and_counts_failures_as_they_end,
     a_success_counts_earlier_failures_until_the_recovery_is_notified,
     a_run_that_neither_succeeded_nor_failed_has_no_outcome,
     an_attempt_with_a_pending_rerun_has_no_outcome,
@@ -80,7 +80,7 @@ async fn failures_are_counted_back_to_the_last_success_of_the_same_job_and_targe
     assert_eq!(of_host.run, Some(row(&host.store, key.run).await));
 }
 
-async fn outcomes_are_ordered_by_finish_time_not_scheduled_time(db: &TestDb) {
+async fn a_series_follows_scheduled_times_and_counts_failures_as_they_end(db: &TestDb) {
     use RunState::{Failed, Lost, Succeeded};
     let host = host(db).await;
     // The run of minute 1 is marked lost after the run of minute 2 has finished.
@@ -95,7 +95,7 @@ async fn outcomes_are_ordered_by_finish_time_not_scheduled_time(db: &TestDb) {
     ended_later(&host, 6, Succeeded, 16).await;
     ended_later(&host, 5, Succeeded, 17).await;
     ended_later(&host, 7, Failed, 18).await;
-    assert_eq!(streak(&host, 7).await, (1, Some(minute(17))));
+    assert_eq!(streak(&host, 7).await, (1, Some(minute(16))));
 }
 
 async fn a_success_counts_earlier_failures_until_the_recovery_is_notified(db: &TestDb) {
@@ -127,10 +127,9 @@ async fn a_run_that_neither_succeeded_nor_failed_has_no_outcome(db: &TestDb) {
         outcomes.extend(outcome_of(&host, trigger(at)).await.map(|outcome| outcome.state));
     }
     outcomes.sort_by_key(|state| *state as u8);
-    // The missed run has no reason that indicates a failure.
-    assert_eq!(outcomes, [RunState::Succeeded, RunState::Failed, RunState::Lost]);
+    assert_eq!(outcomes, [RunState::Succeeded, RunState::Failed, RunState::Lost, RunState::Missed]);
     let missed = trigger(1 + i64::from(RunState::Missed as u8));
-    for (reason, counts) in [("paused", false), ("start_deadline", true)] {
+    for (reason, counts) in [("paused", false), ("start_deadline", true), ("edited", true), ("history_pruned", true)] {
         db.sql(format!("UPDATE runs SET reason = '{reason}' WHERE state = 'missed'")).await;
         assert_eq!(outcome_of(&host, missed.clone()).await.is_some(), counts, "{reason}");
     }

@@ -62,6 +62,7 @@ mod renewer;
 mod renewing;
 
 mod adopting;
+mod alert_state;
 mod batch_equivalence;
 mod batches;
 mod cancelling;

@@ -21,7 +21,7 @@ on_both_databases!(
     only_one_concurrent_host_gets_the_alert_lease,
     an_expired_alert_lease_passes_to_the_next_host,
     a_recovery_notification_covers_the_end_of_the_silence,
-    a_job_is_forgotten_when_the_last_host_removes_it,
+    a_job_is_not_watched_while_no_host_has_it,
     watching_a_job_again_restarts_its_silence,
     a_per_host_job_has_a_separate_silence_on_each_host,
     a_success_in_the_future_does_not_end_a_silence,
@@ -200,14 +200,19 @@ async fn a_recovery_notification_covers_the_end_of_the_silence(db: &TestDb) {
     db.freeze_clock(minute(11)).await;
     assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
     run_backup(db, &host, 12, RunState::Succeeded).await;
-    assert!(!silence(&host).await.recovery_was_told, "the recovery has not been notified yet");
+    assert!(silence(&host).await.recovery_was_told, "the recovery is about to be notified");
     record_notification(&host, minute(12) + SECOND, false).await;
     assert!(silence(&host).await.recovery_was_told);
     run_backup(db, &host, 13, RunState::Succeeded).await;
-    assert!(!silence(&host).await.recovery_was_told, "the notification was for the previous success");
+    assert!(silence(&host).await.recovery_was_told, "a second success needs no second recovery");
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::End));
+    db.freeze_clock(minute(30)).await;
+    assert_eq!(notify_if_due(&host).await, Some(SilenceAlert::Alert));
+    run_backup(db, &host, 31, RunState::Succeeded).await;
+    assert!(!silence(&host).await.recovery_was_told, "the notification was for the previous silence");
 }
 
-async fn a_job_is_forgotten_when_the_last_host_removes_it(db: &TestDb) {
+async fn a_job_is_not_watched_while_no_host_has_it(db: &TestDb) {
     let (host, other) = (host(db).await, Host::new(db, "web-2"));
     other.register("backup", "digest").await;
     other.beat().await;
@@ -217,7 +222,7 @@ async fn a_job_is_forgotten_when_the_last_host_removes_it(db: &TestDb) {
     assert!(other.store.silences().await.unwrap().is_empty());
     host.register("backup", "digest").await;
     host.store.watch(&[watched(Target::fleet())]).await.unwrap();
-    assert_eq!(silence(&host).await.since, minute(5), "the job counts as new");
+    assert_eq!(silence(&host).await.since, minute(0), "a short absence does not restart the timer");
 }
 
 async fn watching_a_job_again_restarts_its_silence(db: &TestDb) {

@@ -11,7 +11,7 @@ use super::time_zones::ZoneRules;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::notifications::subscribe;
+use crate::daemon::notifications::{record_passed_times, subscribe};
 use crate::job::outline::JobOutline;
 use crate::store::StoreError;
 use crate::{events, shim};
@@ -35,6 +35,7 @@ impl Registrar {
         extensions.chains().register_upstreams(&new.upstreams()).await?;
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;
+        record_passed_times(extensions.alerts(), new, host, self.ctx.clock.now(), known_for).await?;
         let outlines = new.names().filter_map(|name| Some((name.to_string(), JobOutline::of(new.find(name)?))));
         extensions.health().set_host_jobs(&host.name, &new.digest, &outlines.collect()).await?;
         self.db.store.watch(&new.watched(host)).await?;

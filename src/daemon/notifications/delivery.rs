@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-use super::outcome::parse_outcome;
+use super::outcome::{ENDS_OVERDUE, parse_outcome};
 use super::sink::OutboxSink;
 use super::turn::{RETRY_PERIOD, Rank, retry_delay, wait_for_turn};
 use crate::daemon::context::Context;
@@ -201,10 +201,14 @@ impl Deliveries {
         };
         Ok(match action {
             Action::Decide(job) => {
-                let Some(event) = parse_outcome(&job.name, head, stored) else { return Ok(Tried::Done) };
-                let jobs = self.jobs.current();
+                let (jobs, reporter) = (self.jobs.current(), self.notifier.reporter());
                 let sink = OutboxSink { outbox, job, webhooks: &jobs.settings.webhooks };
-                match self.notifier.reporter().report_outcome(job, &head.target, &event, &sink).await? {
+                let reported = match parse_outcome(&job.name, head, stored) {
+                    Some(event) => reporter.report_outcome(job, &head.target, &event, &sink).await?,
+                    None if stored == ENDS_OVERDUE => reporter.report_end_of_silence(job, &head.target, &sink).await?,
+                    None => Reported::Done,
+                };
+                match reported {
                     Reported::Done => Tried::Done,
                     Reported::NotYet => Tried::Blocked,
                 }

@@ -6,6 +6,7 @@
 
 mod delivery;
 mod outcome;
+mod passed;
 mod sink;
 mod turn;
 mod watchdog;
@@ -23,6 +24,7 @@ use crate::job::{AlertEvent, Job};
 use crate::store::StoreError;
 use crate::store::outbox::{Outbox, QueueHead};
 pub(crate) use delivery::Deliveries;
+pub(crate) use passed::record_passed_times;
 pub(crate) use watchdog::watch_jobs;
 
 /// How often to look for rows that other hosts have queued or left behind.

@@ -10,6 +10,9 @@ use crate::store::StoreError;
 use crate::store::outbox::{Destination, NewNotification, Outbox, QueueHead};
 use crate::trigger::{MissedReason, Origin, RunState, Trigger};
 
+/// The payload of the row that is queued when a job has succeeded since its overdue alert.
+pub(super) const ENDS_OVERDUE: &str = r#"{"ends_overdue":true}"#;
+
 /// A run has `origin`, and a missed range has `from` and `count`.
 #[derive(Default, Serialize, Deserialize)]
 struct Stored {

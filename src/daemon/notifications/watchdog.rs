@@ -1,4 +1,7 @@
 //! Finds jobs that exceed `alert_if_no_success` and runs that exceed `expect_duration`. Every host checks; one notifies.
+//!
+//! The outbox normally ends an overdue alert sooner. This ends it if the job has no destinations, or if a daemon of an
+//! earlier release has dropped the row.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -9,15 +12,12 @@ use crate::daemon::database::Database;
 use crate::daemon::jobs::{JobRegistry, JobSet};
 use crate::job::{Job, JobName};
 use crate::run::{Alert, AlertSink, Notifier};
-use crate::store::{RunFilter, SilenceAlert, StoreError};
+use crate::store::{RunFilter, StoreError};
 use crate::trigger::{RunId, RunState};
 
 /// The interval is a quarter of the shortest limit, within these bounds.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(30);
-
-/// How long after a success the recovery is reported. The run's own recovery notification covers it and goes first.
-const RECOVERY_DELAY: Duration = Duration::from_secs(2);
 
 /// Checks until dropped. The first check comes one interval after startup, to let catch-up run first. Cancel safe.
 pub(crate) async fn watch_jobs(ctx: &Context, db: &Database, jobs: &JobRegistry, notifier: &Notifier) {
@@ -58,7 +58,6 @@ impl Check<'_> {
         for silence in self.db.store.silences().await? {
             // A host notifies only for jobs in its own configuration, and for a per-host job only about itself.
             if let Some(due) = silence.due().filter(|_| !silence.is_being_told)
-                && (due != SilenceAlert::End || silence.quiet >= RECOVERY_DELAY)
                 && let Some(job) = JobName::new(&silence.job).ok().and_then(|name| self.jobs.enabled(&name))
                 && job.alert_if_no_success.is_some()
                 && self.ctx.host.target(job) == silence.target

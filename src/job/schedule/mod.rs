@@ -49,6 +49,7 @@ mod warnings;
 mod zone;
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -94,6 +95,9 @@ pub struct Schedule {
 
 /// The search for the next trigger gives up after skipping this many consecutive blackout windows.
 const MAX_WINDOWS: usize = 10_000;
+
+/// At most this many blackout windows count as idle time. That is ten weeks of one window a minute.
+const MAX_IDLE_WINDOWS: usize = 100_000;
 
 impl Schedule {
     /// Parses one expression. Fails if it is invalid or never matches.
@@ -235,6 +239,26 @@ impl Schedule {
         }
         let interval = Interval::between(after, through).intersect(self.active.interval());
         earlier.followed_by(count::count_triggers(&self.source, &self.zone, &self.blackouts, interval))
+    }
+
+    /// Returns the time of a schedule that was created by [`at`](Self::at), unless it is blacked out or inactive.
+    pub(crate) fn only_time(&self) -> Option<DateTime<Utc>> {
+        matches!(self.source, Source::At(_)).then(|| self.next_after(interval::MIN_TIME)).flatten()
+    }
+
+    /// Returns the parts of `within` that are outside the active period or in a blackout. They may overlap or be empty.
+    pub(crate) fn idle_periods(&self, within: Range<DateTime<Utc>>) -> Vec<Range<DateTime<Utc>>> {
+        let (start, end) = (within.start, within.end);
+        let mut periods = Vec::new();
+        periods.extend(self.active.from.map(|from| start..from.min(end)));
+        periods.extend(self.active.until.map(|until| until.max(start)..end));
+        let mut next = Some(start);
+        while let Some(at) = next.filter(|at| *at < end && periods.len() < MAX_IDLE_WINDOWS) {
+            let window_end = self.blackouts.end_at(at);
+            periods.extend(window_end.map(|until| at..until.min(end)));
+            next = window_end.or_else(|| self.blackouts.next_start(at));
+        }
+        periods
     }
 
     /// Returns the key-value pairs that determine the triggers, for use in digests. Schedules with equal pairs have the

@@ -30,7 +30,7 @@ pub fn describe_missed_reason(reason: MissedReason) -> &'static str {
         MissedReason::TooOld => "no host could run it on time, and it became older than `catch_up_max_age`",
         MissedReason::NoCatchUp => "no host could run it on time, and the job has `catch_up = \"none\"`",
         MissedReason::Paused => "the job was paused",
-        MissedReason::Edited => "the job was edited before the trigger was processed",
+        MissedReason::Edited => "the job was added, removed or edited before the trigger was processed",
         MissedReason::Blackout => "it fell in a blackout period",
         MissedReason::TooMany => "no host could run it on time, and later triggers used up `catch_up_max_runs`",
         MissedReason::NoHost => "no live host was eligible to run it",

@@ -83,7 +83,7 @@ impl Alert {
         let (from, to, reason) = (timestamp(from), timestamp(to), reason.as_str());
         let why = in_words(reason);
         let text = match count {
-            1 => format!("Job {job} was missed{}: {why} (scheduled for {from}).", on_target(target)),
+            0 | 1 => format!("Job {job} was missed{}: {why} (scheduled for {from}).", on_target(target)),
             _ => format!("Job {job} was missed {count} times{}: {why} (from {from} to {to}).", on_target(target)),
         };
         let payload = json!({

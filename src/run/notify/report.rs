@@ -9,12 +9,12 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::NotificationEvent;
-use super::decision::{Decision, Notification, decide};
+use super::decision::{Decision, decide};
 use super::payload::{Alert, overdue_reason};
 use super::ping::{PingKind, Pings};
 use crate::events::{self, OverdueLabel};
 use crate::job::Job;
-use crate::store::{NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError};
+use crate::store::{Extensions, NotificationLease, OutcomeSubject, SharedStore, Silence, SilenceAlert, StoreError};
 use crate::trigger::{RunState, Target};
 
 /// Takes over the notifications of one job.
@@ -54,24 +54,29 @@ impl Reporter {
                 OutcomeSubject::Range { job: job.name.clone(), target: target.clone(), from, to }
             }
         };
-        let Some(history) = self.store.standing(&subject).await? else { return Ok(Reported::Done) };
-        match decide(&history, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice)) {
+        let records = Extensions::of(&self.store).alerts();
+        let Some(standing) = records.standing_of(&subject).await? else { return Ok(Reported::Done) };
+        if let Some(series) = standing.series {
+            records.keep_series(&job.name, target, series).await?;
+        }
+        let history = &standing.outcome;
+        let decision = decide(&standing, job.notices.as_ref().map_or(1, |notices| notices.failures_before_notice));
+        match decision {
             Decision::Nothing => {}
             Decision::CheckAgain => return Ok(Reported::NotYet),
-            Decision::Send(notification) => {
-                let (Notification::Failure { in_a_row: failures } | Notification::Recovery { after: failures }) =
-                    notification;
-                let alert = history.run.as_ref().map(|run| Alert::outcome(run, failures));
-                let Some(alert) = alert.or_else(|| Alert::missed_range(&job.name, target, event, failures)) else {
-                    return Ok(Reported::Done);
-                };
+            Decision::Send(state) | Decision::Record(state) => {
                 let lease = new_lease(job, target);
                 if !self.store.start_telling(&lease, history.told, S::LEASE).await? {
                     return Ok(Reported::NotYet);
                 }
-                let reported = sink.accept(&alert).await?.then(|| notification.delivered(&history));
+                let alert = history.run.as_ref().map(|run| Alert::outcome(run, history.failures));
+                let alert = alert.or_else(|| Alert::missed_range(&job.name, target, event, history.failures));
+                let is_accepted = match (decision, alert) {
+                    (Decision::Send(_), Some(alert)) => sink.accept(&alert).await?,
+                    _ => true,
+                };
                 // If another host has taken over the lease meanwhile, it records its own result.
-                self.store.stop_telling(&lease, reported).await?;
+                self.store.stop_telling(&lease, is_accepted.then_some(state)).await?;
             }
         }
         // The event of an earlier attempt can find the same successful run.
@@ -87,15 +92,38 @@ impl Reporter {
         Ok(Reported::Done)
     }
 
+    /// Ends the job's overdue alert if it has succeeded since.
+    pub(crate) async fn report_end_of_silence<S: AlertSink>(
+        &self,
+        job: &Job,
+        target: &Target,
+        sink: &S,
+    ) -> Result<Reported, StoreError> {
+        let silence = Extensions::of(&self.store).alerts().silence_of(&job.name, target).await?;
+        match silence.filter(|silence| silence.due() == Some(SilenceAlert::End)) {
+            None => Ok(Reported::Done),
+            Some(silence) if silence.is_being_told => Ok(Reported::NotYet),
+            Some(silence) => self.report_silence(job, &silence, SilenceAlert::End, sink).await.map(|()| Reported::Done),
+        }
+    }
+
     /// Logs, pings and passes on that a job is overdue or has succeeded again, unless another host does. After a failure
     /// the lease is left to expire, and the alert is due again.
     pub(crate) async fn report_silence<S: AlertSink>(
         &self,
         job: &Job,
         silence: &Silence,
-        due: SilenceAlert,
+        mut due: SilenceAlert,
         sink: &S,
     ) -> Result<(), StoreError> {
+        // The repair of an older time restarts the timer, but is no recovery while the job is failing.
+        let records = Extensions::of(&self.store).alerts();
+        if due == SilenceAlert::End && records.was_failing(&job.name, &silence.target, silence.since).await? {
+            if !silence.is_overdue() {
+                return Ok(());
+            }
+            due = SilenceAlert::Alert;
+        }
         let lease = new_lease(job, &silence.target);
         if !self.store.start_alert(&lease, silence, S::LEASE).await? {
             return Ok(());

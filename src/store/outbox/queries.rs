@@ -54,7 +54,7 @@ impl<B: Backend> Outbox for B {
     }
 
     async fn prune_outbox(&self) -> Result<(), StoreError> {
-        for sql in [PRUNE_CLOSED, PRUNE_SUBSCRIPTIONS] {
+        for sql in [PRUNE_CLOSED, PRUNE_SUBSCRIPTIONS, PRUNE_SILENCES] {
             self.write("prune the notifications", sql).execute().await?;
         }
         Ok(())
@@ -216,5 +216,15 @@ WHERE job NOT IN (SELECT job FROM runs WHERE state IN ('waiting', 'claimed', 'ru
   AND NOT EXISTS (
     SELECT 1 FROM job_definitions d CROSS JOIN {clock}
     WHERE d.job = subscriptions.job AND (d.digest = subscriptions.digest OR d.seen_at > {recently}))"
+    )
+});
+
+/// The state of a removed job is kept for a week in case the job returns. Later, it would only keep pauses from
+/// being pruned.
+const PRUNE_SILENCES: Sql = Sql::Composed(|dialect| {
+    format!(
+        "DELETE FROM silences
+WHERE (job, target) IN (SELECT job, target FROM job_progress WHERE digest = '' AND removed_at < {})",
+        dialect.plus("cronlatch_now_v1()", "-168 hours")
     )
 });

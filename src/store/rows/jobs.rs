@@ -1,15 +1,16 @@
 //! Decodes the state of jobs: pauses, catch-up progress and notifications.
 
+use std::time::Duration;
+
 use chrono::{DateTime, Utc};
 
-use super::{Row, column, run_row};
+use super::{Row, column};
 use crate::store::catch_up::{add_pause, add_row, sort};
 use crate::store::jobs::group_disagreements;
 use crate::store::{
-    Disagreement, FormerSchedule, JobHost, JobProgress, JobRow, LastSuccess, NotifiedState, Pause, PauseDetails,
-    PausedJob, Silence, StoreError, StoredJobState, TriggerOutcome,
+    Disagreement, FormerSchedule, JobHost, JobProgress, JobRow, LastSuccess, Pause, PauseDetails, PausedJob, Silence,
+    StoreError, StoredJobState,
 };
-use crate::trigger::RunId;
 
 pub fn job_row<R: Row>(job: &R, active_runs: &R, hosts: &[R]) -> Result<JobRow, StoreError> {
     Ok(JobRow {
@@ -106,18 +107,7 @@ pub fn last_success(row: &impl Row) -> Result<LastSuccess, StoreError> {
     Ok(LastSuccess { job: column(row, "job")?, at: column(row, "succeeded_at")? })
 }
 
-pub fn notification_state(row: &impl Row) -> Result<TriggerOutcome, StoreError> {
-    Ok(TriggerOutcome {
-        run: column::<Option<RunId>>(row, "id")?.map(|_| run_row(row)).transpose()?,
-        state: column(row, "own_state")?,
-        ended_at: column(row, "own_ended")?,
-        failures: column(row, "failures")?,
-        last_success: column(row, "last_success")?,
-        told: NotifiedState { through: column(row, "through")?, recovery_due: column(row, "recovery_due")? },
-        is_being_told: column(row, "is_being_told")?,
-    })
-}
-
+/// Leaves [`Silence::quiet`] to the caller.
 pub fn alert_state(row: &impl Row) -> Result<Silence, StoreError> {
     Ok(Silence {
         job: column(row, "job")?,
@@ -125,7 +115,7 @@ pub fn alert_state(row: &impl Row) -> Result<Silence, StoreError> {
         alert_after: column(row, "alert_after_ms")?,
         since: column(row, "since")?,
         last_success: column(row, "last_success")?,
-        quiet: column(row, "quiet_ms")?,
+        quiet: Duration::ZERO,
         is_paused: column(row, "is_paused")?,
         told_for: column(row, "told_for")?,
         is_being_told: column(row, "is_being_told")?,

@@ -2,7 +2,8 @@
 
 -- Registers a daemon's jobs, writing only rows that differ. An edited job is caught up by its former schedule if that
 -- is known. Otherwise its watermark skips ahead, except for triggers whose claims may still be in progress. An empty
--- digest retires a watermark that no longer applies, so that a job that returns counts as new.
+-- digest retires a watermark that no longer applies, so that a job that returns counts as new. A job that was
+-- removed and returns within a week counts as edited instead, so the triggers in between are recorded as missed.
 --
 -- Concurrent daemons share an advisory lock and write in name order. Retiring watermarks breaks that order, so the
 -- function then rolls back (CL002) and starts over with the exclusive lock. Nested loops are off because the planner
@@ -50,12 +51,17 @@ BEGIN
                 schedule = CASE WHEN p_schedules IS NULL AND p.schedule_of = excluded.schedule_of THEN p.schedule
                                 ELSE excluded.schedule END,
                 schedule_of = excluded.schedule_of,
-                former_schedule = CASE WHEN p.schedule_of IS DISTINCT FROM p.digest THEN NULL
+                removed_at = NULL,
+                former_schedule = CASE WHEN p.digest = '' AND p.removed_at > t - interval '168 hours' THEN p.schedule
+                                       WHEN p.schedule_of IS DISTINCT FROM p.digest THEN NULL
                                        WHEN p.digest = excluded.digest THEN p.former_schedule ELSE p.schedule END,
-                former_since = CASE WHEN p.digest = excluded.digest THEN p.former_since ELSE p.edited_at END,
+                former_since = CASE WHEN p.digest = excluded.digest OR p.former_schedule = p.schedule
+                                    THEN p.former_since ELSE p.edited_at END,
                 edited_at = CASE WHEN p.digest = excluded.digest THEN p.edited_at ELSE t END,
                 caught_up_through = CASE WHEN p.digest = excluded.digest
-                                           OR p_schedules IS NOT NULL AND p.schedule_of = p.digest AND p.schedule IS NOT NULL
+                                           OR p_schedules IS NOT NULL AND p.schedule IS NOT NULL
+                                              AND (p.schedule_of = p.digest
+                                                   OR p.digest = '' AND p.removed_at > t - interval '168 hours')
                                          THEN p.caught_up_through
                                          ELSE greatest(p.caught_up_through, excluded.caught_up_through) END;
 
@@ -67,15 +73,15 @@ BEGIN
             -- that this host doesn't serve any more will have been: the watermarks that they leave are no
             -- good if it is changed back.
             IF alone THEN
-                UPDATE job_progress p SET digest = ''
+                UPDATE job_progress p SET digest = '', removed_at = NULL
                 FROM unnest(p_names, p_targets, p_serves) AS i (job, target, serves)
-                WHERE p.job = i.job AND p.digest <> ''
+                WHERE p.job = i.job AND (p.digest <> '' OR p.removed_at IS NOT NULL)
                   AND ((p.target = '') <> (i.target = '') OR p.target = i.target AND NOT i.serves);
             END IF;
 
-            -- One that was taken out, and is nobody else's, is new when it comes back.
+            -- Retires the jobs that this daemon has removed and no other daemon has.
             gone := cronlatch_read_schedule_v1(p_instance, p_names, p_digests, t);
-            UPDATE job_progress p SET digest = ''
+            UPDATE job_progress p SET digest = '', removed_at = t
             WHERE p.job = ANY (gone) AND p.digest <> ''
               AND p.target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = p_instance)
               AND NOT EXISTS (
@@ -97,14 +103,14 @@ RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     RETURN EXISTS (
         SELECT FROM job_progress p JOIN unnest(p_names, p_targets) AS i (job, target) ON p.job = i.job
-        WHERE p.target <> '' AND p.digest <> '' AND i.target = ''
+        WHERE p.target <> '' AND (p.digest <> '' OR p.removed_at IS NOT NULL) AND i.target = ''
     ) OR '' <> ANY (p_targets) AND EXISTS (
         SELECT FROM job_progress p JOIN unnest(p_names, p_targets) AS i (job, target) ON p.job = i.job
-        WHERE p.target = '' AND p.digest <> '' AND i.target <> ''
+        WHERE p.target = '' AND (p.digest <> '' OR p.removed_at IS NOT NULL) AND i.target <> ''
     ) OR false = ANY (p_serves) AND EXISTS (
         SELECT FROM job_progress p JOIN unnest(p_names, p_targets, p_serves) AS i (job, target, serves)
           ON p.job = i.job AND p.target = i.target
-        WHERE NOT i.serves AND p.digest <> ''
+        WHERE NOT i.serves AND (p.digest <> '' OR p.removed_at IS NOT NULL)
     ) OR EXISTS (
         SELECT FROM job_definitions d
         WHERE d.instance = p_instance AND NOT EXISTS (SELECT FROM unnest(p_names) AS i (name) WHERE i.name = d.job));
@@ -146,7 +152,7 @@ BEGIN
     RETURN NEW;
 END $$;
 
--- Trigger function on job_progress. Resets the time without success when a watermark is retired or deleted.
+-- Trigger function on job_progress. Resets the time without success when a job will count as new.
 CREATE OR REPLACE FUNCTION cronlatch_forget_silence_v1() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     DELETE FROM silences WHERE job = OLD.job AND target = OLD.target;

@@ -4,6 +4,9 @@
 -- it, whichever version of the daemon does so. A success matters only if the job reports every success, or if a failure
 -- has been or may yet be reported. The statement sees either the queued failure or its effect on `notices`.
 --
+-- On silences, it queues the end of an overdue alert. The alert and the success update the same row, so whichever of
+-- them commits second does so.
+--
 -- SECURITY DEFINER keeps a missing privilege on these tables from failing the end of a run.
 CREATE OR REPLACE FUNCTION cronlatch_queue_outcome_v1() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
 SET enable_seqscan = off SET jit = off AS $$
@@ -13,6 +16,11 @@ BEGIN
         SELECT NEW.job, NEW.target, 'missed',
                json_build_object('at', NEW.range_to, 'from', NEW.range_from, 'count', NEW.count, 'reason', NEW.reason),
                c.now, c.now
+        FROM cronlatch_now_v1() AS c (now)
+        WHERE EXISTS (SELECT FROM subscriptions WHERE job = NEW.job);
+    ELSIF TG_RELID = 'silences'::regclass THEN
+        INSERT INTO notifications (job, target, event, payload, created_at, due_at)
+        SELECT NEW.job, NEW.target, 'succeeded', '{"ends_overdue":true}', c.now, c.now
         FROM cronlatch_now_v1() AS c (now)
         WHERE EXISTS (SELECT FROM subscriptions WHERE job = NEW.job);
     ELSIF TG_RELID = 'runs'::regclass THEN

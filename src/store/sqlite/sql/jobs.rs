@@ -15,6 +15,13 @@ macro_rules! same_schedule {
     };
 }
 
+/// Whether the job was removed within the last week. It then counts as edited, so that the triggers since are recorded.
+macro_rules! returns {
+    () => {
+        "(p.digest = '' AND p.removed_at > strftime('%Y-%m-%dT%H:%M:%fZ', excluded.seen_at, '-7 days'))"
+    };
+}
+
 /// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
 /// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
 /// whose claims may still be in flight.
@@ -31,14 +38,18 @@ WHERE i.value ->> 4 AND (k.digest IS NOT (i.value ->> 1) OR k.schedule_of IS NOT
                          OR k.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-1 day'))
 ON CONFLICT (job, target) DO UPDATE
 SET digest = excluded.digest, seen_at = excluded.seen_at,
-    schedule = excluded.schedule, schedule_of = excluded.schedule_of,
-    former_schedule = CASE WHEN p.schedule_of IS NOT p.digest THEN NULL
+    schedule = excluded.schedule, schedule_of = excluded.schedule_of, removed_at = NULL,
+    former_schedule = CASE WHEN ",
+    returns!(),
+    " THEN p.schedule
+                           WHEN p.schedule_of IS NOT p.digest THEN NULL
                            WHEN ",
     same_schedule!(),
     " OR p.digest = excluded.digest THEN p.former_schedule
                            ELSE p.schedule END,
     -- An edit ends catch-up only if it changes the schedule.
-    former_since = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND ",
+    former_since = CASE WHEN p.digest = excluded.digest OR p.former_schedule = p.schedule
+                          OR p.schedule_of = p.digest AND ",
     same_schedule!(),
     "
                         THEN p.former_since ELSE p.edited_at END,
@@ -46,7 +57,9 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
     same_schedule!(),
     "
                      THEN p.edited_at ELSE excluded.seen_at END,
-    caught_up_through = CASE WHEN p.digest = excluded.digest OR p.schedule_of = p.digest AND p.schedule IS NOT NULL
+    caught_up_through = CASE WHEN p.digest = excluded.digest OR p.schedule IS NOT NULL AND (p.schedule_of = p.digest OR ",
+    returns!(),
+    ")
                              THEN p.caught_up_through
                              ELSE max(p.caught_up_through, excluded.caught_up_through) END"
 );
@@ -54,9 +67,9 @@ SET digest = excluded.digest, seen_at = excluded.seen_at,
 /// Retires watermarks that must not be reused if an edit is reverted: those of a job that changed between running on
 /// every host and on one, and those of a job that this host no longer serves.
 pub const REGISTER_KIND: &str = "
-UPDATE job_progress SET digest = ''
+UPDATE job_progress SET digest = '', removed_at = NULL
 FROM json_each($1) i
-WHERE job = i.value ->> 0 AND digest <> ''
+WHERE job = i.value ->> 0 AND (digest <> '' OR removed_at IS NOT NULL)
   AND ((target = '') <> (i.value ->> 2 = '') OR target = i.value ->> 2 AND NOT i.value ->> 4)";
 
 pub const REGISTER_DEFINITION: &str = "
@@ -70,11 +83,11 @@ DELETE FROM job_definitions
 WHERE instance = $2 AND job NOT IN (SELECT i.value ->> 0 FROM json_each($1) i)
 RETURNING job";
 
-/// Retires the watermark of a removed job that no other daemon defines, so that it counts as new if it returns. Recent
-/// definitions without a host count, because a starting daemon registers its jobs before its first heartbeat.
+/// Retires the watermark of a removed job that no other daemon defines. Recent definitions without a host count,
+/// because a starting daemon registers its jobs before its first heartbeat.
 pub const RETIRE_PROGRESS: &str = "
-UPDATE job_progress SET digest = ''
-WHERE job = $1 AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
+UPDATE job_progress SET digest = '', removed_at = (SELECT now FROM cronlatch_now_v1)
+WHERE job = $1 AND digest <> '' AND target IN (SELECT '' UNION ALL SELECT name FROM hosts WHERE instance = $2)
   AND NOT EXISTS (
     SELECT 1 FROM job_definitions d LEFT JOIN hosts h ON h.instance = d.instance
     WHERE d.job = job_progress.job

@@ -1,0 +1,62 @@
+//! The records from which alerts are decided. `series.rs` interprets them, and `run::notify` decides.
+//!
+//! The types are `pub` only because [`Notices::alerts`](super::Notices::alerts) mentions them. They are not exported.
+
+mod queries;
+mod series;
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use super::{OutcomeSubject, Silence, StoreError, TriggerOutcome};
+use crate::job::JobName;
+use crate::trigger::Target;
+
+/// The outcome of a trigger, and its place among the job's other scheduled times.
+#[derive(Clone, Debug)]
+pub struct Standing {
+    pub outcome: TriggerOutcome,
+    /// Whether the opposite outcome takes precedence: a later time has failed if this is a success, or this or a later
+    /// time has succeeded if it is a failure.
+    pub is_outdated: bool,
+    pub is_manual_rerun: bool,
+    /// For a failure, the series to [keep](AlertRecords::keep_series).
+    pub series: Option<FailureSeries>,
+}
+
+/// Failures without a success between their scheduled times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FailureSeries {
+    pub from: DateTime<Utc>,
+    pub through: DateTime<Utc>,
+    pub failures: u64,
+}
+
+/// Every method is safe to repeat.
+#[async_trait]
+pub trait AlertRecords: Send + Sync {
+    /// Like [`Notices::standing`](super::Notices::standing).
+    async fn standing_of(&self, subject: &OutcomeSubject) -> Result<Option<Standing>, StoreError>;
+
+    /// Stores a job's series, unless it has a later one, so that its failures still count when they have been pruned.
+    async fn keep_series(&self, job: &JobName, target: &Target, series: FailureSeries) -> Result<(), StoreError>;
+
+    /// Whether the job's latest outcome is a failure that had ended by `at`.
+    async fn was_failing(&self, job: &JobName, target: &Target, at: DateTime<Utc>) -> Result<bool, StoreError>;
+
+    /// Returns one of [`Silences::silences`](super::Silences::silences).
+    async fn silence_of(&self, job: &JobName, target: &Target) -> Result<Option<Silence>, StoreError>;
+
+    /// Records an `at` time as missed if it has no record and was due before the job was added or edited, because
+    /// catch-up does not cover it. This daemon loaded the job `known_for` ago. Returns whether this call recorded it.
+    async fn record_passed(
+        &self,
+        job: &JobName,
+        target: &Target,
+        scheduled_at: DateTime<Utc>,
+        start_delay: Duration,
+        known_for: Duration,
+    ) -> Result<bool, StoreError>;
+}
