@@ -63,10 +63,11 @@ BEGIN
     attempt := r.attempt + 1;
     at := t + p_pause_ms * interval '1 millisecond';
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
-                      owner, resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries)
+                      owner, resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries,
+                      backlog)
     VALUES (p_next, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'retry', 'claimed', t, r.host, r.instance,
             r.owner, r.resource, r.token, t, at, r.start_deadline_ms,
-            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left, r.retries + 1);
+            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left, r.retries + 1, r.backlog);
     outcome := 'claimed';
 END $$;
 

@@ -1,1 +1,47 @@
--- One waiting policy for every kind of run.
+-- One waiting policy for every kind of run. The columns and the table are described in
+-- ../postgres/0017_waiting_policy.sql.
+
+ALTER TABLE runs ADD COLUMN owed INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE runs ADD COLUMN backlog INTEGER NOT NULL DEFAULT 0;
+
+UPDATE runs SET owed = true, backlog = trigger = 'catch_up' OR reason IS 'repair'
+WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting'
+  AND (attempt > 1 OR trigger = 'catch_up' OR reason = 'repair');
+
+CREATE TABLE job_policies (
+    job               TEXT    NOT NULL,
+    digest            TEXT    NOT NULL,
+    upstream          TEXT    NOT NULL,
+    resource          TEXT    NOT NULL,
+    start_deadline_ms INTEGER NOT NULL,
+    reruns_left       INTEGER NOT NULL,
+    start_delay_ms    INTEGER NOT NULL,
+    owed_wait_ms      INTEGER NOT NULL,
+    lock_wait_ms      INTEGER,
+    replaces          INTEGER NOT NULL,
+    max_backlog       INTEGER NOT NULL,
+    seen_at           TEXT    NOT NULL CHECK (seen_at GLOB '????-??-??T??:??:??.???Z'),
+    PRIMARY KEY (job, digest, upstream)
+);
+CREATE INDEX job_policies_by_upstream ON job_policies (upstream);
+
+-- A retry is ready during a pause, and no run is ready while its job is active under another `run_on`.
+DROP VIEW cronlatch_queue_v1;
+CREATE VIEW cronlatch_queue_v1 AS
+SELECT w.lock, w.waiter, w.since, w.slots, w.host, w.made_by, w.command, w.pid, r.job, r.scheduled_at,
+       w.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-3 seconds')
+       AND w.seen_at < strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+1 seconds') AS is_present,
+       r.job IS NULL OR NOT EXISTS (
+           SELECT 1 FROM runs o JOIN distributed_locks l ON l.resource = o.resource
+           WHERE o.job = r.job AND (o.target IN (r.target, '') OR r.target = '')
+             AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
+             AND l.released_at IS NULL AND l.expires_at > c.now
+             AND (l.token = o.token OR EXISTS (
+                 SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))) AND (
+           NOT EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
+                       AND (j.paused_until IS NULL OR j.paused_until > c.now))
+           OR r.trigger = 'retry'
+           OR EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.kind = 'start' AND q.even_if_paused)) AS is_ready
+FROM cronlatch_now_v1 c CROSS JOIN lock_waiters w
+LEFT JOIN runs r ON r.id = w.waiter AND r.state = 'waiting' AND r.wait_until > c.now
+WHERE w.command IS NOT NULL OR r.job IS NOT NULL;

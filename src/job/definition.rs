@@ -121,6 +121,14 @@ impl Job {
         }
     }
 
+    /// Returns how many times a run is repeated after its host crashes.
+    pub(crate) fn max_reruns(&self) -> u32 {
+        match self.on_crash {
+            OnCrash::Record => 0,
+            OnCrash::Rerun { max } => max,
+        }
+    }
+
     /// Whether a host runs the job even while the database is unreachable.
     pub fn may_run_offline(&self) -> bool {
         self.placement.when_unreachable == WhenUnreachable::Run

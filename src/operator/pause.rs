@@ -6,6 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::timestamp;
 use crate::job::JobName;
+use crate::trigger::RunId;
 
 /// Describes a pause. If `until` is `None`, the message ends with "until" and the `resume_hint`.
 pub fn paused(
@@ -56,6 +57,15 @@ pub fn recorded_as_missed(runs: u64) -> String {
     }
 }
 
+/// Lists the commands that repeat the owed runs that a pause closed. Each run comes with its scheduled time.
+pub(crate) fn owed_runs(runs: &[(RunId, DateTime<Utc>)]) -> String {
+    if runs.is_empty() {
+        return String::new();
+    }
+    let command = |(run, at): &(RunId, _)| format!("  cronlatch rerun {run}  # {}\n", timestamp::utc(*at));
+    format!("To make up for the owed runs after the pause:\n{}", runs.iter().map(command).collect::<String>())
+}
+
 /// Parses the length of a pause.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     match humantime::parse_duration(text) {
@@ -68,3 +78,16 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 pub use recorded_as_missed as closed;
 #[doc(hidden)]
 pub use still_running as goes_on;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_owed_run_is_listed_with_its_command() {
+        let run = RunId::generate();
+        assert_eq!(owed_runs(&[]), "");
+        let text = owed_runs(&[(run, DateTime::UNIX_EPOCH)]);
+        assert!(text.ends_with(&format!(":\n  cronlatch rerun {run}  # 1970-01-01 00:00:00Z\n")), "{text}");
+    }
+}

@@ -24,6 +24,7 @@ use super::output::{OutputWrite, StoredOutput};
 use super::pages::HistoryPages;
 use super::queues::{CommandTurn, HeldInTurn, Limits, LockQueues, Place, Waiter};
 use super::runs::chains::Chains;
+use super::runs::policies::Policies;
 use super::sessions::SharedSessions;
 use super::{
     Acquire, Attempt, CommandHolder, Fleet, HostHeartbeat, ManualRequest, MissedRow, OutcomeSubject, SharedStore,
@@ -95,6 +96,10 @@ impl<'a> Extensions<'a> {
 
     pub(crate) fn chains(self) -> &'a dyn Chains {
         self.0.chains().unwrap_or(&NoTables)
+    }
+
+    pub(crate) fn policies(self) -> &'a dyn Policies {
+        self.0.policies().unwrap_or(&NoTables)
     }
 
     pub(crate) fn queues(self) -> &'a dyn LockQueues {

@@ -2,6 +2,7 @@
 
 #[macro_use]
 pub(super) mod chains;
+pub(super) mod policies;
 
 use std::time::Duration;
 
@@ -47,11 +48,11 @@ pub trait Runs: Send + Sync {
     /// A result of `lost` queues the rerun, as recovery does. A run already marked as lost still accepts a late result.
     ///
     /// A success queues each downstream job whose upstream jobs have all succeeded for the same scheduled time and
-    /// target, unless one of them has already queued it. The downstream run is recorded as missed if its job is paused,
-    /// and as skipped if another run queued by a success is waiting for the same target.
+    /// target, unless one of them has already queued it. The downstream run waits by the rules in `docs/run-rules.md`.
+    /// The built-in stores prefer the downstream jobs that daemons have registered to those in `downstream`.
     ///
-    /// A manual rerun counts for the scheduled time that it repeats. A downstream run for a time that has been rerun is
-    /// never skipped and waits at least seven days. If the history of that time is pruned, it is recorded as missed.
+    /// A manual rerun counts for the scheduled time that it repeats. If the history of that time is pruned, its downstream
+    /// run is recorded as missed.
     ///
     /// Idempotent, except that a repeated call can report a different [`Finished::lock`] and does not report that the
     /// result was late.
@@ -66,8 +67,8 @@ pub trait Runs: Send + Sync {
     ///
     /// The lock is checked but not changed, so renewals continue and the new run's key differs only in the run ID. The
     /// new run is claimed immediately and should start after `pause`. Until then it can be requeued, finished or lost
-    /// like any claimed run, and a host that takes it over waits for the rest of the pause. Its `start_deadline` counts
-    /// from the end of the pause.
+    /// like any claimed run, and a host that takes it over waits for the rest of the pause. Its deadline counts from
+    /// the end of the pause.
     ///
     /// If the call is cancelled or [may have committed](StoreError::may_have_committed), repeat it with the same
     /// `next`. Until it succeeds, the caller cannot know which of the two runs it has to finish.
@@ -79,21 +80,21 @@ pub trait Runs: Send + Sync {
         pause: Duration,
     ) -> Result<Retried, StoreError>;
 
-    /// Requeues a claimed run that was never started, and releases its lock. Any eligible host can claim it within its
-    /// `start_deadline`. If cancellation was requested, the run is cancelled instead.
+    /// Requeues a claimed run that was never started, and releases its lock. It then waits for any eligible host, by the
+    /// rules in `docs/run-rules.md`. If cancellation was requested, the run is cancelled instead.
     ///
     /// Returns `false` if the caller no longer owns the run. Safe to repeat.
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError>;
 
     /// Returns up to 1,000 waiting runs that `host` could claim now, in the order in which they began to wait. Of the
-    /// catch-up runs of one job and target, only the oldest is included.
+    /// owed runs of one job and target, only the oldest is included.
     async fn waiting(&self, host: &HostName) -> Result<Vec<WaitingRun>, StoreError>;
 
     /// Claims a waiting run and acquires its lock, unless an earlier waiter comes first. If the run is waiting to replace
     /// the lock's holder, requests that holder's cancellation.
     ///
-    /// The catch-up runs of one job and target are claimed oldest first. If one is claimed late, the later runs of its
-    /// plan that have a start time are postponed by the same amount.
+    /// The owed runs of one job and target are claimed oldest first. If a catch-up run is claimed late, the later runs of
+    /// its plan that have a start time are postponed by the same amount.
     ///
     /// If the call is cancelled or [may have committed](StoreError::may_have_committed), repeat it with the same
     /// claimant.
@@ -181,6 +182,12 @@ pub trait Runs: Send + Sync {
     /// The dependencies between jobs. Without them, the history does not show blocked downstream jobs.
     #[doc(hidden)]
     fn chains(&self) -> Option<&dyn chains::Chains> {
+        None
+    }
+
+    /// The registered waiting policies. Without them, the store alone decides how the runs that it queues wait.
+    #[doc(hidden)]
+    fn policies(&self) -> Option<&dyn policies::Policies> {
         None
     }
 

@@ -96,7 +96,7 @@ fn a_batch_does_not_deduplicate_triggers() {
 
 #[test]
 fn a_batch_ignores_an_active_run_of_the_job() {
-    mutant(&[("AND state IN ('claimed', 'running') OFFSET 0)", "AND false)")])
+    mutant(&[("AND state IN ('waiting', 'claimed', 'running') OFFSET 0)", "AND false)")])
         .assert_fails("mutants::cases::a_batched_claim_is_blocked_by_a_run_under_the_jobs_former_lock");
 }
 

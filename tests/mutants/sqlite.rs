@@ -104,11 +104,8 @@ fn a_batch_does_not_deduplicate_triggers() {
 
 #[test]
 fn a_batch_ignores_an_active_run_of_the_job() {
-    mutant(&[(
-        "AND state <> 'waiting')\n  AND NOT EXISTS (SELECT 1 FROM jobs",
-        "AND state = 'none') AND NOT EXISTS (SELECT 1 FROM jobs",
-    )])
-    .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
+    mutant(&[("AND (target IN (i.value ->> 10, '') OR i.value ->> 10 = '')", "AND target = 'none'")])
+        .assert_fails("claiming::an_active_run_under_another_lock_blocks_the_job");
 }
 
 #[test]

@@ -212,7 +212,7 @@ async fn repairs_of_several_days_wait_beside_the_regular_run(db: &TestDb) {
     jobs.run("a", day(1), RunState::Succeeded).await;
     jobs.rerun("a", day(3), RunState::Succeeded).await;
     jobs.rerun("a", day(2), RunState::Succeeded).await;
-    let for_a_week = format!("reason = 'repair' AND wait_until = '{}'", text(noon() + 7 * DAY));
+    let for_a_week = format!("owed AND wait_until = '{}'", text(noon() + 7 * DAY));
     assert_eq!(db.count("runs", &for_a_week).await, 6);
     assert_eq!(
         jobs.run_waiting("").await,

@@ -24,7 +24,7 @@ on_both_databases!(
     a_blocked_trigger_that_may_wait_has_no_owner,
     at_most_one_trigger_of_a_job_waits_for_its_lock,
     at_most_one_trigger_of_a_job_waits_under_concurrent_claims,
-    a_requeued_run_does_not_stop_another_trigger_from_waiting,
+    an_owed_run_does_not_stop_another_trigger_from_waiting,
     a_repeated_blocked_claim_returns_the_same_outcome,
     a_claim_more_than_a_second_early_is_refused_and_writes_nothing,
     an_early_claim_on_a_held_lock_writes_nothing,
@@ -253,11 +253,11 @@ async fn at_most_one_trigger_of_a_job_waits_under_concurrent_claims(db: &TestDb)
     }
 }
 
-async fn a_requeued_run_does_not_stop_another_trigger_from_waiting(db: &TestDb) {
+async fn an_owed_run_does_not_stop_another_trigger_from_waiting(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let at = db.now().await;
     let run = host.run(&host.claim("backup", at - SECOND)).await;
-    assert!(host.store.give_back(&run, "drain").await.unwrap());
+    assert!(host.store.give_back(&run, "draining").await.unwrap());
     acquire(&host.store, "job:backup", "by hand").await;
     let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", at) };
     let answer = host.store.claim(&waits).await.unwrap();

@@ -20,7 +20,7 @@ on_both_databases!(
     a_late_success_queues_its_downstream_job,
     a_trigger_that_succeeds_twice_queues_its_downstream_job_once,
     a_paused_downstream_job_is_missed,
-    a_downstream_trigger_in_pruned_history_is_not_queued,
+    pruning_of_the_downstream_job_does_not_drop_a_first_success,
     a_per_host_run_queues_its_downstream_job_for_that_host,
     a_manual_run_queues_its_downstream_job,
     an_unregistered_downstream_job_is_queued,
@@ -273,17 +273,18 @@ async fn a_paused_downstream_job_is_missed(db: &TestDb) {
     );
 }
 
-async fn a_downstream_trigger_in_pruned_history_is_not_queued(db: &TestDb) {
+async fn pruning_of_the_downstream_job_does_not_drop_a_first_success(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
     host.register("load", "digest").await;
     db.sql(format!("UPDATE jobs SET pruned_through = '{}'", text(noon()))).await;
-    let followed = async |at: DateTime<Utc>| {
-        succeed(&host, &host.claim("extract", at), &[downstream_job("load", &["extract"])]).await.followed.len()
+    let followed = async |attempt| {
+        let claim = Claim { attempt, ..host.claim("extract", noon() - TimeDelta::hours(1)) };
+        succeed(&host, &claim, &[downstream_job("load", &["extract"])]).await.followed.len()
     };
-    assert_eq!(followed(noon() - TimeDelta::hours(1)).await, 0);
-    assert_eq!(followed(noon()).await, 0);
-    assert_eq!(followed(noon() + MILLISECOND).await, 1);
+    assert_eq!(followed(1).await, 1);
+    db.sql("DELETE FROM runs WHERE job = 'load'").await;
+    assert_eq!(followed(2).await, 0, "the job may have run after the first success");
 }
 
 async fn a_per_host_run_queues_its_downstream_job_for_that_host(db: &TestDb) {
@@ -345,9 +346,9 @@ async fn a_downstream_trigger_is_skipped_if_another_is_waiting(db: &TestDb) {
 async fn unrelated_or_expired_waiting_runs_do_not_skip_a_downstream_trigger(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
-    // This run waits because its host requeued it.
+    // This run is owed, because a shutdown requeued it.
     let requeued = host.run(&host.claim("load", noon() - SECOND)).await;
-    host.store.give_back(&requeued, "drain").await.unwrap();
+    host.store.give_back(&requeued, "draining").await.unwrap();
     let followed = async |at: DateTime<Utc>, target: Target| {
         let mut claim = host.claim("extract", at);
         claim.trigger.target = target;

@@ -23,6 +23,9 @@ use super::database::TestDb;
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);
 
+/// How long an owed run waits.
+pub const WEEK: Duration = Duration::from_secs(7 * 24 * 3_600);
+
 /// The default TTL.
 pub const TTL: Duration = Duration::from_secs(60);
 

@@ -171,9 +171,9 @@ async fn a_concurrent_claim_and_miss_have_one_winner(db: &TestDb) {
 async fn a_pause_blocks_requests_without_even_if_paused(db: &TestDb) {
     let host = Host::new(db, "web-1");
     host.register("backup", "one").await;
-    let before = submit_request(&host, &manual_request("backup")).await;
     host.store.pause(&job("backup"), &pause_request()).await.unwrap();
-    assert_eq!(host.store.claim(&claim(&host, &before)).await.unwrap(), Claimed::Paused);
+    let during = submit_request(&host, &manual_request("backup")).await;
+    assert_eq!(host.store.claim(&claim(&host, &during)).await.unwrap(), Claimed::Paused);
     assert_eq!(db.count("runs", "1 = 1").await, 0);
     let overriding = submit_request(&host, &ManualRequest { even_if_paused: true, ..manual_request("backup") }).await;
     let run: RunKey = host.run(&claim(&host, &overriding)).await;

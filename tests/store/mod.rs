@@ -105,6 +105,7 @@ mod superseding;
 mod taking;
 mod targets;
 mod timeline;
+mod waiting_policy;
 
 mod disagreeing;
 mod fleet;

@@ -25,7 +25,7 @@ on_both_databases!(
     a_changed_pause_keeps_its_start_time,
     consecutive_pauses_are_recorded_separately,
     old_pauses_are_pruned_but_an_active_one_is_kept,
-    a_run_requeued_during_a_pause_is_closed_on_resume,
+    a_run_requeued_during_a_pause_is_closed_at_once,
     a_resumed_job_stays_resumed_when_the_clock_steps_back,
     no_run_is_left_waiting_when_a_pause_races_with_claims,
     a_waiting_run_is_either_taken_or_closed_when_a_pause_races_with_a_take,
@@ -85,14 +85,14 @@ async fn a_pause_records_the_user_and_the_reason(db: &TestDb) {
 async fn a_pause_closes_waiting_runs_but_not_running_ones(db: &TestDb) {
     let host = registered(db).await;
     let requeued = host.claim("backup", noon());
-    host.store.give_back(&host.run(&requeued).await, "drain").await.unwrap();
-    let running = host.run(&host.claim("backup", noon() - SECOND)).await;
-    let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", noon() - 2 * SECOND) };
-    host.store.claim(&waits).await.unwrap();
+    host.store.give_back(&host.run(&requeued).await, "draining").await.unwrap();
     let mut on_host = host.claim("backup", noon());
     on_host.trigger.target = Target::from_column("web-1");
     on_host.claimant.resource = resource("job:backup@web-1");
     host.store.give_back(&host.run(&on_host).await, "drain").await.unwrap();
+    let running = host.run(&host.claim("backup", noon() - SECOND)).await;
+    let waits = Claim { when_held: WhenHeld::Wait(TTL), ..host.claim("backup", noon() - 2 * SECOND) };
+    host.store.claim(&waits).await.unwrap();
     let other = host.claim("restore", noon());
     host.store.give_back(&host.run(&other).await, "drain").await.unwrap();
 
@@ -117,7 +117,7 @@ async fn a_timed_pause_ends_automatically(db: &TestDb) {
     db.freeze_clock(noon() + TTL).await;
     assert_eq!(resume(&host).await, Resumed::NotPaused);
     assert_eq!(last_pause(&host, Target::fleet()).await, Some(Pause { from: noon(), until: Some(noon() + TTL) }));
-    host.run(&claim).await;
+    host.run(&host.claim("backup", noon() + TTL)).await;
 }
 
 async fn a_pause_that_ends_in_the_past_changes_nothing(db: &TestDb) {
@@ -246,13 +246,11 @@ async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
     assert_eq!(db.count("pauses", "1 = 1").await, 1);
 }
 
-async fn a_run_requeued_during_a_pause_is_closed_on_resume(db: &TestDb) {
+async fn a_run_requeued_during_a_pause_is_closed_at_once(db: &TestDb) {
     let host = registered(db).await;
     let requeued = host.run(&host.claim("backup", noon() - SECOND)).await;
     pause(&host, &pause_request()).await;
     host.store.give_back(&requeued, "drain").await.unwrap();
-    assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::NotNow);
-    assert_eq!(resume(&host).await, Resumed::Resumed { from: noon(), closed: 1 });
     assert_eq!(host.store.take(requeued.run, &host.claimant("job:backup")).await.unwrap(), Taken::Gone);
     let closed = row(&host.store, requeued.run).await;
     assert_eq!((closed.state, closed.reason.as_deref()), (RunState::Missed, Some("paused")));

@@ -112,7 +112,7 @@ async fn a_lost_run_is_rerun_up_to_its_limit(db: &TestDb) {
         let waiting = row(&host.store, rerun).await;
         assert_eq!((waiting.state, waiting.attempt, waiting.kind), (RunState::Waiting, attempt, TriggerKind::Rerun));
         assert_eq!((waiting.job.as_str(), waiting.scheduled_at), ("backup", noon()));
-        assert_eq!((waiting.wait_until, waiting.host), (Some(noon() + 90 * SECOND), None));
+        assert_eq!((waiting.wait_until, waiting.host), (Some(noon() + WEEK), None));
         assert_eq!(db.count("runs", &format!("attempt = {attempt} AND reruns_left = {}", 3 - attempt)).await, 1);
         let again = host.take(rerun, "job:backup").await;
         assert!(again.token > run.token);

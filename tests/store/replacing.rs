@@ -18,7 +18,7 @@ on_both_databases!(
     an_older_trigger_replaces_neither_a_newer_run_nor_a_waiting_one,
     a_granted_trigger_supersedes_waiting_runs,
     a_run_that_acquires_the_lock_in_between_is_asked_to_stop,
-    an_older_run_requeued_in_between_is_superseded,
+    an_older_run_requeued_in_between_is_skipped,
     an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for,
     a_retry_of_the_run_is_asked_to_stop,
     a_trigger_that_waits_too_long_is_skipped,
@@ -184,7 +184,7 @@ async fn a_granted_trigger_supersedes_waiting_runs(db: &TestDb) {
     stop(&host, &newest).await;
     // A requeued run is superseded too, by a trigger that waits to replace a run and is then taken.
     let requeued = host.run(&replacing(&host, now - 2 * SECOND)).await;
-    host.store.give_back(&requeued, "draining").await.unwrap();
+    host.store.give_back(&requeued, "no_room").await.unwrap();
     let run = host.run(&Claim { kind: TriggerKind::Manual, ..manual(&host, now - SECOND) }).await;
     let waiting_run = wait_to_replace(&host, now).await;
     assert_eq!(state_of(&host, requeued.run).await, state_with_reason(RunState::Skipped, "superseded"));
@@ -213,7 +213,7 @@ async fn a_run_that_acquires_the_lock_in_between_is_asked_to_stop(db: &TestDb) {
     assert_eq!(open_cancels(&other).await[0].run, second.run);
 }
 
-async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
+async fn an_older_run_requeued_in_between_is_skipped(db: &TestDb) {
     let host = Host::new(db, "web-1");
     let now = db.now().await;
     let first = host.run(&replacing(&host, now - 9 * SECOND)).await;
@@ -221,10 +221,9 @@ async fn an_older_run_requeued_in_between_is_superseded(db: &TestDb) {
     stop(&host, &first).await;
     db.let_places_lapse().await;
     let second = host.run(&replacing(&host, now - SECOND)).await;
-    assert!(host.store.give_back(&second, "draining").await.unwrap());
-    assert_eq!(row(&host.store, second.run).await.state, RunState::Waiting);
+    assert!(host.store.give_back(&second, "no_room").await.unwrap());
+    assert_eq!(state_of(&host, second.run).await, state_with_reason(RunState::Skipped, "already_waiting"));
     host.take(waiting_run, "job:backup").await;
-    assert_eq!(state_of(&host, second.run).await, state_with_reason(RunState::Skipped, "superseded"));
 }
 
 async fn an_unrelated_holder_that_acquires_the_lock_in_between_is_waited_for(db: &TestDb) {

@@ -16,7 +16,7 @@ on_both_databases!(
     a_started_run_is_not_requeued_and_keeps_its_lock,
     requeuing_after_a_takeover_does_not_free_the_lock,
     waiting_runs_are_listed_oldest_first,
-    a_retry_of_an_at_least_once_run_outlasts_a_restart,
+    a_requeued_retry_is_owed,
 );
 
 async fn a_requeued_run_has_no_owner_and_its_lock_is_free(db: &TestDb) {
@@ -133,17 +133,14 @@ async fn waiting_runs_are_listed_oldest_first(db: &TestDb) {
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), expected);
 }
 
-async fn a_retry_of_an_at_least_once_run_outlasts_a_restart(db: &TestDb) {
+async fn a_requeued_retry_is_owed(db: &TestDb) {
     let host = Host::new(db, "web-1");
     db.freeze_clock(noon()).await;
-    let week = 7 * 24 * 3_600 * SECOND;
-    for (name, reruns_left, reason, waits) in
-        [("a", 1, "draining", week), ("b", 0, "draining", PAUSE + TTL), ("c", 1, "no_room", PAUSE + TTL)]
-    {
+    for (name, reruns_left, reason) in [("a", 1, "draining"), ("b", 0, "upgrading"), ("c", 0, "no_room")] {
         let key = host.run(&cronlatch::store::Claim { reruns_left, ..host.claim(name, noon()) }).await;
         let retry = next_attempt(&key);
         host.store.retry(&key, &failure(), retry.run, PAUSE).await.unwrap();
         assert!(host.store.give_back(&retry, reason).await.unwrap());
-        assert_eq!(row(&host.store, retry.run).await.wait_until, Some(noon() + waits), "{name}");
+        assert_eq!(row(&host.store, retry.run).await.wait_until, Some(noon() + PAUSE + WEEK), "{name}");
     }
 }

@@ -19,7 +19,7 @@ async fn running(host: &Host, name: &str) -> RunKey {
     run
 }
 
-/// The delay may be longer than the job's start deadline.
+/// The deadline counts from the end of the delay.
 async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db: &TestDb) {
     let (one, other) = (Host::new(db, "web-1"), Host::new(db, "web-2"));
     db.freeze_clock(noon()).await;
@@ -35,7 +35,10 @@ async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db
         assert!(one.store.give_back(retry, "draining").await.unwrap());
         let waiting = row(&one.store, retry.run).await;
         assert_eq!(waiting.state, RunState::Waiting);
-        assert_eq!((waiting.not_before, waiting.wait_until), (Some(noon() + 40 * SECOND), Some(noon() + 45 * SECOND)));
+        assert_eq!(
+            (waiting.not_before, waiting.wait_until),
+            (Some(noon() + 40 * SECOND), Some(noon() + 40 * SECOND + WEEK))
+        );
     }
     db.freeze_clock(noon() + 40 * SECOND - MILLISECOND).await;
     assert_eq!(other.store.recover(None).await.unwrap(), Recovered::default());
@@ -44,13 +47,13 @@ async fn a_retry_requeued_during_its_delay_keeps_the_delay_and_start_deadline(db
     db.freeze_clock(noon() + 40 * SECOND).await;
     assert_eq!(other.store.waiting(&other.name).await.unwrap().len(), 2);
     let taken = other.take(retries[0].run, "job:taken").await;
-    db.freeze_clock(noon() + 45 * SECOND).await;
+    db.freeze_clock(noon() + 40 * SECOND + WEEK).await;
+    assert!(other.store.start(&taken, noon()).await.unwrap());
     let overdue = other.store.recover(None).await.unwrap().overdue;
     assert_eq!(
         overdue.iter().map(|run| (run.run, run.state)).collect::<Vec<_>>(),
         [(retries[1].run, RunState::Missed)]
     );
-    assert!(other.store.start(&taken, noon()).await.unwrap());
 }
 
 async fn a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay(db: &TestDb) {
@@ -75,7 +78,7 @@ async fn a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay(db: &T
     }
     for rerun in &reruns {
         let times = (rerun.not_before, rerun.wait_until);
-        assert_eq!(times, (Some(noon() + 40 * SECOND), Some(noon() + 40 * SECOND + TTL)), "{rerun:?}");
+        assert_eq!(times, (Some(noon() + 40 * SECOND), Some(noon() + 40 * SECOND + WEEK)), "{rerun:?}");
         assert_eq!((rerun.state, rerun.kind), (RunState::Waiting, TriggerKind::Rerun));
     }
     assert_eq!(host.store.waiting(&host.name).await.unwrap(), []);
@@ -86,7 +89,7 @@ async fn a_retry_lost_during_its_delay_is_rerun_after_the_remaining_delay(db: &T
     db.let_expire("job:crashed").await;
     let rerun = host.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
     let rerun = row(&host.store, rerun).await;
-    assert_eq!((rerun.not_before, rerun.wait_until), (None, Some(noon() + 40 * SECOND + TTL)));
+    assert_eq!((rerun.not_before, rerun.wait_until), (None, Some(noon() + 40 * SECOND + WEEK)));
 }
 
 /// The start proves that the delay was over, whatever the database's clock shows.
@@ -99,6 +102,6 @@ async fn a_retry_lost_after_starting_is_rerun_immediately(db: &TestDb) {
     assert!(host.store.start(&next, noon()).await.unwrap());
     db.let_expire("job:backup").await;
     let rerun = host.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
-    assert_eq!(row(&host.store, rerun).await.wait_until, Some(noon() + TTL));
+    assert_eq!(row(&host.store, rerun).await.wait_until, Some(noon() + WEEK));
     host.take(rerun, "job:backup").await;
 }

@@ -200,7 +200,7 @@ async fn a_requeued_late_run_is_first_again(db: &TestDb) {
     host.store.give_back(&run, "drain").await.unwrap();
     assert_eq!(listed(&host).await, [first]);
     assert_eq!(try_to_take(&host, second).await, Taken::NotNow);
-    assert_eq!(row(&host.store, first).await.wait_until, Some(now + 4 * TTL));
+    assert_eq!(row(&host.store, first).await.wait_until, Some(now + SECOND + WEEK));
     host.take(first, "job:backup").await;
 }
 
@@ -284,9 +284,8 @@ async fn a_late_run_taken_twice_shifts_later_runs_by_the_time_between(db: &TestD
         let run = host.take(first, "job:backup").await;
         assert_eq!(times(&host, second).await, (Some(now + late + TTL), Some(now + late + 6 * TTL)));
         assert_eq!(times(&host, third).await, (Some(now + late + 2 * TTL), Some(now + late + 7 * TTL)));
-        // The run's own deadline does not move.
         assert!(host.store.give_back(&run, "drain").await.unwrap());
-        assert_eq!(times(&host, first).await.1, Some(now + 5 * TTL));
+        assert_eq!(times(&host, first).await.1, Some(now + late + WEEK));
     }
 }
 

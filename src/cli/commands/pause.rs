@@ -14,7 +14,7 @@ use crate::job::JobName;
 use crate::job::instant::{TimeDirection, TimeInput, checked_add, parse};
 use crate::operator::job_lookup::JobLookup;
 use crate::operator::{parse_reason, pause};
-use crate::store::{PauseRequest, Paused, Resumed};
+use crate::store::{Extensions, PauseRequest, Paused, Resumed};
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -76,10 +76,13 @@ impl Pause {
         match db.query(async |store| store.pause(job, &request).await)? {
             Paused::Paused { from, closed } => {
                 let manual_end = format!("you run `cronlatch resume {job}`");
+                let owed =
+                    db.query(async |store| Extensions::of(store).policies().closed_by_pause(job, row.now).await)?;
                 let lines = [
                     pause::paused(job, from, until, row.now, &manual_end),
                     pause::continuing(job, row.under_way),
                     pause::recorded_as_missed(closed),
+                    pause::owed_runs(&owed),
                 ];
                 print(&lines.concat())
             }

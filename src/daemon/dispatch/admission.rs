@@ -1,14 +1,15 @@
 //! Decides when a trigger may be claimed: once it is due and has a run slot.
 //!
 //! A trigger waits for a slot only while its lock is free. If the lock is held, the trigger is claimed without a slot, so
-//! that `overlap` decides its fate as it would on an idle host.
+//! that `overlap` decides its fate as it would on an idle host. The same goes for a trigger whose job already has a run
+//! that waits in the database, where the waiting policy decides between the two.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
 use crate::clock::BootInstant;
@@ -16,17 +17,17 @@ use crate::daemon::context::Context;
 use crate::daemon::database::DatabaseHealth;
 use crate::daemon::scheduler::{DueTrigger, MAX_SLEEP};
 use crate::daemon::slots::{RunSlots, Slot};
-use crate::job::Overlap;
+use crate::job::{Job, JobName, Overlap};
 use crate::lock::split_slot;
 use crate::run::SpawnBackoff;
-use crate::store::Locks;
+use crate::store::{Locks, WaitingRun};
 
 /// How long one reading of the held locks is reused.
 const SNAPSHOT_LIFETIME: Duration = Duration::from_millis(200);
 
 pub(crate) enum Admitted {
     WithSlot(Slot),
-    /// There is no slot, but the lock is held, so the claim is not expected to start a run.
+    /// There is no slot, usually because the lock is held. If the claim is granted, the run is requeued.
     LockHeld,
 }
 
@@ -38,6 +39,8 @@ pub(crate) struct Admission {
     spawn_backoff: SpawnBackoff,
     /// The locks that were held a moment ago. All triggers that find the host full at the same time share one query.
     held_locks: Mutex<Option<(BootInstant, BTreeSet<String>)>>,
+    /// The jobs that had a run waiting in the database at the last poll.
+    waiting_jobs: watch::Sender<BTreeSet<JobName>>,
 }
 
 impl Admission {
@@ -48,7 +51,19 @@ impl Admission {
         slots: Arc<RunSlots>,
         spawn_backoff: SpawnBackoff,
     ) -> Self {
-        Self { ctx, health, locks, slots, spawn_backoff, held_locks: Mutex::default() }
+        Self {
+            ctx,
+            health,
+            locks,
+            slots,
+            spawn_backoff,
+            held_locks: Mutex::default(),
+            waiting_jobs: watch::Sender::default(),
+        }
+    }
+
+    pub(super) fn set_waiting_runs(&self, runs: &[WaitingRun]) {
+        self.waiting_jobs.send_replace(runs.iter().map(|run| run.trigger.job.clone()).collect());
     }
 
     /// Whether this host can start processes, as far as recent attempts show.
@@ -78,15 +93,18 @@ impl Admission {
             slot = &mut slot => return slot.map(Admitted::WithSlot),
             () = sleep(due.time_until_due(self.ctx.clock.now())) => {}
         }
-        if self.is_lock_held(due).await {
+        if self.is_lock_held(&due.job).await {
             return Some(Admitted::LockHeld);
         }
         // A replacing trigger must also stop a run of its job that starts here during the wait.
         let replaces = matches!(due.job.overlap, Overlap::Replace(_));
+        let mut waiting_jobs = self.waiting_jobs.subscribe();
+        let another_waits = |jobs: &BTreeSet<JobName>| jobs.contains(&due.job.name) && self.health.is_reachable();
         tokio::select! {
             biased;
             slot = slot => slot.map(Admitted::WithSlot),
             () = self.slots.until_active(&due.job.name), if replaces => Some(Admitted::LockHeld),
+            true = async { waiting_jobs.wait_for(another_waits).await.is_ok() } => Some(Admitted::LockHeld),
         }
     }
 
@@ -108,11 +126,11 @@ impl Admission {
 
     /// Whether the trigger would be admitted now although the host is full.
     pub(super) async fn skips_slot_queue(&self, due: &DueTrigger) -> bool {
-        self.slots.is_full() && self.is_lock_held(due).await
+        self.slots.is_full() && self.is_lock_held(&due.job).await
     }
 
     /// Whether any slot of the lock is held. If another is granted, the run is requeued. If the query fails, all callers that share it get `false`.
-    async fn is_lock_held(&self, due: &DueTrigger) -> bool {
+    pub(super) async fn is_lock_held(&self, job: &Job) -> bool {
         if !self.health.is_reachable() {
             return false;
         }
@@ -126,6 +144,6 @@ impl Admission {
                 .map(|row| split_slot(row.holder.resource.as_str()).0.to_owned());
             *snapshot = Some((BootInstant::now(), held.collect()));
         }
-        snapshot.as_ref().is_some_and(|(_, held)| held.contains(due.job.resource_on(&self.ctx.host.name).as_str()))
+        snapshot.as_ref().is_some_and(|(_, held)| held.contains(job.resource_on(&self.ctx.host.name).as_str()))
     }
 }

@@ -14,14 +14,14 @@ use super::claim_mutex::ClaimMutexes;
 use crate::clock::{Backoff, BootInstant};
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
-use crate::daemon::jobs::{JobRegistry, ZoneRules, max_reruns};
+use crate::daemon::jobs::{JobRegistry, ZoneRules};
 use crate::daemon::scheduler::{DueTrigger, MAX_DISPATCH_DELAY};
 use crate::events::{self, RunLabel};
 use crate::job::{Job, Overlap};
 use crate::lock::{FencingToken, Owner};
 use crate::run::{Assignment, StopLevel};
 use crate::store::{BlockedOutcome, Claim, Claimant, Claimed, Grant, Runs, WhenHeld};
-use crate::trigger::{ManualDetails, RunId, Trigger, TriggerKind};
+use crate::trigger::{Cause, ManualDetails, RunId, Trigger, TriggerKind, WaitPolicy};
 
 /// How long after it was sent a claim can still be granted. The database refuses one that arrives after the caller's
 /// timeout, at most 10 s, and the row locks that it may wait for time out within the rest.
@@ -277,13 +277,17 @@ pub(super) fn new_claim(ctx: &Context, job: &Job, trigger: Trigger, kind: Trigge
         ttl: job.timing.ttl(),
         expected_now: ctx.clock.expected(),
     };
-    let when_held = match job.overlap {
+    let when_held = when_held(job, Cause::Trigger);
+    let (run, start_deadline, reruns_left) = (RunId::generate(), job.start_deadline, job.max_reruns());
+    Claim { run, trigger, attempt: 1, kind, claimant, when_held, start_deadline, reruns_left }
+}
+
+pub(super) fn when_held(job: &Job, cause: Cause) -> WhenHeld {
+    match WaitPolicy::of(job).wait(cause).for_lock {
         Overlap::Skip => WhenHeld::Skip,
         Overlap::Wait(wait) => WhenHeld::Wait(wait),
         Overlap::Replace(wait) => WhenHeld::Replace(wait),
-    };
-    let (run, start_deadline, reruns_left) = (RunId::generate(), job.start_deadline, max_reruns(job));
-    Claim { run, trigger, attempt: 1, kind, claimant, when_held, start_deadline, reruns_left }
+    }
 }
 
 pub(super) fn assignment(ctx: &Context, jobs: &JobRegistry, job: &Arc<Job>, claim: &Claim) -> Assignment {

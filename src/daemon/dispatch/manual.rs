@@ -1,19 +1,20 @@
 //! Claims manual triggers. They are claimed like scheduled ones, but without ranking: the first host wins.
 //!
 //! A request stays open in the database until a host answers it, so returning early leaves it to the next poll or to
-//! another host.
+//! another host. On a full host it does not wait for a run slot in memory: it becomes a waiting run, so that the
+//! waiting policy applies to it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-use super::admission::Admission;
-use super::claim::{ClaimOutcome, Claimer, label, new_claim};
+use super::admission::{Admission, Admitted};
+use super::claim::{ClaimOutcome, Claimer, label, new_claim, when_held};
 use super::executor::Execute;
 use crate::daemon::context::Context;
 use crate::daemon::database::Database;
@@ -23,14 +24,25 @@ use crate::daemon::scheduler::DueTrigger;
 use crate::events::{self, RunLabel};
 use crate::job::{Job, JobName};
 use crate::run::{NotificationEvent, Notifier};
-use crate::store::{Claimed, MissedStart, OpenStart};
-use crate::trigger::{MissedReason, RequestOutcome, RunId, RunState, TriggerKind};
+use crate::store::{Claim, Claimed, MissedStart, OpenStart};
+use crate::trigger::{Cause, MissedReason, OWED_WAIT, RequestOutcome, RunId, RunState, TriggerKind, WaitPolicy};
 
 /// How long before its start time a request gets a task. Longer than the interval between polls.
 const LEAD: Duration = Duration::from_secs(3);
 
 /// How long a request for a job that this host does not have is left to a host that does.
 const UNKNOWN_JOB_DEADLINE: Duration = Duration::from_secs(3_600);
+
+/// How long a full host leaves a request to the hosts that have a free run slot. Longer than the interval between polls.
+const FULL_HOST_DELAY: Duration = Duration::from_secs(3);
+
+/// Makes a host claim the requests for one job in their order.
+struct ClaimOrder {
+    /// Completes when the previous request has been claimed or given up.
+    previous: Option<oneshot::Receiver<()>>,
+    /// Dropped when this one has.
+    done: oneshot::Sender<()>,
+}
 
 pub(crate) struct ManualTriggers {
     pub ctx: Arc<Context>,
@@ -47,6 +59,7 @@ impl ManualTriggers {
     /// Handles each new list of open requests. Cancel safe: claims run in their own tasks.
     pub(crate) async fn run(self: &Arc<Self>, mut requests: watch::Receiver<Vec<OpenStart>>) {
         let mut claims: HashMap<Uuid, JoinHandle<()>> = HashMap::new();
+        let mut last_claims: HashMap<JobName, oneshot::Receiver<()>> = HashMap::new();
         while requests.changed().await.is_ok() {
             self.db.restore.until_may_claim().await;
             let _work = self.ctx.handover.begin_work().await;
@@ -56,7 +69,10 @@ impl ManualTriggers {
                 if !claims.contains_key(&request.request)
                     && let Some(due) = self.evaluate(&request).await
                 {
-                    claims.insert(request.request, self.ctx.tasks.spawn(self.clone().claim_and_run(due, request)));
+                    let (done, next) = oneshot::channel();
+                    let order = ClaimOrder { previous: last_claims.insert(due.job.name.clone(), next), done };
+                    claims
+                        .insert(request.request, self.ctx.tasks.spawn(self.clone().claim_and_run(due, request, order)));
                 }
             }
         }
@@ -85,9 +101,12 @@ impl ManualTriggers {
     }
 
     fn why_missed(&self, request: &OpenStart, job: Option<&Job>) -> Option<MissedReason> {
+        let cause = Cause::of_request(&request.particulars);
+        let wait = job.map(|job| WaitPolicy::of(job).wait(cause));
         // Only the leader expires the requests for a job that it does not have.
-        let unknown_job_deadline = || self.membership.is_leader().then_some(UNKNOWN_JOB_DEADLINE);
-        let deadline = job.map(|job| job.start_deadline).or_else(unknown_job_deadline)?;
+        let unknown_job_deadline = if cause == Cause::Rerun { OWED_WAIT } else { UNKNOWN_JOB_DEADLINE };
+        let deadline =
+            wait.map(|wait| wait.for_host).or_else(|| self.membership.is_leader().then_some(unknown_job_deadline))?;
         let deadline = TimeDelta::from_std(deadline).unwrap_or(TimeDelta::MAX);
         if !self.ctx.clock.is_untrusted() && self.ctx.clock.now() - request.at > deadline {
             let is_accepted = job.is_none_or(|job| accepts_parameters(job, &request.particulars));
@@ -95,26 +114,41 @@ impl ManualTriggers {
         }
         let (job, host) = (job?, request.host.as_ref().filter(|host| **host == self.ctx.host.name)?);
         let has_daemon = self.membership.live().iter().any(|peer| peer.host.name == *host && peer.host.may_run(job));
-        (!has_daemon).then_some(MissedReason::NoHost)
+        (!has_daemon && !wait?.is_owed).then_some(MissedReason::NoHost)
     }
 
-    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger, request: OpenStart) {
-        let early_by = due.time_until_due(self.ctx.clock.now());
-        let admitted = async {
-            if self.admission.until_due(&due, early_by).await { self.admission.admit(&due).await } else { None }
-        };
+    /// Waits until the request is due and it is its turn to be claimed; `None` if it is given up. Cancel safe.
+    async fn admit(&self, due: &DueTrigger, previous: Option<oneshot::Receiver<()>>) -> Option<Admitted> {
+        if !self.admission.until_due(due, due.time_until_due(self.ctx.clock.now())).await {
+            return None;
+        }
+        let patience = tokio::time::sleep(FULL_HOST_DELAY);
+        if let Some(previous) = previous {
+            previous.await.ok();
+        }
+        tokio::select! {
+            biased;
+            admitted = self.admission.admit(due) => admitted,
+            () = patience => Some(Admitted::LockHeld),
+        }
+    }
+
+    async fn claim_and_run(self: Arc<Self>, mut due: DueTrigger, request: OpenStart, order: ClaimOrder) {
         let admitted = tokio::select! {
             biased;
             // The next version finds the open request.
             () = self.ctx.handover.quiescing() => None,
-            admitted = admitted => admitted,
+            admitted = self.admit(&due, order.previous) => admitted,
         };
         let Some(admitted) = admitted else { return };
         let trigger = request.trigger(&due.job.name, self.ctx.host.target(&due.job));
-        let mut pending = self.claimer.begin(new_claim(&self.ctx, &due.job, trigger, TriggerKind::Manual));
+        let when_held = when_held(&due.job, Cause::of_request(&request.particulars));
+        let claim = Claim { when_held, ..new_claim(&self.ctx, &due.job, trigger, TriggerKind::Manual) };
+        let mut pending = self.claimer.begin(claim);
         let ClaimOutcome::Answered(answer) = self.claimer.send_until_answered(&mut pending, &mut due).await else {
             return;
         };
+        drop(order.done);
         match answer {
             Claimed::Granted(_) | Claimed::Held { .. } => {
                 events::run_requested(label(&pending.claim), &request.by, request.reason.as_deref());

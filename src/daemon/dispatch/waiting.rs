@@ -25,7 +25,7 @@ use crate::lock::FencingToken;
 use crate::run::{Assignment, StopLevel};
 use crate::store::queues::{Place, Turn};
 use crate::store::{BlockedOutcome, Cancel, Claim, Grant, StoreError, Taken, WaitingRun};
-use crate::trigger::Origin;
+use crate::trigger::{Origin, RunId};
 
 /// The polling interval while this host expects a change. Otherwise it polls when woken: by the request poller, each
 /// second while any run waits, and by each run that ends here, and by the release of a lock that it waits for.
@@ -58,13 +58,16 @@ struct PollState {
     spare: Option<Slot>,
     /// The runs that the last poll left in the queue of a lock.
     places: Vec<Place>,
+    /// The listed runs for which the database has seen a held lock. Only an attempt tells it that.
+    seen_blocked: HashSet<RunId>,
 }
 
 struct Attempt {
     waiting: WaitingRun,
     job: Arc<Job>,
     claim: Claim,
-    slot: Slot,
+    /// `None` on a full host, if the attempt only puts the run into the queue of its held lock.
+    slot: Option<Slot>,
     token_floor: FencingToken,
     first_sent: BootInstant,
     /// An unanswered call may still be in flight, so a later error settles nothing.
@@ -136,6 +139,8 @@ impl WaitingRuns {
         }
         let waiting = self.db.store.waiting(&self.ctx.host.name).await?;
         self.waiting_runs.store(waiting.len(), Ordering::Relaxed);
+        self.admission.set_waiting_runs(&waiting);
+        state.seen_blocked = waiting.iter().map(|it| it.run).filter(|run| state.seen_blocked.contains(run)).collect();
         self.blocked.log_ended(&*self.db.store, &waiting).await?;
         self.cancel_obsolete(&waiting).await?;
         if self.membership.is_drained() || !self.admission.can_spawn() {
@@ -149,16 +154,24 @@ impl WaitingRuns {
                 self.keep_places(&earlier_places).await?;
                 confirm_at = BootInstant::now() + INTERVAL;
             }
-            let Some(attempt) = self.prepare(run, state) else { continue };
+            let Some(attempt) = self.prepare(run, state).await else { continue };
             let Attempt { claim, job, .. } = &attempt;
             let place = Place { run: claim.run, lock: claim.claimant.resource.clone(), slots: job.lock_slots() };
             // An attempt of a replacing run also requests the cancellation of the holder.
-            if full_locks.contains(&place.lock) && !matches!(job.overlap, Overlap::Replace(_)) {
-                state.spare = Some(attempt.slot);
+            let needs_attempt = !state.seen_blocked.contains(&place.run) || matches!(job.overlap, Overlap::Replace(_));
+            if full_locks.contains(&place.lock) && !needs_attempt {
+                state.spare = attempt.slot;
                 places.push(place);
                 continue;
             }
-            match self.send(attempt, &mut state.in_doubt, &mut state.spare).await {
+            let has_slot = attempt.slot.is_some();
+            let turn = self.send(attempt, &mut state.in_doubt, &mut state.spare).await;
+            if matches!(turn, Ok(Turn::Full | Turn::Behind | Turn::Granted(_))) {
+                state.seen_blocked.insert(place.run);
+            }
+            match turn {
+                // This host could not start the run, so it must not reserve the lock for it.
+                Ok(_) if !has_slot => {}
                 Ok(Turn::Full) => {
                     full_locks.insert(place.lock.clone());
                     places.push(place);
@@ -179,8 +192,9 @@ impl WaitingRuns {
         self.ctx.is_stopping() || self.ctx.is_quiescing()
     }
 
-    /// Returns an attempt if the run has not expired, this host may run its job and a slot is free.
-    fn prepare(&self, waiting: WaitingRun, state: &mut PollState) -> Option<Attempt> {
+    /// Returns an attempt if the run has not expired, this host may run its job, and a slot is free or the lock is newly
+    /// found held.
+    async fn prepare(&self, waiting: WaitingRun, state: &mut PollState) -> Option<Attempt> {
         if waiting.wait_until <= self.ctx.clock.now() {
             // Until recovery ends it, it keeps the job's next trigger from waiting.
             self.ctx.wakeups.expired_run.notify_one();
@@ -192,11 +206,14 @@ impl WaitingRuns {
                 && (waiting.trigger.origin == Origin::schedule() || accepts_parameters(job, &waiting.particulars))
         };
         let job = self.jobs.current().enabled(&waiting.trigger.job).filter(may_run).cloned()?;
-        let Some(slot) = state.spare.take().or_else(|| self.slots.try_acquire()) else {
+        let slot = state.spare.take().or_else(|| self.slots.try_acquire());
+        if slot.is_none() {
             let place = self.slots.enqueue();
             state.queued.get_or_insert_with(|| Box::pin(place));
-            return None;
-        };
+            if state.seen_blocked.contains(&waiting.run) || !self.admission.is_lock_held(&job).await {
+                return None;
+            }
+        }
         let claim = new_claim(&self.ctx, &job, waiting.trigger.clone(), waiting.kind);
         let claim = Claim { run: waiting.run, attempt: waiting.attempt, ..claim };
         let (token_floor, first_sent) = (self.db.restore.highest_token(), BootInstant::now());
@@ -233,7 +250,7 @@ impl WaitingRuns {
             Ok((Taken::Held(_) | Taken::NotNow | Taken::Gone, turn)) => Ok(turn),
             Err(error) => Err(error),
         };
-        *spare = Some(attempt.slot);
+        *spare = attempt.slot;
         result
     }
 
@@ -243,7 +260,7 @@ impl WaitingRuns {
         let executor = self.executor.clone();
         self.ctx.tasks.spawn(async move {
             if executor.verify(&assignment, &grant, token_floor).await {
-                executor.run(assignment, grant, Admitted::WithSlot(slot)).await;
+                executor.run(assignment, grant, slot.map_or(Admitted::LockHeld, Admitted::WithSlot)).await;
             }
         });
     }

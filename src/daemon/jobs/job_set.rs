@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::config::ReloadableSettings;
 use crate::daemon::host::Host;
-use crate::job::{Job, JobName, OnCrash};
+use crate::job::{Job, JobName};
 use crate::store::{DownstreamJob, JobRegistration, WatchedJob};
 use crate::trigger::RunId;
 
@@ -113,7 +113,7 @@ impl JobSet {
             upstreams: job.after.clone(),
             resource: job.resource_on(&host.name),
             start_deadline: job.start_deadline,
-            reruns_left: max_reruns(job),
+            reruns_left: job.max_reruns(),
         };
         self.downstream.get(&job.name).into_iter().flatten().map(downstream).collect()
     }
@@ -138,6 +138,11 @@ impl JobSet {
         jobs.map(|job| (&job.name, if job.enabled { job.after.as_slice() } else { &[] })).collect()
     }
 
+    /// Returns the enabled jobs with the digests of their definitions.
+    pub(crate) fn definitions(&self) -> Vec<(&Job, &str)> {
+        self.jobs.values().filter(|entry| entry.job.enabled).map(|entry| (&*entry.job, entry.digest.as_str())).collect()
+    }
+
     /// Returns each job's `alert_if_no_success`, if this host accounts for the job.
     pub(crate) fn watched(&self, host: &Host) -> Vec<WatchedJob> {
         let watched = |Entry { job, .. }: &Entry| WatchedJob {
@@ -156,13 +161,5 @@ impl JobSet {
 
     pub(crate) fn longest_ttl(&self, at_least: Duration) -> Duration {
         self.jobs.values().map(|entry| entry.job.timing.ttl().get()).fold(at_least, Duration::max)
-    }
-}
-
-/// Returns how many times a run of the job is repeated after its host crashes.
-pub(crate) fn max_reruns(job: &Job) -> u32 {
-    match job.on_crash {
-        OnCrash::Record => 0,
-        OnCrash::Rerun { max } => max,
     }
 }

@@ -13,7 +13,6 @@ mod time_zones;
 pub(crate) use definition_history::PreviousDefinition;
 pub(crate) use definition_history::{DefinitionHistory, DefinitionsSnapshot};
 pub use job_set::JobSet;
-pub(crate) use job_set::max_reruns;
 pub(crate) use registration::Registrar;
 pub use registry::ConfigValidity;
 pub(crate) use registry::{JobRegistry, accepts_parameters};

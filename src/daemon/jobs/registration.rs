@@ -29,9 +29,11 @@ impl Registrar {
     pub(crate) async fn register(&self, new: &JobSet, old: &JobSet, since: BootInstant) -> Result<(), StoreError> {
         let Context { host, instance, .. } = &*self.ctx;
         self.zones.synchronize().await?;
+        let extensions = self.db.extensions();
+        // These come first, so that a definition is never in force without its policy.
+        extensions.policies().register_policies(&new.definitions()).await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
-        let extensions = self.db.extensions();
         extensions.chains().register_upstreams(&new.upstreams()).await?;
         extensions.queues().set_limits(*instance, &new.settings.lock_slots).await?;
         subscribe(extensions.outbox(), new).await?;

@@ -185,6 +185,9 @@ fn describe_skipped(attempt: &Attempt) -> String {
             let waited = waited.map(|waited| format!(" {waited}")).unwrap_or_default();
             format!("Skipped: it timed out after waiting{waited} for its lock.{}", describe_blocker(attempt))
         }
+        Some(SkipReason::AlreadyWaiting) if attempt.held.is_none() => {
+            "Skipped: another run of the job was already waiting.".to_owned()
+        }
         Some(SkipReason::AlreadyWaiting) => {
             format!("Skipped: an earlier trigger of the job was already waiting, and {holder}.")
         }

@@ -19,11 +19,12 @@ use crate::store::history::queries as history;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::results::downstream_json;
 use crate::store::rows::{self, Row, column, millis};
+use crate::store::runs::policies::{Policies, current_downstream};
 use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, MissedRow, Pruned, Recorded, Recovered, Retention, Retried,
     RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
 };
-use crate::trigger::{RunId, Trigger};
+use crate::trigger::{RunId, Trigger, requeue_is_owed};
 
 #[async_trait]
 impl Runs for PostgresStore {
@@ -32,6 +33,10 @@ impl Runs for PostgresStore {
     }
 
     fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
+        Some(self)
+    }
+
+    fn policies(&self) -> Option<&dyn Policies> {
         Some(self)
     }
 
@@ -81,19 +86,24 @@ impl Runs for PostgresStore {
         let _wake = self.wake_on_drop();
         let row = with_fallback(|text| async move {
             let queue = &self.batches.finishes;
-            let call = if matches!(text, Text::Unchanged) && is_plain_finish(result, followers) {
-                match self.batched(queue, (key.clone(), result.clone())).await? {
-                    Batched::Settled(row, _) => return Ok(row),
-                    Batched::Alone(call) => call,
-                }
-            } else {
-                self.work.call(queue.operation).await?
+            let query = |downstream: &[DownstreamJob], is_looked_up: bool| {
+                self.result_query(sql::FINISH, key, result, text)
+                    .bind(*RunId::generate().as_uuid())
+                    .bind(downstream_json(result, downstream, |lock| text.encode(lock)))
+                    .bind(is_looked_up)
             };
-            let query = self
-                .result_query(sql::FINISH, key, result, text)
-                .bind(*RunId::generate().as_uuid())
-                .bind(downstream_json(result, followers, |lock| text.encode(lock)));
-            self.release_and_notify(call, query).await
+            if matches!(text, Text::Unchanged) && is_plain_finish(result, followers) {
+                let row = match self.batched(queue, (key.clone(), result.clone())).await? {
+                    Batched::Settled(row, _) => row,
+                    Batched::Alone(call) => self.release_and_notify(call, query(&[], false)).await?,
+                };
+                // Otherwise the cluster may have downstream jobs that the caller does not know.
+                if !row.is_null("recorded")? {
+                    return Ok(row);
+                }
+            }
+            let downstream = current_downstream(self, key.run, result, followers).await?;
+            self.release_and_notify(self.work.call(queue.operation).await?, query(&downstream, true)).await
         })
         .await?;
         let lock = lock_at_end(&row)?;
@@ -141,7 +151,7 @@ impl Runs for PostgresStore {
     async fn give_back(&self, key: &RunKey, reason: &str) -> Result<bool, StoreError> {
         let _wake = self.wake_on_drop();
         with_fallback(|text| async move {
-            let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason));
+            let query = self.key_query(sql::REQUEUE, key).bind(text.encode(reason)).bind(requeue_is_owed(reason));
             column(&self.release_and_notify(self.work.call("requeue a run").await?, query).await?, "given")
         })
         .await

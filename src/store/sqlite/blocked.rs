@@ -1,16 +1,20 @@
-//! Decides whether a blocked trigger is skipped, waits or replaces the holder. Mirrors `cronlatch_claim_v5`,
-//! `cronlatch_replace_v1` and `cronlatch_supersede_v1` on PostgreSQL.
+//! Applies the waiting policy: whether a blocked trigger is skipped, waits or replaces the holder, and for how long a run
+//! waits. Mirrors `cronlatch_claim_v5` and `functions/policy.sql` on PostgreSQL.
+
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use sqlx::sqlite::SqliteRow;
 use uuid::Uuid;
 
 use super::encoding::{saturating_add, timestamp};
 use super::transaction::Transaction;
 use super::{Statement, sql};
 use crate::fleet::HostName;
-use crate::store::rows::{column, millis, missing};
+use crate::store::queues::Place;
+use crate::store::rows::{self, Row, column, millis, missing};
 use crate::store::{BlockedOutcome, Claim, Holder, StoreError, WhenHeld};
-use crate::trigger::{RunId, SkipReason, Trigger};
+use crate::trigger::{MissedReason, OWED_WAIT, RunId, RunState, SkipReason, Trigger};
 
 impl Transaction {
     /// Records the outcome of a claim that was not granted its lock. `held` is `None` if the lock is passing to an
@@ -22,7 +26,7 @@ impl Transaction {
         now: DateTime<Utc>,
     ) -> Result<BlockedOutcome, StoreError> {
         match (claim.when_held, held) {
-            (WhenHeld::Wait(_), Some(holder)) if self.is_waiting(&claim.trigger).await? => {
+            (WhenHeld::Wait(_), Some(holder)) if self.other_waits(claim.run, &claim.trigger).await? => {
                 self.skip(claim.run, SkipReason::AlreadyWaiting, holder, now).await
             }
             (WhenHeld::Wait(wait), held) => self.wait(claim.run, "lock_held", held, saturating_add(now, wait)).await,
@@ -40,10 +44,63 @@ impl Transaction {
         }
     }
 
-    /// Whether a trigger of the same job and target is waiting for its lock.
-    pub(super) async fn is_waiting(&mut self, trigger: &Trigger) -> Result<bool, StoreError> {
-        let query = sqlx::query(sql::ANY_WAITING).bind(trigger.job.as_str()).bind(trigger.target.as_str());
-        Ok(self.optional(query).await?.is_some())
+    /// Applies the policy to a run that has just begun to wait, and has been `due` since then or else since now. A pause
+    /// closes it, an owed run gets its deadline, which is returned, and a perishable one is skipped if another waits.
+    pub(super) async fn apply_policy(
+        &mut self,
+        run: RunId,
+        is_owed: bool,
+        due: Option<DateTime<Utc>>,
+    ) -> Result<Option<DateTime<Utc>>, StoreError> {
+        let lookup = sqlx::query(sql::WAIT_STATE).bind(run.to_string()).bind(due.map(timestamp));
+        let Some(row) = self.optional(lookup).await? else { return Ok(None) };
+        let (trigger, now, mut deadline) = (rows::trigger(&row)?, timestamp(row.time("now")?), None);
+        if is_owed || column(&row, "owed")? {
+            let wait = column::<Option<Duration>>(&row, "owed_wait_ms")?.unwrap_or(OWED_WAIT);
+            let until = saturating_add(row.time("since")?, wait).max(row.time("start_by")?);
+            self.all(sqlx::query(sql::MAKE_OWED).bind(run.to_string()).bind(timestamp(until))).await?;
+            deadline = Some(until);
+        }
+        let end = |state: RunState| sqlx::query(sql::END_WAIT).bind(run.to_string()).bind(state.as_str());
+        if column(&row, "paused")? {
+            self.all(end(RunState::Missed).bind(MissedReason::Paused.as_str()).bind(now)).await?;
+        } else if deadline.is_none() {
+            if column(&row, "replaces")? {
+                self.supersede(run, &trigger).await?;
+            }
+            if self.other_waits(run, &trigger).await? {
+                self.all(end(RunState::Skipped).bind(SkipReason::AlreadyWaiting.as_str()).bind(now)).await?;
+            }
+        }
+        Ok(deadline)
+    }
+
+    /// Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder. `row` is
+    /// the result of `TAKE_STATE`.
+    pub(super) async fn block(
+        &mut self,
+        place: Place,
+        row: &SqliteRow,
+        held: Option<&Holder>,
+    ) -> Result<(), StoreError> {
+        let run = place.run.to_string();
+        if let Some(holder) = held
+            && row.is_null("held_lock")?
+        {
+            let query = sqlx::query(sql::RECORD_HOLDER).bind(&run).bind(holder.run.map(|run| run.to_string()));
+            self.all(bind_holder(query, held)).await?;
+        }
+        if !column::<bool>(row, "has_place")? {
+            self.all(sqlx::query(sql::WAIT_FOR_LOCK).bind(&run).bind(timestamp(row.time("now")?))).await?;
+            self.keep_places(&[place]).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether another perishable run of the same job and target is waiting.
+    pub(super) async fn other_waits(&mut self, run: RunId, trigger: &Trigger) -> Result<bool, StoreError> {
+        let query = sqlx::query(sql::OTHER_WAITS).bind(run.to_string());
+        Ok(self.optional(query.bind(trigger.job.as_str()).bind(trigger.target.as_str())).await?.is_some())
     }
 
     /// Requests cancellation of the holder if it is a run of the same job and not of a later trigger. Otherwise returns
@@ -82,7 +139,7 @@ impl Transaction {
         Ok(None)
     }
 
-    /// Skips the job's waiting runs that are older than the replacing trigger.
+    /// Skips the job's perishable waiting runs that are older than the replacing trigger.
     pub(super) async fn supersede(&mut self, run: RunId, trigger: &Trigger) -> Result<(), StoreError> {
         let query = sqlx::query(sql::SUPERSEDE)
             .bind(run.to_string())

@@ -21,8 +21,11 @@ impl Transaction {
         let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
         let lookup = sqlx::query(sql::CLAIM_JOB)
             .bind(claim.trigger.job.as_str())
+            .bind(timestamp(claim.trigger.scheduled_at))
             .bind(claim.trigger.target.as_str())
-            .bind(claim.trigger.origin.as_str());
+            .bind(claim.trigger.origin.as_str())
+            .bind(claim.kind.as_str())
+            .bind(claim.claimant.host.as_str());
         let row = self.one(lookup).await?;
         let now = row.time("now")?;
         let early = between(now, claim.trigger.scheduled_at);
@@ -53,18 +56,37 @@ impl Transaction {
         if of_schedule && is_past(caught_up_through) {
             return refused(Claimed::Settled);
         }
-        let verdict = self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await?;
+        self.insert_and_acquire(claim, slots, &row).await
+    }
+
+    /// Inserts a new run, which gets its lock or is blocked. `row` is the result of `CLAIM_JOB`.
+    async fn insert_and_acquire(
+        &mut self,
+        claim: &Claim,
+        slots: u32,
+        row: &SqliteRow,
+    ) -> Result<(Claimed, Resource), StoreError> {
+        let refused = |answer: Claimed| Ok((answer, claim.claimant.resource.clone()));
+        let (now, is_backlog) = (row.time("now")?, column::<bool>(row, "joins_backlog")?);
+        let is_owed = is_backlog || column(row, "is_rerun")?;
+        let is_behind = is_owed && column(row, "owes_older")?;
+        let verdict = match self.run_turn(claim.run, &claim.trigger, &claim.claimant, slots).await? {
+            Verdict::Free(_) if is_behind => Verdict::Queued(None),
+            verdict => verdict,
+        };
         // If the claim was sent early, the holder may still release the lock by the scheduled time.
+        let early = between(now, claim.trigger.scheduled_at);
         if !early.is_zero() && !matches!(verdict, Verdict::Free(_)) {
             return refused(Claimed::TooEarly { by: early });
         }
         // The waiter for which the lock is reserved may be dead, so no trigger is skipped until it has taken the lock.
         if matches!(verdict, Verdict::Queued(_))
-            && (!matches!(claim.when_held, WhenHeld::Wait(_)) || self.is_waiting(&claim.trigger).await?)
+            && !is_owed
+            && (!matches!(claim.when_held, WhenHeld::Wait(_)) || self.other_waits(claim.run, &claim.trigger).await?)
         {
             return refused(Claimed::TooEarly { by: Duration::from_millis(100) });
         }
-        self.insert_run(claim, now).await?;
+        self.all(insert_query(claim, now).bind(is_owed).bind(is_backlog)).await?;
         let holder = match verdict {
             Verdict::Full(holder) | Verdict::Held(holder) => Some(holder),
             Verdict::Queued(holder) => holder,
@@ -77,12 +99,13 @@ impl Transaction {
                         .bind(taken_from(&grant))
                         .bind(slot.as_str());
                     self.all(query).await?;
-                    if matches!(claim.when_held, WhenHeld::Replace(_)) {
+                    if matches!(claim.when_held, WhenHeld::Replace(_)) && !is_owed {
                         self.supersede(claim.run, &claim.trigger).await?;
                     }
                     return Ok((Claimed::Granted(grant), slot));
                 }
                 Acquired::Held(holder) => Some(holder),
+                Acquired::ClockStepped { .. } if is_owed => None,
                 Acquired::ClockStepped { .. } => {
                     let until = saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline);
                     let became = self.wait(claim.run, "clock_stepped", None, until).await?;
@@ -90,8 +113,14 @@ impl Transaction {
                 }
             },
         };
-        let became = self.record_blocked(claim, holder.as_ref(), now).await?;
-        if !matches!(became, BlockedOutcome::Skipped(_)) {
+        let became = if is_owed {
+            self.wait(claim.run, if is_backlog { "catch_up" } else { "rerun" }, holder.as_ref(), now).await?;
+            BlockedOutcome::Waiting { until: self.apply_policy(claim.run, true, None).await?.unwrap_or(now) }
+        } else {
+            self.record_blocked(claim, holder.as_ref(), now).await?
+        };
+        // A run that is not the job's next must not reserve the lock.
+        if !matches!(became, BlockedOutcome::Skipped(_)) && !is_behind {
             self.keep_places(&[Place { run: claim.run, lock: claim.claimant.resource.clone(), slots }]).await?;
         }
         refused(Claimed::Held { holder, became })
@@ -126,22 +155,6 @@ impl Transaction {
             self.end_turn(&claimant.resource, slot, grant.token, (slots == 1).then_some(1), *run.as_uuid()).await?;
         }
         Ok(acquired)
-    }
-
-    async fn insert_run(&mut self, claim: &Claim, now: DateTime<Utc>) -> Result<(), StoreError> {
-        let claimant = &claim.claimant;
-        let query = trigger_query(sql::CLAIM, claim)
-            .bind(i64::from(claim.attempt))
-            .bind(claim.kind.as_str())
-            .bind(timestamp(now))
-            .bind(claimant.host.as_str())
-            .bind(claimant.instance.to_string())
-            .bind(claimant.owner.public().as_str())
-            .bind(claimant.resource.as_str())
-            .bind(millis(claim.start_deadline))
-            .bind(timestamp(saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline)))
-            .bind(i64::from(claim.reruns_left));
-        self.all(query).await.map(drop)
     }
 
     async fn already_claimed(&mut self, claim: &Claim, row: SqliteRow) -> Result<Claimed, StoreError> {
@@ -202,7 +215,8 @@ impl Transaction {
         slots: u32,
     ) -> Result<(Taken, Turn), StoreError> {
         const GONE: (Taken, Turn) = (Taken::Gone, Turn::Absent);
-        let Some(row) = self.optional(sqlx::query(sql::TAKE_STATE).bind(run.to_string())).await? else {
+        let lookup = sqlx::query(sql::TAKE_STATE).bind(run.to_string()).bind(claimant.host.as_str());
+        let Some(row) = self.optional(lookup).await? else {
             return Ok(GONE);
         };
         let now = row.time("now")?;
@@ -226,8 +240,12 @@ impl Transaction {
         }
         let trigger = rows::trigger(&row)?;
         let replaces = column::<Option<&str>>(&row, "reason")? == Some("replacing");
+        let place = Place { run, lock: claimant.resource.clone(), slots };
         let (holder, turn) = match self.run_turn(run, &trigger, claimant, slots).await? {
-            Verdict::Queued(_) => return Ok((Taken::NotNow, Turn::Behind)),
+            Verdict::Queued(holder) => {
+                self.block(place, &row, holder.as_ref()).await?;
+                return Ok((Taken::NotNow, Turn::Behind));
+            }
             Verdict::Full(holder) => (holder, Turn::Full),
             Verdict::Held(holder) => (holder, Turn::Behind),
             Verdict::Free(slot) => {
@@ -251,6 +269,8 @@ impl Transaction {
                 return Ok((Taken::Granted(grant), Turn::Granted(slot)));
             }
         };
+        self.block(place, &row, Some(&holder)).await?;
+        let replaces = replaces || column(&row, "replaces")?;
         // The holder may have changed. If it is not the job's own run, it came earlier, and this run waits for it.
         if replaces && self.replace(run, &trigger, &claimant.host, &holder).await? == Some(SkipReason::Superseded) {
             self.skip(run, SkipReason::Superseded, &holder, now).await?;
@@ -310,6 +330,22 @@ impl Transaction {
 fn request(claimant: &Claimant, slot: &Resource) -> Acquire {
     let (resource, owner) = (slot.clone(), claimant.owner.clone());
     Acquire { resource, owner, ttl: claimant.ttl, expected_now: claimant.expected_now }
+}
+
+/// Builds `CLAIM` without its last two parameters.
+fn insert_query(claim: &Claim, now: DateTime<Utc>) -> Statement<'_> {
+    let claimant = &claim.claimant;
+    trigger_query(sql::CLAIM, claim)
+        .bind(i64::from(claim.attempt))
+        .bind(claim.kind.as_str())
+        .bind(timestamp(now))
+        .bind(claimant.host.as_str())
+        .bind(claimant.instance.to_string())
+        .bind(claimant.owner.public().as_str())
+        .bind(claimant.resource.as_str())
+        .bind(millis(claim.start_deadline))
+        .bind(timestamp(saturating_add(now.max(claim.trigger.scheduled_at), claim.start_deadline)))
+        .bind(i64::from(claim.reruns_left))
 }
 
 /// Builds the query for an existing run with the claim's trigger and attempt.

@@ -195,8 +195,12 @@ impl Transaction {
                 .bind(late.not_before.map(millis))
                 .bind(millis(late.waits))
                 .bind(millis(late.start_deadline))
-                .bind(i64::from(late.reruns_left));
+                .bind(i64::from(late.reruns_left))
+                .bind(!plan.only_newest);
             self.all(query).await?;
+            if plan.only_newest {
+                self.apply_policy(late.run, false, None).await?;
+            }
         }
         Ok(true)
     }

@@ -19,11 +19,12 @@ use crate::store::batch::is_plain_finish;
 use crate::store::history::queries as history;
 use crate::store::queues::{LockQueues, Turn};
 use crate::store::rows::{self, Row, column, millis};
+use crate::store::runs::policies::{Policies, current_downstream};
 use crate::store::{
     Claim, Claimant, Claimed, DownstreamJob, Finished, LockAtEnd, MissedRow, Pruned, Recorded, Recovered, Retention,
     Retried, RunFilter, RunKey, RunResult, RunRow, Runs, StoreError, Taken, WaitingRun,
 };
-use crate::trigger::{RunId, RunState, Trigger};
+use crate::trigger::{RunId, RunState, Trigger, requeue_is_owed};
 
 #[async_trait]
 impl Runs for SqliteStore {
@@ -32,6 +33,10 @@ impl Runs for SqliteStore {
     }
 
     fn chains(&self) -> Option<&dyn crate::store::runs::chains::Chains> {
+        Some(self)
+    }
+
+    fn policies(&self) -> Option<&dyn Policies> {
         Some(self)
     }
 
@@ -92,13 +97,15 @@ impl Runs for SqliteStore {
             };
             return Ok(Finished { recorded: Recorded::Yes, lock, followed: Vec::new() });
         }
+        let followers = current_downstream(self, key.run, result, followers).await?;
         let mut transaction = self.begin("record a run's result").await?;
         let written = transaction.record_result(key, result).await?;
         let mut followed = Vec::new();
         if result.state == RunState::Succeeded && !matches!(written, WriteOutcome::NotOurs | WriteOutcome::Conflict) {
-            for downstream_job in followers {
+            for downstream_job in &followers {
                 if matches!(written, WriteOutcome::Recorded | WriteOutcome::AfterLoss) {
                     transaction.queue_downstream(key.run, downstream_job).await?;
+                    transaction.apply_policy(downstream_job.run, false, Some(result.finished_at)).await?;
                 }
                 followed.extend(transaction.downstream_run(key.run, &downstream_job.job).await?);
             }
@@ -234,12 +241,8 @@ impl Transaction {
             return Ok(if state == result.state { WriteOutcome::Repeated } else { WriteOutcome::Conflict });
         }
         self.write_result(key.run, result, &row).await?;
-        if result.state == RunState::Lost && state != RunState::Lost {
+        if result.state == RunState::Cancelled || result.state == RunState::Lost && state != RunState::Lost {
             self.rerun(key.run).await?;
-        }
-        if result.state == RunState::Cancelled {
-            let rerun = sqlx::query(sql::RERUN_DRAINED).bind(key.run.to_string()).bind(RunId::generate().to_string());
-            self.all(rerun).await?;
         }
         if result.state == RunState::Succeeded && state == RunState::Lost {
             self.all(sqlx::query(sql::LATE_SUCCESS).bind(key.run.to_string())).await?;
@@ -332,7 +335,7 @@ impl Transaction {
         }
         if requeued {
             self.free_forced(&key.resource, key.token).await?;
-            self.all(sqlx::query(sql::EXTEND_FOR_RESTART).bind(key.run.to_string())).await?;
+            self.apply_policy(key.run, requeue_is_owed(reason), None).await?;
         }
         Ok(requeued)
     }
@@ -358,11 +361,15 @@ impl Transaction {
         row.map(|row| Ok((job.clone(), column(&row, "id")?))).transpose()
     }
 
-    /// Queues the next attempt of a lost run, if one is allowed.
+    /// Queues the next attempt of a run that was lost or that a shutdown stopped, if one is allowed.
     pub(super) async fn rerun(&mut self, lost: RunId) -> Result<Option<RunId>, StoreError> {
         let rerun = RunId::generate();
         let query = sqlx::query(sql::RERUN).bind(lost.to_string()).bind(rerun.to_string());
-        Ok(self.optional(query).await?.map(|_| rerun))
+        if self.optional(query).await?.is_none() {
+            return Ok(None);
+        }
+        self.apply_policy(rerun, true, None).await?;
+        Ok(Some(rerun))
     }
 
     pub(super) async fn free_lock(&mut self, resource: &Resource, token: FencingToken) -> Result<(), StoreError> {

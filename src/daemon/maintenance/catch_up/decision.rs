@@ -6,12 +6,12 @@ use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 
 use super::gaps::{Gaps, gaps};
 use crate::daemon::host::Host;
-use crate::daemon::jobs::{DefinitionHistory, max_reruns};
+use crate::daemon::jobs::DefinitionHistory;
 use crate::daemon::scheduler::{MAX_DISPATCH_DELAY, start_delay};
 use crate::job::schedule::{Schedule, TriggerSpan};
 use crate::job::{CatchUp, Job};
 use crate::store::{CatchUpPlan, JobProgress, LateRun, Pause, RangeKind, RestoreGap, TriggerRange};
-use crate::trigger::{MissedReason, RunId};
+use crate::trigger::{Cause, MissedReason, RunId, WaitPolicy};
 
 /// A watermark further in the future than this was written under a wrong clock, and is reset.
 const MAX_WATERMARK_LEAD: TimeDelta = TimeDelta::minutes(1);
@@ -284,14 +284,15 @@ fn until_next(job: &Job, at: DateTime<Utc>, now: DateTime<Utc>) -> Option<TimeDe
     job.schedule.next_after(at).map(|next| next + start_delay(job) - now)
 }
 
-/// A single late run waits only until the next trigger is due, which it must not follow. In a series, each waits long
-/// enough for those before it.
+/// A single late run waits only until the next trigger is due, which it must not follow. The runs of a series are
+/// owed.
 fn late_run(job: &Job, host: &Host, now: DateTime<Utc>, index: u32, scheduled_at: DateTime<Utc>) -> LateRun {
+    let for_host = WaitPolicy::of(job).wait(Cause::CatchUp).for_host;
     let (not_before, waits) = match job.catch_up {
-        CatchUp::All { spacing, .. } => (spacing * index, job.start_deadline.max(job.catch_up_max_age)),
+        CatchUp::All { spacing, .. } => (spacing * index, for_host),
         CatchUp::Latest | CatchUp::None => {
             let left = until_next(job, scheduled_at, now).map(|left| left.to_std().unwrap_or_default());
-            (Duration::ZERO, left.map_or(job.start_deadline, |left| left.min(job.start_deadline)))
+            (Duration::ZERO, left.map_or(for_host, |left| left.min(for_host)))
         }
     };
     LateRun {
@@ -301,7 +302,7 @@ fn late_run(job: &Job, host: &Host, now: DateTime<Utc>, index: u32, scheduled_at
         not_before: (!not_before.is_zero()).then_some(not_before),
         waits: waits + not_before,
         start_deadline: job.start_deadline,
-        reruns_left: max_reruns(job),
+        reruns_left: job.max_reruns(),
     }
 }
 

@@ -17,9 +17,9 @@ use crate::daemon::jobs::{DefinitionHistory, JobRegistry, ZoneRules};
 use crate::daemon::membership::{HeartbeatReply, Membership, Peer};
 use crate::daemon::scheduler::MAX_DISPATCH_DELAY;
 use crate::events;
-use crate::job::{self, Job, JobName, Overlap, RunOn};
+use crate::job::{Job, JobName, RunOn};
 use crate::run::{NotificationEvent, Notifier, OfflineRuns};
-use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange, WaitingRun};
+use crate::store::{CatchUpPlan, JobProgress, ProgressQuery, RangeKind, StoreError, TriggerRange};
 use crate::trigger::MissedReason;
 
 /// Full scans are needed because requests are kept in memory only, by a host that may be gone.
@@ -117,10 +117,10 @@ impl CatchUp<'_> {
             };
             planners.into_iter().filter(has_plan).map(|(_, progress)| progress).collect::<Vec<_>>()
         });
-        let (mut retry, mut failure, mut waiting) = (Vec::new(), None, None);
+        let (mut retry, mut failure) = (Vec::new(), None);
         for progress in with_plan.await.unwrap_or_default() {
             let Some(job) = job_of(&progress) else { continue };
-            match self.catch_up(job, progress, kind, &mut waiting).await {
+            match self.catch_up(job, progress, kind).await {
                 Ok(true) => {}
                 Ok(false) => retry.push(job),
                 // One error may concern only its job; a second one points to the database.
@@ -141,21 +141,14 @@ impl CatchUp<'_> {
 
     /// Plans and applies one job's catch-up. Returns false if the job needs another scan, for example because one of its
     /// triggers was claimed meanwhile.
-    async fn catch_up(
-        &self,
-        job: &Arc<Job>,
-        progress: JobProgress,
-        kind: ScanKind,
-        waiting: &mut Option<Vec<WaitingRun>>,
-    ) -> Result<bool, StoreError> {
+    async fn catch_up(&self, job: &Arc<Job>, progress: JobProgress, kind: ScanKind) -> Result<bool, StoreError> {
         // Planned again, because the wait of a late run counts from now.
         let planner = self.planner(job, kind);
         // A panic was logged by the hook, and the next scan tries again.
-        let Ok(Some(mut plan)) = spawn_blocking(move || planner.plan(&progress)).await else { return Ok(true) };
+        let Ok(Some(plan)) = spawn_blocking(move || planner.plan(&progress)).await else { return Ok(true) };
         if self.may_still_start(job, &plan) || !self.zones.has_final_triggers(job, plan.through).await {
             return Ok(false);
         }
-        self.limit_to_one_late_run(job, &mut plan, waiting).await?;
         if !self.db.store.catch_up(&plan).await? {
             return Ok(false);
         }
@@ -186,33 +179,6 @@ impl CatchUp<'_> {
         self.ctx.clock.now() < due + job.start_deadline + MAX_DISPATCH_DELAY
             && (self.mutexes.is_taken(&job.name)
                 || job.placement.run_on == RunOn::One && self.membership.eligible_peers().iter().any(may_hold_it))
-    }
-
-    /// A job with `overlap = "skip"` gets no second late run while one is waiting, or they would run back to back.
-    /// `waiting` caches the list of waiting runs for the batch.
-    async fn limit_to_one_late_run(
-        &self,
-        job: &Job,
-        plan: &mut CatchUpPlan,
-        waiting: &mut Option<Vec<WaitingRun>>,
-    ) -> Result<(), StoreError> {
-        if job.overlap != Overlap::Skip || job.catch_up != job::CatchUp::Latest || plan.late.is_empty() {
-            return Ok(());
-        }
-        let waiting = match waiting {
-            Some(waiting) => waiting,
-            None => waiting.insert(self.db.store.waiting(&self.ctx.host.name).await?),
-        };
-        // A further attempt of an earlier trigger does not stand in for a later trigger.
-        if waiting
-            .iter()
-            .any(|run| run.trigger.job == job.name && run.trigger.target == plan.target && run.attempt == 1)
-        {
-            let (kind, reason) = (RangeKind::Missed, MissedReason::Superseded);
-            let superseded = |at| TriggerRange { kind, from: at, to: at, count: 1, reason };
-            plan.ranges.extend(plan.late.drain(..).map(|late| superseded(late.scheduled_at)));
-        }
-        Ok(())
     }
 }
 

@@ -87,8 +87,9 @@ BEGIN
               AND NOT EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > t)
               AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND scheduled_at = p_scheduled_at[n]
                               AND target = p_targets[n] AND origin = p_origins[n] AND attempt = p_attempts[n] OFFSET 0)
-              AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND target = p_targets[n]
-                              AND state IN ('claimed', 'running') OFFSET 0)
+              AND NOT EXISTS (SELECT FROM runs WHERE job = p_jobs[n] AND (target IN (p_targets[n], '') OR p_targets[n] = '')
+                              AND state IN ('waiting', 'claimed', 'running') OFFSET 0)
+              AND NOT EXISTS (SELECT FROM pauses WHERE job = p_jobs[n] AND paused_until > p_scheduled_at[n] OFFSET 0)
               AND NOT EXISTS (SELECT FROM jobs WHERE name = p_jobs[n]
                               AND (paused AND (paused_until IS NULL OR paused_until > t)
                                    OR pruned_through >= p_scheduled_at[n]) OFFSET 0)
@@ -146,6 +147,7 @@ BEGIN
         CROSS JOIN LATERAL (
             SELECT job, target, scheduled_at, state FROM runs
             WHERE id = p_runs[n] AND owner = p_public_owners[n] AND token = p_tokens[n]
+              AND (p_states[n] <> 'succeeded' OR NOT EXISTS (SELECT FROM job_policies WHERE upstream = runs.job OFFSET 0))
             OFFSET 0 FOR UPDATE SKIP LOCKED) AS r
         CROSS JOIN LATERAL (
             SELECT id, expires_at FROM distributed_locks

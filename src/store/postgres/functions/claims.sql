@@ -61,7 +61,12 @@ DECLARE
     g cronlatch_grant_v1;
     r runs%ROWTYPE;
     j record;
+    p job_policies;
+    q requests%ROWTYPE;
     inserted boolean := false;
+    is_backlog boolean;
+    is_owed boolean;
+    is_behind boolean;
     t timestamptz := cronlatch_now_v1();
 BEGIN
     PERFORM set_config('lock_timeout', '500ms', true);
@@ -80,21 +85,24 @@ BEGIN
     IF NOT FOUND THEN
         -- Read after the run: pruning deletes the run and advances pruned_through in one commit, so one of the two
         -- reads shows that the trigger has run.
-        SELECT jobs.pruned_through, p.caught_up_through,
-               jobs.paused AND (jobs.paused_until IS NULL OR jobs.paused_until > t) AS paused
-        INTO j FROM jobs LEFT JOIN job_progress p ON p.job = jobs.name AND p.target = p_target
+        SELECT jobs.pruned_through, w.caught_up_through
+        INTO j FROM jobs LEFT JOIN job_progress w ON w.job = jobs.name AND w.target = p_target
         WHERE jobs.name = p_job;
+        SELECT * INTO q FROM requests WHERE id = cronlatch_request_of_v1(p_origin);
+        p := cronlatch_policy_v1(p_job);
         -- The caller has stopped waiting for the answer.
         IF p_give_up_at < t THEN
             c.outcome := 'too_late';
             c.read_at := t;
             RETURN c;
         END IF;
-        IF j.pruned_through >= p_scheduled_at THEN
+        -- An open request shows that its trigger has not run, however long it has waited.
+        IF j.pruned_through >= p_scheduled_at AND (q.id IS NULL OR q.done_at IS NOT NULL) THEN
             c.outcome := 'forgotten';
             RETURN c;
         END IF;
-        IF j.paused AND NOT cronlatch_overrides_pause_v1(p_origin) THEN
+        IF cronlatch_is_paused_v1(p_job, p_origin, p_trigger, p_scheduled_at
+               + CASE WHEN p_origin = 'schedule' THEN p.start_delay_ms ELSE 0 END * interval '1 millisecond') THEN
             -- The claim is early, and the pause may end by the scheduled time.
             c.outcome := CASE WHEN p_scheduled_at > t THEN 'too_early' ELSE 'paused' END;
             c.early_ms := extract(epoch FROM p_scheduled_at - t) * 1000;
@@ -115,6 +123,13 @@ BEGIN
             RETURN c;
         END IF;
         g := cronlatch_run_turn_v1(p_run, p_job, p_target, p_resource, p_slots, p_owner, p_expected_now);
+        is_backlog := p_origin = 'schedule' AND p.max_backlog > 0
+            AND cronlatch_joins_backlog_v1(p_job, p_target, p.max_backlog);
+        is_owed := is_backlog OR q.rerun_at IS NOT NULL;
+        is_behind := is_owed AND cronlatch_owes_older_v1(p_job, p_target, p_scheduled_at, p_host);
+        IF is_behind AND g.outcome = 'free' THEN
+            g.outcome := 'queued';
+        END IF;
         -- The claim is early, and the holder may release the lock by the scheduled time.
         IF p_scheduled_at > t AND g.outcome <> 'free' THEN
             c.outcome := 'too_early';
@@ -122,16 +137,18 @@ BEGIN
             RETURN c;
         END IF;
         -- The waiter for which the lock is reserved may be dead, so no trigger is skipped until it has taken the lock.
-        IF g.outcome = 'queued' AND (p_when_held <> 'wait' OR cronlatch_is_waiting_v1(p_job, p_target)) THEN
+        IF g.outcome = 'queued' AND NOT is_owed
+           AND (p_when_held <> 'wait' OR cronlatch_other_waits_v1(p_run, p_job, p_target)) THEN
             c.outcome := 'too_early';
             c.early_ms := 100;
             RETURN c;
         END IF;
         INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
-                          owner, resource, start_deadline_ms, start_by, reruns_left)
+                          owner, resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
         VALUES (p_run, p_job, p_scheduled_at, p_target, p_origin, p_attempt, p_trigger, 'claimed', t, p_host, p_instance,
                 p_public_owner, p_resource, p_start_deadline_ms,
-                greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond', p_reruns_left)
+                greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond', p_reruns_left,
+                is_owed, is_backlog)
         ON CONFLICT DO NOTHING;
         inserted := FOUND;
         IF NOT inserted THEN
@@ -177,7 +194,7 @@ BEGIN
     IF g.outcome = 'granted' THEN
         UPDATE runs SET resource = g.resource, token = g.token, claimed_at = g.acquired_at, taken_from = g.prev_token
         WHERE id = p_run;
-        IF p_when_held = 'replace' THEN
+        IF p_when_held = 'replace' AND NOT is_owed THEN
             PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
         END IF;
         c.outcome := 'granted';
@@ -186,7 +203,16 @@ BEGIN
 
     c.outcome := 'held';
     t := cronlatch_now_v1();
-    IF g.outcome = 'clock_stepped' THEN
+    IF is_owed THEN
+        c.state := 'waiting';
+        c.reason := CASE WHEN is_backlog THEN 'catch_up' ELSE 'rerun' END;
+        c.wait_until := t + p.owed_wait_ms * interval '1 millisecond';
+        UPDATE runs SET start_by = c.wait_until WHERE id = p_run;
+        -- A run that is not the job's next must not reserve the lock.
+        INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots)
+        SELECT p_run, p_resource, t, t, p_slots WHERE NOT is_behind
+        ON CONFLICT DO NOTHING;
+    ELSIF g.outcome = 'clock_stepped' THEN
         c.state := 'waiting';
         c.reason := 'clock_stepped';
         c.wait_until := greatest(t, p_scheduled_at) + p_start_deadline_ms * interval '1 millisecond';
@@ -197,7 +223,7 @@ BEGIN
         c.state := CASE WHEN p_when_held = 'wait' OR c.reason = 'replacing' THEN 'waiting' ELSE 'skipped' END;
         IF c.reason = 'replacing' THEN
             PERFORM cronlatch_supersede_v1(p_run, p_job, p_target, p_scheduled_at);
-        ELSIF c.state = 'waiting' AND cronlatch_is_waiting_v1(p_job, p_target) THEN
+        ELSIF c.state = 'waiting' AND cronlatch_other_waits_v1(p_run, p_job, p_target) THEN
             c.state := 'skipped';
             c.reason := 'already_waiting';
         END IF;
@@ -217,13 +243,6 @@ BEGIN
     FROM cronlatch_held_v1(g) AS h
     WHERE id = p_run;
     RETURN c;
-END $$;
-
--- Whether a trigger of the job is waiting for its lock. The job's advisory lock keeps other claims from adding one.
-CREATE OR REPLACE FUNCTION cronlatch_is_waiting_v1(p_job text, p_target text) RETURNS boolean LANGUAGE plpgsql AS $$
-BEGIN
-    RETURN EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
-                   AND reason IN ('lock_held', 'replacing'));
 END $$;
 
 -- Whether a host is drained. The shared advisory lock lasts until the claim commits; cronlatch_drain_v1 waits for it.
@@ -252,7 +271,8 @@ BEGIN
 END $$;
 
 -- Returns 'held' if the job has an active run under a different lock, because its `lock` setting changed or hosts
--- disagree about it. This includes a run that is still stopping after a forced release. Otherwise all fields are NULL.
+-- disagree about it. A run for the fleet and a run for one host exclude each other too, because `run_on` has changed.
+-- This includes a run that is still stopping after a forced release. Otherwise all fields are NULL.
 CREATE OR REPLACE FUNCTION cronlatch_other_run_v1(
     p_job text, p_target text, p_resource text
 ) RETURNS cronlatch_grant_v1 LANGUAGE plpgsql AS $$
@@ -262,7 +282,7 @@ BEGIN
     SELECT 'held', l.resource, l.owner, l.token, l.acquired_at, l.expires_at, cronlatch_now_v1(), o.id
     INTO a.outcome, a.resource, a.owner, a.token, a.acquired_at, a.expires_at, a.now, a.run
     FROM runs o JOIN distributed_locks l ON l.resource = o.resource
-    WHERE o.job = p_job AND o.target = p_target AND o.state IN ('claimed', 'running')
+    WHERE o.job = p_job AND (o.target IN (p_target, '') OR p_target = '') AND o.state IN ('claimed', 'running')
       AND o.resource <> p_resource AND l.released_at IS NULL AND l.expires_at > cronlatch_now_v1()
       AND (l.token = o.token OR EXISTS (
           SELECT FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
@@ -307,9 +327,8 @@ BEGIN
     RETURN 'replacing';
 END $$;
 
--- Skips the job's waiting runs that are older than a replacing trigger: scheduled runs, their later attempts and other
--- replacing runs. Manual, downstream and catch-up runs otherwise stay. A locked row is ignored because it is already
--- being closed, possibly by a late success that would in turn wait for the lock row that this transaction holds.
+-- Skips the job's perishable waiting runs that are older than a replacing trigger. A locked row is ignored because it is
+-- already being closed, possibly by a late success that would in turn wait for the lock row that this transaction holds.
 CREATE OR REPLACE FUNCTION cronlatch_supersede_v1(
     p_run uuid, p_job text, p_target text, p_scheduled_at timestamptz
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -318,9 +337,8 @@ BEGIN
     WHERE id IN (
         SELECT id FROM runs
         WHERE job = p_job AND target = p_target AND state = 'waiting' AND id <> p_run
-          AND (reason = 'replacing' AND scheduled_at <= p_scheduled_at
-               OR trigger = 'schedule' AND scheduled_at < p_scheduled_at
-               OR trigger IN ('retry', 'rerun') AND origin = 'schedule' AND scheduled_at < p_scheduled_at)
+          AND NOT owed AND (reason = 'replacing' AND scheduled_at = p_scheduled_at
+                            OR scheduled_at + interval '0' < p_scheduled_at)
         FOR UPDATE SKIP LOCKED);
 END $$;
 

@@ -214,15 +214,32 @@ BEGIN
     outcome := 'resumed';
 END $$;
 
--- Marks a paused job's waiting runs as missed, except those that override the pause, and returns their number.
+-- Records a paused job's waiting runs and due requests as missed, and returns their number. Retries stay, as does
+-- whatever overrides the pause. The run of a request gets the request's ID.
 CREATE OR REPLACE FUNCTION cronlatch_close_waiting_v1(p_job text, p_now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
     closed bigint;
+    withdrawn bigint;
 BEGIN
     UPDATE runs SET state = 'missed', reason = 'paused', finished_at = p_now
-    WHERE job = p_job AND state = 'waiting' AND NOT cronlatch_overrides_pause_v1(origin);
+    WHERE job = p_job AND state = 'waiting' AND trigger <> 'retry' AND NOT cronlatch_overrides_pause_v1(origin);
     GET DIAGNOSTICS closed = ROW_COUNT;
-    RETURN closed;
+    WITH due AS (
+        UPDATE requests q SET done_at = p_now, outcome = 'missed'
+        WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = p_job AND NOT q.even_if_paused
+          AND coalesce(q.start_at, q.made_at) <= p_now AND NOT EXISTS (
+              SELECT FROM runs r
+              WHERE r.job = p_job AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id::text OFFSET 0)
+        RETURNING q.*)
+    INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
+                      start_deadline_ms, start_by, owed)
+    SELECT q.id, p_job, coalesce(q.start_at, q.made_at),
+           coalesce((SELECT w.target FROM job_progress w WHERE w.job = p_job AND w.target = q.host AND w.digest <> ''), ''),
+           q.id::text, 'manual', 'missed', 'paused', p_now, p_now, 'job:' || p_job, 0, p_now, q.rerun_at IS NOT NULL
+    FROM due q
+    ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS withdrawn = ROW_COUNT;
+    RETURN closed + withdrawn;
 END $$;
 
 -- Whether a run's origin is a manual start request that applies even while the job is paused.

@@ -35,6 +35,9 @@
 --       timestamptz, timestamptz, text, bigint, bigint, integer)
 --   cronlatch_take_v4(uuid, text, uuid, text, text, text, bigint, timestamptz, timestamptz)
 
+-- Superseded by migration 0017.
+--   cronlatch_give_back_v3(uuid, text, text, text, bigint, text)
+
 -- Superseded by migration 0019.
 --   cronlatch_retry_v2(uuid, text, text, text, bigint, text, integer, integer, text, timestamptz, timestamptz, text,
 --       bigint, bigint, uuid, bigint)

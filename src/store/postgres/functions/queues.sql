@@ -19,10 +19,10 @@ SELECT w.lock, w.waiter, w.since, w.seen_at, w.slots, w.host, w.made_by, w.comma
        r.job IS NULL OR (cronlatch_other_run_v1(r.job, r.target, '')).outcome IS NULL AND (
            NOT EXISTS (SELECT FROM jobs j WHERE j.name = r.job AND j.paused
                        AND (j.paused_until IS NULL OR j.paused_until > cronlatch_now_v1()))
-           OR cronlatch_overrides_pause_v1(r.origin)) AS is_ready
+           OR r.trigger = 'retry' OR cronlatch_overrides_pause_v1(r.origin)) AS is_ready
 FROM lock_waiters w
 LEFT JOIN LATERAL (
-    SELECT job, target, origin, scheduled_at FROM runs
+    SELECT job, target, origin, scheduled_at, trigger FROM runs
     WHERE id = w.waiter AND state = 'waiting' AND wait_until > cronlatch_now_v1()
     OFFSET 0) AS r ON true
 WHERE w.command IS NOT NULL OR r.job IS NOT NULL;

@@ -82,34 +82,39 @@ DECLARE
     t timestamptz := cronlatch_now_v1();
 BEGIN
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
-                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
+                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
     SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
-           p.rest_of_pause, p.until, r.resource, r.start_deadline_ms, p.until, r.reruns_left - 1, r.retries
-    FROM runs r CROSS JOIN LATERAL (
-        SELECT b.rest_of_pause, coalesce(b.rest_of_pause, t) + r.start_deadline_ms * interval '1 millisecond' AS until
-        FROM (SELECT CASE WHEN r.started_at IS NULL AND r.not_before > t THEN r.not_before END AS rest_of_pause) b
-    ) p
-    WHERE r.id = p_lost AND r.reruns_left > 0 AND NOT cronlatch_is_cancelled_v1(p_lost)
+           CASE WHEN r.started_at IS NULL AND r.not_before > t THEN r.not_before END, t, r.resource, r.start_deadline_ms,
+           t, r.reruns_left - 1, r.retries, r.backlog
+    FROM runs r WHERE r.id = p_lost AND r.reruns_left > 0 AND NOT cronlatch_is_cancelled_v1(p_lost)
     ON CONFLICT DO NOTHING;
-    RETURN FOUND;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    PERFORM cronlatch_wait_v1(p_rerun, true, t);
+    RETURN true;
 END $$;
 
 -- Queues the next attempt of an at-least-once run that a daemon's shutdown stopped. A shutdown is not a crash, so it
--- does not use up a rerun. The attempt waits for seven days instead of start_deadline: the only host may be rebooting.
+-- does not use up a rerun.
 CREATE OR REPLACE FUNCTION cronlatch_rerun_drained_v1(p_run uuid, p_rerun uuid) RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     t timestamptz := cronlatch_now_v1();
 BEGIN
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
-                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
+                      wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
     SELECT p_rerun, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', t,
-           t + interval '168 hours', r.resource, r.start_deadline_ms, t + interval '168 hours', r.reruns_left, r.retries
+           t, r.resource, r.start_deadline_ms, t, r.reruns_left, r.retries, r.backlog
     FROM runs r
     WHERE r.id = p_run AND r.state = 'cancelled' AND r.reason = 'drained' AND NOT cronlatch_is_cancelled_v1(p_run)
       AND cronlatch_is_at_least_once_v1(r)
     ON CONFLICT DO NOTHING;
-    RETURN FOUND;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    PERFORM cronlatch_wait_v1(p_rerun, true, t);
+    RETURN true;
 END $$;
 
 -- Whether a run's job has on_crash = "rerun". If no reruns are left, an earlier rerun shows it.

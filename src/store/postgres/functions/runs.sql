@@ -74,11 +74,32 @@ BEGIN
     attempt := r.attempt + 1;
     at := t + p_pause_ms * interval '1 millisecond';
     INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance,
-                      owner, resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries)
+                      owner, resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries,
+                      backlog)
     VALUES (p_next, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'retry', 'claimed', t, r.host, r.instance,
             r.owner, r.resource, r.token, t, at, r.start_deadline_ms,
-            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left, r.retries + 1);
+            at + r.start_deadline_ms * interval '1 millisecond', r.reruns_left, r.retries + 1, r.backlog);
     outcome := 'claimed';
+END $$;
+
+-- cronlatch_finish_v5, unless the caller has not looked up the downstream jobs of a success that may have some. It then
+-- writes nothing and returns NULLs.
+CREATE OR REPLACE FUNCTION cronlatch_finish_v6(
+    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_state text,
+    p_exit_code integer, p_signal integer, p_reason text, p_started_at timestamptz, p_finished_at timestamptz,
+    p_output_tail text, p_cpu_ms bigint, p_memory_peak_kib bigint, p_rerun uuid, p_followers text, p_looked_up boolean,
+    OUT recorded text, OUT lock text, OUT forced text, OUT followers text[], OUT followed uuid[]
+) LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    IF p_state = 'succeeded' AND NOT p_looked_up
+       AND EXISTS (SELECT FROM job_policies WHERE upstream = (SELECT job FROM runs WHERE id = p_run)) THEN
+        RETURN;
+    END IF;
+    SELECT * INTO recorded, lock, forced, followers, followed
+    FROM cronlatch_finish_v5(p_run, p_owner, p_public_owner, p_resource, p_token, p_state, p_exit_code, p_signal,
+                             p_reason, p_started_at, p_finished_at, p_output_tail, p_cpu_ms, p_memory_peak_kib, p_rerun,
+                             p_followers);
 END $$;
 
 -- cronlatch_finish_v4, plus the rerun of a run that a shutdown stopped. That function locks the run before the
@@ -216,21 +237,19 @@ BEGIN
     RETURN p_reason;
 END $$;
 
--- cronlatch_give_back_v2, except that a later attempt of an at-least-once run that a shutdown interrupts, typically
--- during a retry delay, waits for seven days. See cronlatch_rerun_drained_v1.
-CREATE OR REPLACE FUNCTION cronlatch_give_back_v3(
-    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text
+-- cronlatch_give_back_v2, after which the run waits as the policy says. p_owed makes a perishable run owed.
+-- A retry needs no advisory lock, and its caller may already have locked rows.
+CREATE OR REPLACE FUNCTION cronlatch_give_back_v4(
+    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text, p_owed boolean
 ) RETURNS boolean LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off AS $$
-DECLARE
-    until timestamptz := cronlatch_now_v1() + interval '168 hours';
 BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    PERFORM pg_advisory_xact_lock(1668246382, hashtext(job)) FROM runs WHERE id = p_run AND trigger <> 'retry';
     IF NOT cronlatch_give_back_v2(p_run, p_owner, p_public_owner, p_resource, p_token, p_reason) THEN
         RETURN false;
     END IF;
-    UPDATE runs r SET wait_until = greatest(start_by, until), start_by = greatest(start_by, until)
-    WHERE r.id = p_run AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt > 1
-      AND cronlatch_is_at_least_once_v1(r);
+    PERFORM cronlatch_wait_v1(p_run, p_owed, cronlatch_now_v1());
     RETURN true;
 END $$;
 

@@ -23,7 +23,7 @@ SET enable_seqscan = off SET jit = off AS $$
 $$;
 
 -- Applies a catch-up plan: advances the watermark, records missed triggers and queues late runs. Returns false if the
--- job's runs, pause or watermark changed since the plan was made.
+-- job's runs, pause or watermark changed since the plan was made. Unless p_only_newest is set, the runs are owed.
 CREATE OR REPLACE FUNCTION cronlatch_catch_up_v2(
     p_job text, p_target text, p_from timestamptz, p_through timestamptz, p_rows_since timestamptz,
     p_rows_seen bigint, p_only_newest boolean, p_kinds text[], p_reasons text[], p_ranges_from timestamptz[],
@@ -63,10 +63,11 @@ BEGIN
     FROM unnest(p_kinds, p_reasons, p_ranges_from, p_ranges_to, p_counts)
          AS m (kind, reason, range_from, range_to, count);
     INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, wait_until,
-                      resource, start_deadline_ms, start_by, reruns_left)
+                      resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
     SELECT l.run, p_job, l.scheduled_at, p_target, 'catch_up', 'waiting', 'catch_up', t,
            t + l.not_before_ms * interval '1 millisecond', t + l.waits_ms * interval '1 millisecond', l.resource,
-           l.start_deadline_ms, t + l.waits_ms * interval '1 millisecond', l.reruns_left
+           l.start_deadline_ms, t + l.waits_ms * interval '1 millisecond', l.reruns_left,
+           NOT p_only_newest, NOT p_only_newest
     FROM unnest(p_runs, p_scheduled_at, p_resources, p_not_before_ms, p_waits_ms, p_start_deadlines_ms, p_reruns_left)
          AS l (run, scheduled_at, resource, not_before_ms, waits_ms, start_deadline_ms, reruns_left)
     WHERE NOT EXISTS (
@@ -76,6 +77,7 @@ BEGIN
         -- Keeps this an index lookup for each late run instead of a join with the job's history.
         OFFSET 0)
     ON CONFLICT DO NOTHING;
+    PERFORM cronlatch_wait_v1(l.run, false, t) FROM unnest(p_runs) AS l (run) WHERE p_only_newest;
     RETURN true;
 END $$;
 
@@ -109,13 +111,12 @@ BEGIN
     RETURN OLD;
 END $$;
 
--- Queues the run of a downstream job once all its upstream jobs have succeeded for the scheduled time and target. The
--- run is recorded as missed if the job is paused, and as skipped if an earlier one is still waiting. When two upstream
--- runs finish at once, each records its success before this call, so the second to get the advisory lock sees both.
+-- Queues the run of a downstream job once all its upstream jobs have succeeded for the scheduled time and target. It is
+-- owed if one of those successes is a manual rerun or belongs to a backlog. When two upstream runs finish at once, each
+-- records its success before this call, so the second to get the advisory lock sees both.
 --
--- A run for a time that has been rerun is a repair. Several days may be repaired at once, so a repair is never skipped,
--- causes no other run to be skipped, and waits for seven days. If pruning has made it unknown whether the job has run
--- or an upstream job has succeeded, the repair is recorded as missed.
+-- If the time has been rerun, pruning can make it unknown whether the job has run or an upstream job has succeeded. The
+-- run is then recorded as missed.
 CREATE OR REPLACE FUNCTION cronlatch_follow_v1(
     p_upstream uuid, p_scheduled_at timestamptz, p_target text, p_run uuid, p_job text, p_upstreams text[],
     p_resource text, p_start_deadline_ms bigint, p_reruns_left integer
@@ -124,11 +125,10 @@ SET enable_seqscan = off SET jit = off AS $$
 DECLARE
     t timestamptz;
     until timestamptz;
-    v_state text := 'waiting';
-    v_reason text := 'after';
+    u runs%ROWTYPE;
     upstream text;
-    has_succeeded boolean;
-    is_repair boolean;
+    found_runs record;
+    is_backlog boolean := false;
     is_pruned boolean := false;
 BEGIN
     PERFORM pg_advisory_xact_lock(1668246382, hashtext(p_job));
@@ -139,43 +139,40 @@ BEGIN
         RETURN;
     END IF;
     FOREACH upstream IN ARRAY p_upstreams LOOP
-        SELECT bool_or(r.state = 'succeeded') INTO has_succeeded
-        FROM cronlatch_runs_for_v1(upstream, p_scheduled_at) r WHERE r.target = p_target;
-        IF has_succeeded IS NULL
+        SELECT bool_or(r.state = 'succeeded') AS has_succeeded,
+               bool_or(r.state = 'succeeded' AND (r.backlog OR r.scheduled_at <> p_scheduled_at)) AS is_backlog
+        INTO found_runs FROM cronlatch_runs_for_v1(upstream, p_scheduled_at) r WHERE r.target = p_target;
+        IF found_runs.has_succeeded IS NULL
            AND EXISTS (SELECT FROM jobs WHERE name = upstream AND pruned_through >= p_scheduled_at) THEN
             is_pruned := true;
-        ELSIF has_succeeded IS NOT TRUE THEN
+        ELSIF found_runs.has_succeeded IS NOT TRUE THEN
             RETURN;
         END IF;
+        is_backlog := is_backlog OR found_runs.is_backlog IS TRUE;
     END LOOP;
-    is_repair := EXISTS (SELECT FROM requests WHERE rerun_at = p_scheduled_at);
+    SELECT * INTO u FROM runs WHERE id = p_upstream;
     IF is_pruned OR EXISTS (SELECT FROM jobs WHERE name = p_job AND pruned_through >= p_scheduled_at) THEN
-        IF NOT is_repair THEN
+        IF EXISTS (SELECT FROM requests WHERE rerun_at = p_scheduled_at) THEN
+            is_pruned := true;
+        -- The job can only have run if this is not the upstream job's first success.
+        ELSIF is_pruned OR ARRAY[p_upstream] <> ARRAY(
+            SELECT r.id FROM cronlatch_runs_for_v1(u.job, p_scheduled_at) r
+            WHERE r.target = p_target AND r.state = 'succeeded') THEN
             RETURN;
         END IF;
-        v_state := 'missed';
-        v_reason := 'history_pruned';
-    ELSIF EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t)) THEN
-        v_state := 'missed';
-        v_reason := 'paused';
-    ELSIF is_repair THEN
-        v_reason := 'repair';
-        until := greatest(until, t + interval '168 hours');
-    ELSIF EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting'
-                  AND reason = 'after' AND wait_until > t) THEN
-        v_state := 'skipped';
-        v_reason := 'already_waiting';
     END IF;
     INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until,
-                      finished_at, resource, start_deadline_ms, start_by, reruns_left)
-    VALUES (p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after', v_state, v_reason, t,
-            CASE WHEN v_state = 'waiting' THEN until END, CASE WHEN v_state <> 'waiting' THEN t END, p_resource,
-            p_start_deadline_ms, until, p_reruns_left)
+                      finished_at, resource, start_deadline_ms, start_by, reruns_left, backlog)
+    VALUES (p_run, p_job, p_scheduled_at, p_target, p_upstream::text, 'after',
+            CASE WHEN is_pruned THEN 'missed' ELSE 'waiting' END, CASE WHEN is_pruned THEN 'history_pruned' ELSE 'after' END,
+            t, CASE WHEN NOT is_pruned THEN until END, CASE WHEN is_pruned THEN t END, p_resource, p_start_deadline_ms,
+            until, p_reruns_left, is_backlog)
     ON CONFLICT DO NOTHING;
+    PERFORM cronlatch_wait_v1(p_run, is_backlog, u.finished_at);
 END $$;
 
--- Claims a waiting run and a slot of its lock if it is the run's turn. Otherwise it writes only on behalf of a replacing
--- run, and the outcome is that of cronlatch_run_turn_v1. Safe to
+-- Claims a waiting run and a slot of its lock if it is the run's turn. Otherwise the run joins the lock's queue, a
+-- replacing run requests the cancellation of the holder, and the outcome is that of cronlatch_run_turn_v1. Safe to
 -- repeat after a lost response. A run that waited for the lock gets a full start deadline from now on. A catch-up run
 -- that starts late delays the rest of its plan (the runs with the same created_at) equally, which preserves their
 -- spacing; its own not_before advances so that the delay is not counted twice if it is requeued.
@@ -224,14 +221,11 @@ BEGIN
     END IF;
     -- Looked at behind the lock: a pause that was under way is over.
     IF r.not_before > t
-       OR EXISTS (SELECT FROM jobs WHERE name = r.job AND paused AND (paused_until IS NULL OR paused_until > t))
-          AND NOT cronlatch_overrides_pause_v1(r.origin)
+       OR cronlatch_is_paused_v1(r.job, r.origin, r.trigger, t)
+       OR NOT cronlatch_is_for_host_v1(r.origin, p_host)
        OR cronlatch_is_drained_v1(p_host)
        OR EXISTS (SELECT FROM restores WHERE held_until IS NULL OR held_until > t)
-       OR r.trigger = 'catch_up' AND EXISTS (
-           SELECT FROM runs o
-           WHERE o.job = r.job AND o.target = r.target AND o.state = 'waiting' AND o.trigger = 'catch_up'
-             AND o.scheduled_at < r.scheduled_at AND o.wait_until > t) THEN
+       OR r.owed AND cronlatch_owes_older_v1(r.job, r.target, r.scheduled_at, p_host) THEN
         c.outcome := 'not_now';
         RETURN c;
     END IF;
@@ -240,7 +234,8 @@ BEGIN
         c.outcome := g.outcome;
         g.outcome := CASE WHEN g.owner IS NOT NULL THEN 'held' END;
         c.lock := g;
-        IF r.reason = 'replacing' AND c.outcome <> 'queued' THEN
+        PERFORM cronlatch_block_v1(r, p_resource, p_slots, g);
+        IF c.outcome <> 'queued' AND (r.reason = 'replacing' OR NOT r.owed AND (cronlatch_policy_v1(r.job)).replaces) THEN
             -- The holder may have changed. If it is not the job's own run, it came earlier, and this run waits for it.
             c.reason := cronlatch_replace_v1(p_run, r.job, r.target, r.scheduled_at, p_host, g.run);
             IF c.reason = 'superseded' THEN
@@ -266,7 +261,7 @@ BEGIN
         SET state = 'claimed', host = p_host, instance = p_instance, owner = p_public_owner, resource = g.resource,
             token = g.token, claimed_at = g.acquired_at, wait_until = NULL, taken_from = g.prev_token,
             -- How long it may wait for its lock is not what it has for its start.
-            start_by = CASE WHEN reason IN ('lock_held', 'replacing')
+            start_by = CASE WHEN reason IN ('lock_held', 'replacing') OR wait_until > start_by
                             THEN greatest(start_by, g.acquired_at + start_deadline_ms * interval '1 millisecond')
                             ELSE start_by END
         WHERE id = p_run;

@@ -21,10 +21,10 @@ pub const START: &str = "SELECT cronlatch_start_v1($1, $2, $3, $4) AS started";
 
 pub const FINISH: &str = "
 SELECT recorded, lock, forced, followers, followed, cronlatch_has_waiters_v1($4) AS has_waiters
-FROM cronlatch_finish_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)";
+FROM cronlatch_finish_v6($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)";
 
 pub const REQUEUE: &str =
-    "SELECT cronlatch_give_back_v3($1, $2, $3, $4, $5, $6) AS given, cronlatch_has_waiters_v1($4) AS has_waiters";
+    "SELECT cronlatch_give_back_v4($1, $2, $3, $4, $5, $6, $7) AS given, cronlatch_has_waiters_v1($4) AS has_waiters";
 
 pub const RETRY: &str = "
 SELECT outcome, attempt
@@ -32,30 +32,28 @@ FROM cronlatch_retry_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, 
 
 pub const QUEUE_RETRY: &str = "
 SELECT outcome, attempt,
-       CASE WHEN outcome = 'claimed' THEN cronlatch_give_back_v3($15, $2, $3, $4, $5, $17) END AS given,
+       CASE WHEN outcome = 'claimed' THEN cronlatch_give_back_v4($15, $2, $3, $4, $5, $17, true) END AS given,
        cronlatch_has_waiters_v1($4) AS has_waiters
 FROM cronlatch_retry_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, true)";
 
-/// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target. They are
+/// Waiting runs that `TAKE` would accept: among owed runs, only the oldest of each job and target. They are
 /// materialized before sorting. On a table that was never analyzed, the planner would otherwise expect so many that it
 /// scans the whole primary key for its order.
 pub const WAITING: &str = "
 WITH clock AS MATERIALIZED (
     SELECT cronlatch_now_v1() AS now
 ), waits AS MATERIALIZED (
-    SELECT id, job, scheduled_at, target, origin, attempt, trigger, created_at, wait_until, not_before, retries
-    FROM runs WHERE state = 'waiting' AND target IN ('', $1)
+    SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.created_at, r.wait_until,
+           r.not_before, r.retries, r.owed, q.parameters, q.rerun_of, q.rerun_at
+    FROM runs r LEFT JOIN requests q ON q.id = cronlatch_request_of_v1(r.origin) AND q.kind = 'start'
+    WHERE r.state = 'waiting' AND r.target IN ('', $1) AND coalesce(q.host, $1) = $1
 ), first AS (
-    SELECT job, target, min(scheduled_at) AS scheduled_at FROM waits, clock
-    WHERE trigger = 'catch_up' AND wait_until > clock.now
+    SELECT job, target, min(scheduled_at) AS scheduled_at FROM waits, clock WHERE owed AND wait_until > clock.now
     GROUP BY job, target
 )
-SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.created_at, r.wait_until,
-       r.retries, q.parameters, q.rerun_of, q.rerun_at
-FROM waits r CROSS JOIN clock LEFT JOIN first f ON f.job = r.job AND f.target = r.target
-LEFT JOIN requests q ON q.id = cronlatch_request_of_v1(r.origin) AND q.kind = 'start'
+SELECT r.* FROM waits r CROSS JOIN clock LEFT JOIN first f ON f.job = r.job AND f.target = r.target
 WHERE (r.not_before IS NULL OR r.not_before <= clock.now)
-  AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
+  AND (NOT r.owed OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
 ORDER BY coalesce((SELECT min(w.since) FROM lock_waiters w WHERE w.waiter = r.id), r.created_at), r.id LIMIT 1000";
 
 pub const TAKE: &str = concat!(

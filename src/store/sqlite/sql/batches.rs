@@ -74,8 +74,9 @@ pub const CLAIM_BATCH: &str = concat!(
   AND NOT EXISTS (SELECT 1 FROM host_drains WHERE host = i.value ->> 5 AND drained_to IS NULL)
   AND NOT EXISTS (SELECT 1 FROM runs WHERE job = i.value ->> 8 AND scheduled_at = i.value ->> 9
                   AND target = i.value ->> 10 AND origin = 'schedule' AND attempt = i.value ->> 11)
-  AND NOT EXISTS (SELECT 1 FROM runs INDEXED BY runs_open_by_job WHERE job = i.value ->> 8 AND target = i.value ->> 10
-                  AND state IN ('waiting', 'claimed', 'running') AND state <> 'waiting')
+  AND NOT EXISTS (SELECT 1 FROM runs INDEXED BY runs_open_by_job WHERE job = i.value ->> 8
+                  AND (target IN (i.value ->> 10, '') OR i.value ->> 10 = '') AND state IN ('waiting', 'claimed', 'running'))
+  AND NOT EXISTS (SELECT 1 FROM pauses WHERE job = i.value ->> 8 AND paused_until > i.value ->> 9)
   AND NOT EXISTS (SELECT 1 FROM jobs WHERE name = i.value ->> 8
                   AND (paused AND (paused_until IS NULL OR paused_until > c.now) OR pruned_through >= i.value ->> 9))
   AND NOT EXISTS (SELECT 1 FROM job_progress WHERE job = i.value ->> 8 AND target = i.value ->> 10
@@ -101,13 +102,15 @@ ON CONFLICT (resource) DO UPDATE SET token = excluded.token, slots = excluded.sl
     return_grants_and_commit!()
 );
 
-/// Joins the requests `i` with their runs `r`, if those are active and no other grant of their locks `l` has followed.
+/// Joins the requests `i` with their runs `r`, if those are active, queue no downstream job, and no other grant of
+/// their locks `l` has followed.
 macro_rules! finishing {
     () => {
         "
 FROM jsonb_each($1) i CROSS JOIN runs r CROSS JOIN distributed_locks l
 WHERE r.id = i.value ->> 5 AND r.owner = i.value ->> 4 AND r.token = i.value ->> 3 AND +r.state IN ('claimed', 'running')
-  AND l.resource = i.value ->> 1 AND l.owner = i.value ->> 2 AND l.token = r.token"
+  AND l.resource = i.value ->> 1 AND l.owner = i.value ->> 2 AND l.token = r.token
+  AND (i.value ->> 6 <> 'succeeded' OR NOT EXISTS (SELECT 1 FROM job_policies WHERE upstream = r.job))"
     };
 }
 

@@ -124,12 +124,24 @@ UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until 
 pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
-/// Closes the waiting runs of a job that is or was paused, except manual triggers that override the pause.
+/// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes.
 pub const CLOSE_WAITING: &str = "
 UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
-WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND NOT EXISTS (
+WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger <> 'retry' AND NOT EXISTS (
     SELECT 1 FROM requests q WHERE q.id = runs.origin AND q.kind = 'start' AND q.even_if_paused)
-RETURNING id";
+RETURNING id;
+INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
+                  start_deadline_ms, start_by, owed)
+SELECT q.id, $1, coalesce(q.start_at, q.made_at),
+       coalesce((SELECT p.target FROM job_progress p WHERE p.job = $1 AND p.target = q.host AND p.digest <> ''), ''),
+       q.id, 'manual', 'missed', 'paused', $2, $2, 'job:' || $1, 0, $2, q.rerun_at IS NOT NULL
+FROM requests q
+WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = $1 AND NOT q.even_if_paused
+  AND coalesce(q.start_at, q.made_at) <= $2 AND NOT EXISTS (
+      SELECT 1 FROM runs r WHERE r.job = $1 AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id)
+RETURNING id;
+UPDATE requests SET done_at = $2, outcome = 'missed'
+WHERE done_at IS NULL AND job = $1 AND EXISTS (SELECT 1 FROM runs r WHERE r.id = requests.id AND r.state = 'missed')";
 
 macro_rules! pause_columns {
     () => {
@@ -234,10 +246,10 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, (SELECT now FROM cronlatch_now_v1))";
 
 pub const INSERT_CATCH_UP_RUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, trigger, state, reason, created_at, not_before, wait_until, resource,
-                  start_deadline_ms, start_by, reruns_left)
+                  start_deadline_ms, start_by, reruns_left, owed, backlog)
 SELECT $1, $2, $4, $3, 'catch_up', 'waiting', 'catch_up', c.now,
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($6 / 1000.0) || ' seconds'),
        strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds'), $5, $8,
-       strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds'), $9
+       strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '+' || ($7 / 1000.0) || ' seconds'), $9, $10, $10
 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";

@@ -5,6 +5,9 @@
 //! contains their condition verbatim, so `state IN ('waiting', 'claimed', 'running')` appears even next to a narrower
 //! condition.
 
+#[macro_use]
+mod policy;
+
 mod batches;
 mod checkup;
 mod holds;
@@ -26,6 +29,7 @@ pub(super) use holds::*;
 pub(super) use hosts::*;
 pub(super) use jobs::*;
 pub(super) use locks::*;
+pub(super) use policy::*;
 pub(super) use pruning::*;
 pub(super) use queues::*;
 pub(super) use recovery::*;
@@ -53,11 +57,13 @@ mod tests {
     use crate::store::timeline::queries as timeline;
 
     /// Statements that run frequently or under the write lock.
-    const OPEN_RUN_STATEMENTS: [&str; 22] = [
+    const OPEN_RUN_STATEMENTS: [&str; 24] = [
         AHEAD,
         SLOT_HOLDERS,
         LOCK_STATE,
-        ANY_WAITING,
+        CLAIM_JOB,
+        OTHER_WAITS,
+        WAIT_STATE,
         PENDING_REQUESTS,
         CLOSE_WAITING,
         QUEUE_DOWNSTREAM,

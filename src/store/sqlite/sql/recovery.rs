@@ -36,59 +36,35 @@ RETURNING id, job, scheduled_at, target, origin, attempt, host, resource, token,
           EXISTS (SELECT 1 FROM forced_releases f
                   WHERE f.resource = runs.resource AND f.from_token = runs.token) AS forced";
 
-/// Queues the next attempt of a lost run if it has reruns left and no cancellation request. A run that was lost during
-/// its retry delay keeps the rest of that delay.
+/// Queues the next attempt of a run that was lost or that a shutdown stopped. See `cronlatch_rerun_v2` and
+/// `cronlatch_rerun_drained_v1` in `postgres/functions`.
 pub const RERUN: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at, not_before,
-                  wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
-SELECT $2, l.job, l.scheduled_at, l.target, l.origin, l.attempt + 1, 'rerun', 'waiting', 'rerun', l.now, l.rest_of_pause,
-       l.until, l.resource, l.start_deadline_ms, l.until, l.reruns_left - 1, l.retries
-FROM (
-    SELECT p.*, strftime('%Y-%m-%dT%H:%M:%fZ', coalesce(p.rest_of_pause, p.now),
-                         '+' || (p.start_deadline_ms / 1000.0) || ' seconds') AS until
-    FROM (
-        SELECT r.*, c.now, CASE WHEN r.started_at IS NULL AND r.not_before > c.now THEN r.not_before END AS rest_of_pause
-        FROM runs r CROSS JOIN cronlatch_now_v1 c WHERE r.id = $1
-    ) p
-) l
-WHERE l.reruns_left > 0 AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = l.id AND q.kind = 'cancel')
+                  wait_until, resource, start_deadline_ms, start_by, reruns_left, retries, backlog)
+SELECT $2, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', c.now,
+       CASE WHEN r.started_at IS NULL AND r.not_before > c.now THEN r.not_before END,
+       c.now, r.resource, r.start_deadline_ms, c.now, r.reruns_left - (r.state = 'lost'), r.retries, r.backlog
+FROM runs r CROSS JOIN cronlatch_now_v1 c
+WHERE r.id = $1 AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel')
+  AND (r.state = 'lost' AND r.reruns_left > 0
+       OR r.state = 'cancelled' AND r.reason = 'drained' AND (r.reruns_left > 0 OR EXISTS (
+           SELECT 1 FROM runs o
+           WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
+             AND o.trigger = 'rerun')))
 ON CONFLICT DO NOTHING
 RETURNING id";
 
-/// Whether the job of the run `r` has `on_crash = "rerun"`. Without reruns left, an earlier rerun shows it.
-macro_rules! is_at_least_once {
-    () => {
-        "(r.reruns_left > 0 OR EXISTS (
-    SELECT 1 FROM runs o
-    WHERE o.job = r.job AND o.scheduled_at = r.scheduled_at AND o.target = r.target AND o.origin = r.origin
-      AND o.trigger = 'rerun'))"
-    };
-}
-
-/// See `cronlatch_give_back_v3` in `postgres/functions`.
-pub const EXTEND_FOR_RESTART: &str = concat!(
-    "
-UPDATE runs AS r SET wait_until = max(r.start_by, c.until), start_by = max(r.start_by, c.until)
-FROM (SELECT strftime('%Y-%m-%dT%H:%M:%fZ', now, '+7 days') AS until FROM cronlatch_now_v1) c
-WHERE r.id = $1 AND r.state = 'waiting' AND r.reason = 'draining' AND r.attempt > 1 AND ",
-    is_at_least_once!()
-);
-
-/// See `cronlatch_rerun_drained_v1` in `postgres/functions`.
-pub const RERUN_DRAINED: &str = concat!("
-INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, reason, created_at,
-                  wait_until, resource, start_deadline_ms, start_by, reruns_left, retries)
-SELECT $2, r.job, r.scheduled_at, r.target, r.origin, r.attempt + 1, 'rerun', 'waiting', 'rerun', c.now,
-       c.until, r.resource, r.start_deadline_ms, c.until, r.reruns_left, r.retries
-FROM runs r CROSS JOIN (SELECT now, strftime('%Y-%m-%dT%H:%M:%fZ', now, '+7 days') AS until FROM cronlatch_now_v1) c
-WHERE r.id = $1 AND r.reason = 'drained' AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.run = r.id AND q.kind = 'cancel')
-  AND ", is_at_least_once!(), "
-ON CONFLICT DO NOTHING");
-
+/// A perishable run that ends in the queue of its lock is skipped, unless the lock is free and no host has confirmed the
+/// run's place. Any other run is missed.
 pub const OVERDUE: &str = "
 UPDATE runs
-SET state = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'skipped' ELSE 'missed' END,
-    reason = CASE WHEN reason IN ('lock_held', 'replacing') THEN 'wait_timed_out' ELSE 'start_deadline' END,
+SET (state, reason) = (
+    SELECT iif(is_skipped, 'skipped', 'missed'), iif(is_skipped, 'wait_timed_out', 'start_deadline') FROM (
+        SELECT NOT runs.owed AND (runs.reason IN ('lock_held', 'replacing') OR EXISTS (
+            SELECT 1 FROM lock_waiters p WHERE p.waiter = runs.id AND (
+                p.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', runs.wait_until, '-3 seconds')
+                OR EXISTS (SELECT 1 FROM distributed_locks l WHERE l.resource = p.lock AND l.expires_at > runs.wait_until))
+        )) AS is_skipped)),
     finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE id IN (
     SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c

@@ -4,18 +4,25 @@ mod chains;
 
 pub use chains::*;
 
-/// The job state that a claim checks before it inserts the run.
-pub const CLAIM_JOB: &str = "
-SELECT c.now, j.pruned_through, p.caught_up_through,
-       j.paused AND (j.paused_until IS NULL OR j.paused_until > c.now) AND NOT EXISTS (
-           SELECT 1 FROM requests q WHERE q.id = $3 AND q.kind = 'start' AND q.even_if_paused) AS paused
-FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1
-LEFT JOIN job_progress p ON p.job = j.name AND p.target = $2";
+/// What a claim checks before it inserts the run. The parameters are the trigger's job, scheduled time, target and origin,
+/// its kind and the host. An open request shows that its trigger has not run, whatever has been pruned.
+#[rustfmt::skip]
+pub const CLAIM_JOB: &str = concat!("
+SELECT c.now, CASE WHEN q.id IS NULL OR q.done_at IS NOT NULL THEN j.pruned_through END AS pruned_through,
+       p.caught_up_through, q.rerun_at IS NOT NULL AS is_rerun, ", owes_older!("$1", "$3", "$2", "$6"), " AS owes_older,
+       $4 = 'schedule' AND (
+           SELECT count(*) > 0 AND count(*) FILTER (WHERE o.state = 'waiting') < coalesce(", policy!("max_backlog", "$1"), ", 0)
+           FROM runs o WHERE o.job = $1 AND o.target = $3 AND o.state IN ('waiting', 'claimed', 'running') AND o.backlog
+       ) AS joins_backlog,
+       ", is_paused!("$1", "$4", "$5", plus_millis!(
+           "$2", concat!("($4 = 'schedule') * coalesce(", policy!("start_delay_ms", "$1"), ", 0)"))), " AS paused
+FROM cronlatch_now_v1 c LEFT JOIN jobs j ON j.name = $1 LEFT JOIN requests q ON q.id = $4
+LEFT JOIN job_progress p ON p.job = j.name AND p.target = $3");
 
 pub const CLAIM: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
-                  resource, start_deadline_ms, start_by, reruns_left)
-VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15)";
+                  resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
+VALUES ($1, $2, $3, $4, $5, $6, $7, 'claimed', $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)";
 
 pub const CLAIMED: &str = "
 SELECT id, host, owner, state, reason, wait_until, resource, token FROM runs
@@ -53,11 +60,13 @@ FROM distributed_locks l CROSS JOIN cronlatch_now_v1 c
 WHERE l.resource = $1 AND l.owner = $2 AND l.token = $3";
 
 /// Finds an active run of this job under a different lock, because its `lock` setting changed or differs between hosts.
-/// Includes a force-released run that is still stopping.
+/// A run for the fleet and a run for one host exclude each other too, because `run_on` has changed. Includes a
+/// force-released run that is still stopping.
 pub const OTHER_RUN: &str = "
 SELECT l.resource, l.owner, l.token, l.acquired_at, l.expires_at, c.now, o.id AS lock_run
 FROM cronlatch_now_v1 c CROSS JOIN runs o JOIN distributed_locks l ON l.resource = o.resource
-WHERE o.job = $1 AND o.target = $2 AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
+WHERE o.job = $1 AND (o.target IN ($2, '') OR $2 = '')
+  AND o.state IN ('waiting', 'claimed', 'running') AND o.state <> 'waiting'
   AND o.resource <> $3 AND l.released_at IS NULL AND l.expires_at > c.now
   AND (l.token = o.token OR EXISTS (
       SELECT 1 FROM forced_releases f WHERE f.token = l.token AND f.from_token = o.token))
@@ -74,12 +83,6 @@ LIMIT 1";
 
 pub const CLAIM_GRANTED: &str =
     "UPDATE runs SET token = $2, claimed_at = $3, taken_from = $4, resource = $5 WHERE id = $1";
-
-pub const ANY_WAITING: &str = "
-SELECT id FROM runs
-WHERE job = $1 AND target = $2 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting'
-  AND reason IN ('lock_held', 'replacing')
-LIMIT 1";
 
 pub const CLAIM_SKIPPED: &str = "
 UPDATE runs SET state = 'skipped', reason = $2, blocked_by = $3, owner = NULL, finished_at = $4,
@@ -104,14 +107,12 @@ INSERT INTO requests (id, kind, job, run, made_by, made_at, replaced_by)
 SELECT $1, 'cancel', $2, $3, $4, c.now, $5 FROM cronlatch_now_v1 c WHERE true
 ON CONFLICT DO NOTHING";
 
-/// Skips a job's waiting scheduled runs, and their later attempts, that are older than a replacing trigger. Manual,
-/// downstream and catch-up runs are kept, unless they are themselves waiting to replace a run.
+/// Skips a job's perishable waiting runs that are older than a replacing trigger.
 pub const SUPERSEDE: &str = "
 UPDATE runs
 SET state = 'skipped', reason = 'superseded', blocked_by = $1, finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE job = $2 AND target = $3 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND id <> $1
-  AND (reason = 'replacing' AND scheduled_at <= $4 OR trigger = 'schedule' AND scheduled_at < $4
-       OR trigger IN ('retry', 'rerun') AND origin = 'schedule' AND scheduled_at < $4)";
+  AND NOT owed AND (reason = 'replacing' AND +scheduled_at = $4 OR +scheduled_at < $4)";
 
 pub const UNCLAIMED: &str = "
 SELECT id FROM runs WHERE job = $1 AND scheduled_at = $2 AND target = $3 AND origin = $4 AND attempt = 1";
@@ -199,18 +200,19 @@ FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.owner = $2 AND r.token = 
 /// the end of that delay.
 pub const RETRY: &str = "
 INSERT INTO runs (id, job, scheduled_at, target, origin, attempt, trigger, state, created_at, host, instance, owner,
-                  resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries)
+                  resource, token, claimed_at, not_before, start_deadline_ms, start_by, reruns_left, retries, backlog)
 SELECT $2, job, scheduled_at, target, origin, attempt + 1, 'retry', 'claimed', $3, host, instance, owner, resource,
        token, $3, $4, start_deadline_ms,
-       strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left, retries + 1
+       strftime('%Y-%m-%dT%H:%M:%fZ', $4, '+' || (start_deadline_ms / 1000.0) || ' seconds'), reruns_left, retries + 1,
+       backlog
 FROM runs WHERE id = $1";
 
-/// Waiting runs that `TAKE` would accept: among catch-up runs, only the oldest of each job and target.
+/// Waiting runs that `TAKE` would accept: among owed runs, only the oldest of each job and target.
 pub const WAITING: &str = "
 WITH first AS MATERIALIZED (
     SELECT job, target, min(scheduled_at) AS scheduled_at FROM runs CROSS JOIN cronlatch_now_v1 c
-    WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger = 'catch_up'
-      AND target IN ('', $1) AND wait_until > c.now
+    WHERE state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND owed AND target IN ('', $1)
+      AND wait_until > c.now AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = runs.origin AND e.host <> $1)
     GROUP BY job, target
 )
 SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.created_at, r.wait_until,
@@ -218,29 +220,26 @@ SELECT r.id, r.job, r.scheduled_at, r.target, r.origin, r.attempt, r.trigger, r.
 FROM runs r CROSS JOIN cronlatch_now_v1 c LEFT JOIN first f ON f.job = r.job AND f.target = r.target
 LEFT JOIN requests q ON q.id = r.origin AND q.kind = 'start'
 WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.target IN ('', $1)
-  AND (r.not_before IS NULL OR r.not_before <= c.now)
-  AND (r.trigger <> 'catch_up' OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
+  AND coalesce(q.host, $1) = $1 AND (r.not_before IS NULL OR r.not_before <= c.now)
+  AND (NOT r.owed OR f.scheduled_at IS NULL OR f.scheduled_at >= r.scheduled_at)
 ORDER BY coalesce((SELECT min(p.since) FROM lock_waiters p WHERE p.waiter = r.id), r.created_at), r.id LIMIT 1000";
 
-pub const TAKE_STATE: &str = "
+#[rustfmt::skip]
+pub const TAKE_STATE: &str = concat!("
 SELECT c.now, r.state, r.reason, r.owner, r.resource, r.token, r.job, r.target, r.scheduled_at, r.origin, r.wait_until,
-       r.not_before > c.now
-       OR EXISTS (SELECT 1 FROM jobs j WHERE j.name = r.job AND j.paused
-                  AND (j.paused_until IS NULL OR j.paused_until > c.now))
-          AND NOT EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.kind = 'start' AND q.even_if_paused)
-       OR r.trigger = 'catch_up' AND EXISTS (
-           SELECT 1 FROM runs o
-           WHERE o.job = r.job AND o.target = r.target AND o.state IN ('waiting', 'claimed', 'running') AND o.state = 'waiting'
-             AND o.trigger = 'catch_up'
-             AND o.scheduled_at < r.scheduled_at AND o.wait_until > c.now) AS not_now
-FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1";
+       r.held_lock, EXISTS (SELECT 1 FROM lock_waiters WHERE waiter = r.id) AS has_place,
+       NOT r.owed AND coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
+       r.not_before > c.now OR ", is_paused!("r.job", "r.origin", "r.trigger", "c.now"), "
+       OR EXISTS (SELECT 1 FROM requests q WHERE q.id = r.origin AND q.host <> $2)
+       OR r.owed AND ", owes_older!("r.job", "r.target", "r.scheduled_at", "$2"), " AS not_now
+FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1");
 
 /// Time spent waiting for the lock does not count toward the start deadline.
 pub const TAKE: &str = "
 UPDATE runs
 SET state = 'claimed', host = $2, instance = $3, owner = $4, resource = $5, token = $6, claimed_at = $7,
     wait_until = NULL, taken_from = $8,
-    start_by = CASE WHEN reason IN ('lock_held', 'replacing')
+    start_by = CASE WHEN reason IN ('lock_held', 'replacing') OR wait_until > start_by
                     THEN max(start_by, strftime('%Y-%m-%dT%H:%M:%fZ', $7, '+' || (start_deadline_ms / 1000.0) || ' seconds'))
                     ELSE start_by END
 WHERE id = $1 AND state = 'waiting'";

@@ -12,7 +12,7 @@ macro_rules! has_run {
 #[rustfmt::skip]
 pub const QUEUE_DOWNSTREAM: &str = concat!("
 WITH finished AS MATERIALIZED (
-    SELECT r.id, coalesce(q.rerun_at, r.scheduled_at) AS at, r.target, c.now,
+    SELECT r.id, r.job, coalesce(q.rerun_at, r.scheduled_at) AS at, r.target, c.now,
            EXISTS (SELECT 1 FROM requests p WHERE p.rerun_at = coalesce(q.rerun_at, r.scheduled_at)) AS is_repair
     FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 LEFT JOIN requests q ON q.id = r.origin
 ), lacking AS MATERIALIZED (
@@ -21,26 +21,23 @@ WITH finished AS MATERIALIZED (
     FROM finished f CROSS JOIN json_each($4) u WHERE NOT ", has_run!("u.value", "r.state = 'succeeded'"), "
 ), due AS MATERIALIZED (
     SELECT f.*,
-           CASE WHEN j.pruned_through >= f.at OR EXISTS (SELECT 1 FROM lacking) THEN 'history_pruned'
-                WHEN j.paused AND (j.paused_until IS NULL OR j.paused_until > f.now) THEN 'paused'
-                WHEN f.is_repair THEN 'repair'
-                WHEN EXISTS (SELECT 1 FROM runs w WHERE w.job = $3 AND w.target = f.target
-                             AND w.state IN ('waiting', 'claimed', 'running') AND w.state = 'waiting'
-                             AND w.reason = 'after' AND w.wait_until > f.now) THEN 'already_waiting'
-                ELSE 'after' END AS reason,
-           strftime('%Y-%m-%dT%H:%M:%fZ', f.now, '+' || (max($6, f.is_repair * 604800000) / 1000.0) || ' seconds') AS until
+           coalesce(j.pruned_through >= f.at, false) OR EXISTS (SELECT 1 FROM lacking) AS is_pruned,
+           EXISTS (SELECT 1 FROM json_each($4) u
+                   WHERE ", has_run!("u.value", "r.state = 'succeeded' AND (r.backlog OR r.scheduled_at <> f.at)"), "
+           ) AS is_backlog,
+           ", plus_millis!("f.now", "$6"), " AS until
     FROM finished f LEFT JOIN jobs j ON j.name = $3
     WHERE NOT EXISTS (SELECT 1 FROM lacking WHERE NOT is_pruned)
       AND NOT ", has_run!("$3", "(r.trigger = 'after' OR r.scheduled_at <> f.at)"), "
 )
 INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, wait_until, finished_at,
-                  resource, start_deadline_ms, start_by, reruns_left)
-SELECT $2, $3, at, target, id, 'after',
-       CASE WHEN reason IN ('after', 'repair') THEN 'waiting' WHEN reason = 'already_waiting' THEN 'skipped'
-            ELSE 'missed' END,
-       reason, now, CASE WHEN reason IN ('after', 'repair') THEN until END,
-       CASE WHEN reason NOT IN ('after', 'repair') THEN now END, $5, $6, until, $7
-FROM due WHERE is_repair OR reason <> 'history_pruned'
+                  resource, start_deadline_ms, start_by, reruns_left, owed, backlog)
+SELECT $2, $3, at, target, id, 'after', iif(is_pruned AND is_repair, 'missed', 'waiting'),
+       iif(is_pruned AND is_repair, 'history_pruned', 'after'), now, iif(is_pruned AND is_repair, NULL, until),
+       iif(is_pruned AND is_repair, now, NULL), $5, $6, until, $7, is_backlog, is_backlog
+FROM due f
+WHERE is_repair OR NOT is_pruned
+   OR NOT EXISTS (SELECT 1 FROM lacking) AND NOT ", has_run!("f.job", "r.state = 'succeeded' AND r.id <> f.id"), "
 ON CONFLICT DO NOTHING");
 
 /// Finds the downstream run that this success queued.

@@ -1,0 +1,128 @@
+-- Applies the waiting policy of src/trigger/waiting.rs, which daemons register in job_policies.
+
+-- Returns the policy of a job's most recently registered definition, or the default.
+CREATE OR REPLACE FUNCTION cronlatch_policy_v1(p_job text) RETURNS job_policies LANGUAGE plpgsql STABLE
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    p job_policies;
+BEGIN
+    SELECT * INTO p FROM job_policies
+    WHERE job = p_job AND digest = (SELECT j.digest FROM jobs j WHERE j.name = p_job) LIMIT 1;
+    IF NOT FOUND THEN
+        p.start_delay_ms := 0;
+        p.owed_wait_ms := 604800000;
+        p.replaces := false;
+        p.max_backlog := 0;
+    END IF;
+    RETURN p;
+END $$;
+
+-- Whether a pause stops a run that has been due since p_due: the job is paused, or has been since then.
+CREATE OR REPLACE FUNCTION cronlatch_is_paused_v1(p_job text, p_origin text, p_trigger text, p_due timestamptz)
+RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+BEGIN
+    RETURN p_trigger <> 'retry'
+       AND (EXISTS (SELECT FROM jobs WHERE name = p_job AND paused AND (paused_until IS NULL OR paused_until > t))
+            OR EXISTS (SELECT FROM pauses WHERE job = p_job AND paused_until > p_due AND paused_until <= t))
+       AND NOT cronlatch_overrides_pause_v1(p_origin);
+END $$;
+
+-- Applies the policy to a run that has just begun to wait. A pause closes it, an owed run gets its deadline, and a
+-- perishable one is skipped if another waits. Unless the run is owed, the caller must have the job's advisory lock.
+CREATE OR REPLACE FUNCTION cronlatch_wait_v1(p_run uuid, p_owed boolean, p_due timestamptz) RETURNS void LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    r runs%ROWTYPE;
+    p job_policies;
+    t timestamptz := cronlatch_now_v1();
+    until timestamptz;
+BEGIN
+    SELECT * INTO r FROM runs WHERE id = p_run AND state = 'waiting';
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    p := cronlatch_policy_v1(r.job);
+    IF p_owed OR r.owed OR r.attempt > 1 THEN
+        r.owed := true;
+        until := greatest(r.start_by, coalesce(r.not_before, r.created_at) + p.owed_wait_ms * interval '1 millisecond');
+        UPDATE runs SET owed = true, wait_until = until, start_by = until WHERE id = p_run;
+    END IF;
+    IF cronlatch_is_paused_v1(r.job, r.origin, r.trigger, p_due) THEN
+        UPDATE runs SET state = 'missed', reason = 'paused', finished_at = t, wait_until = NULL WHERE id = p_run;
+    ELSIF NOT r.owed THEN
+        IF p.replaces THEN
+            PERFORM cronlatch_supersede_v1(p_run, r.job, r.target, r.scheduled_at);
+        END IF;
+        UPDATE runs SET state = 'skipped', reason = 'already_waiting', finished_at = t, wait_until = NULL
+        WHERE id = p_run AND cronlatch_other_waits_v1(p_run, r.job, r.target);
+    END IF;
+END $$;
+
+-- Whether another perishable run of the job is waiting. An expired run counts only if a unique index still covers it.
+CREATE OR REPLACE FUNCTION cronlatch_other_waits_v1(p_run uuid, p_job text, p_target text) RETURNS boolean
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM runs WHERE job = p_job AND target = p_target AND state = 'waiting' AND id <> p_run
+                   AND NOT owed AND (wait_until > cronlatch_now_v1() OR reason IN ('lock_held', 'replacing')));
+END $$;
+
+-- Whether an older owed run of the job must start first. One that was requested for another host does not count.
+CREATE OR REPLACE FUNCTION cronlatch_owes_older_v1(p_job text, p_target text, p_scheduled_at timestamptz, p_host text)
+RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM runs o
+        WHERE o.job = p_job AND o.target = p_target AND o.state = 'waiting' AND o.owed
+          -- The expression keeps the planner from reading the job's history through the index of scheduled times.
+          AND o.scheduled_at + interval '0' < p_scheduled_at AND o.wait_until > cronlatch_now_v1()
+          AND cronlatch_is_for_host_v1(o.origin, p_host));
+END $$;
+
+-- Whether a host may take a run with this origin, which it may not if the run was requested for another.
+CREATE OR REPLACE FUNCTION cronlatch_is_for_host_v1(p_origin text, p_host text) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN NOT EXISTS (SELECT FROM requests WHERE id = cronlatch_request_of_v1(p_origin) AND host <> p_host);
+END $$;
+
+-- Whether a scheduled trigger queues behind the job's backlog: there is one, and it has room.
+CREATE OR REPLACE FUNCTION cronlatch_joins_backlog_v1(p_job text, p_target text, p_max_backlog bigint) RETURNS boolean
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    RETURN (SELECT count(*) > 0 AND count(*) FILTER (WHERE state = 'waiting') < p_max_backlog FROM runs
+            WHERE job = p_job AND target = p_target AND state IN ('waiting', 'claimed', 'running') AND backlog);
+END $$;
+
+-- Puts a waiting run that was refused its lock into the lock's queue, and records its first known holder. From then on,
+-- a perishable run waits for the job's wait_for, if it has one.
+CREATE OR REPLACE FUNCTION cronlatch_block_v1(r runs, p_lock text, p_slots integer, g cronlatch_grant_v1) RETURNS void
+LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    t timestamptz := cronlatch_now_v1();
+    is_new boolean := NOT EXISTS (SELECT FROM lock_waiters WHERE waiter = r.id);
+BEGIN
+    IF NOT is_new AND (r.held_lock IS NOT NULL OR g.owner IS NULL) THEN
+        RETURN;
+    END IF;
+    PERFORM FROM runs WHERE id = r.id AND state = 'waiting' AND wait_until > t FOR UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    UPDATE runs
+    SET blocked_by = g.run, held_by = h.held_by, held_lock = h.held_lock, held_since = h.held_since,
+        held_left_ms = h.held_left_ms
+    FROM cronlatch_held_v1(g) AS h WHERE id = r.id AND runs.held_lock IS NULL;
+    IF is_new THEN
+        INSERT INTO lock_waiters (waiter, lock, since, seen_at, slots) VALUES (r.id, p_lock, t, t, p_slots)
+        ON CONFLICT DO NOTHING;
+        UPDATE runs SET wait_until = t + p.lock_wait_ms * interval '1 millisecond' FROM cronlatch_policy_v1(r.job) AS p
+        WHERE id = r.id AND NOT owed AND p.lock_wait_ms IS NOT NULL;
+    END IF;
+END $$;

@@ -1,0 +1,184 @@
+//! The waiting policies and downstream jobs that daemons have registered.
+//!
+//! The host that ends a run may have other files than the rest of the cluster, or than it had when the run began. The
+//! database therefore keeps what it needs of each definition, identified by its digest.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use chrono::{DateTime, Utc};
+
+use crate::fleet::HostName;
+use crate::job::{Job, JobName};
+use crate::lock::Resource;
+use crate::store::backend::{Backend, Dialect, List, Sql};
+use crate::store::rows::{self, Row, column, millis};
+use crate::store::{DownstreamJob, RunResult, StoreError};
+use crate::trigger::{RunId, RunState, WaitPolicy};
+
+/// Operations on waiting policies.
+#[async_trait]
+pub trait Policies: Send + Sync {
+    /// Stores the policies of enabled jobs, each with the digest of its definition. They apply once that digest is
+    /// [registered](crate::store::Jobs::register). Idempotent.
+    async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError>;
+
+    /// Returns the owed runs of a job that a pause has closed since the given time, oldest first, each with the scheduled
+    /// time that it counts for.
+    async fn closed_by_pause(
+        &self,
+        job: &JobName,
+        since: DateTime<Utc>,
+    ) -> Result<Vec<(RunId, DateTime<Utc>)>, StoreError>;
+}
+
+#[async_trait]
+impl<B: Backend> Policies for B {
+    async fn register_policies(&self, jobs: &[(&Job, &str)]) -> Result<(), StoreError> {
+        let mut entries = Vec::new();
+        for &(job, digest) in jobs {
+            let policy = WaitPolicy::of(job);
+            entries.extend(job.after.iter().map(|upstream| (job, digest, upstream.as_str())));
+            let is_default = policy.lock_wait().is_none() && policy.max_backlog == 0 && job.start_delay.is_zero();
+            if job.after.is_empty() && !is_default {
+                entries.push((job, digest, ""));
+            }
+        }
+        let numbers = |of: fn(&Job) -> Option<i64>| List::Bigints(entries.iter().map(|(job, ..)| of(job)).collect());
+        let columns = [
+            List::Texts(entries.iter().map(|(job, ..)| job.name.as_str()).collect()),
+            List::Texts(entries.iter().map(|(_, digest, _)| *digest).collect()),
+            List::Texts(entries.iter().map(|(.., upstream)| *upstream).collect()),
+            List::Texts(entries.iter().map(|(job, ..)| job.resource.as_str()).collect()),
+            numbers(|job| Some(millis(job.start_deadline))),
+            numbers(|job| Some(job.max_reruns().into())),
+            numbers(|job| Some(millis(job.start_delay))),
+            numbers(|job| Some(millis(WaitPolicy::of(job).owed_wait()))),
+            numbers(|job| WaitPolicy::of(job).lock_wait().map(millis)),
+            List::Booleans(entries.iter().map(|(job, ..)| WaitPolicy::of(job).replaces()).collect()),
+            numbers(|job| Some(WaitPolicy::of(job).max_backlog.into())),
+        ];
+        for statement in [CONFIRM, FORGET] {
+            self.write("register waiting policies", statement).unprepared().execute().await?;
+        }
+        self.write("register waiting policies", REGISTER).unprepared().bind(columns).execute().await
+    }
+
+    async fn closed_by_pause(
+        &self,
+        job: &JobName,
+        since: DateTime<Utc>,
+    ) -> Result<Vec<(RunId, DateTime<Utc>)>, StoreError> {
+        let query = self.read("list the runs that a pause closed", CLOSED_BY_PAUSE).bind(job).bind(since);
+        query.map(|row| Ok((column(row, "id")?, column(row, "counts_for")?))).await
+    }
+}
+
+/// Returns the downstream jobs that the cluster defines for a run that has succeeded. The host's own list, `known`, is
+/// used only for dependencies that no daemon has registered, and for the IDs of the new runs.
+pub(in crate::store) async fn current_downstream(
+    backend: &impl Backend,
+    run: RunId,
+    result: &RunResult,
+    known: &[DownstreamJob],
+) -> Result<Vec<DownstreamJob>, StoreError> {
+    if result.state != RunState::Succeeded {
+        return Ok(Vec::new());
+    }
+    let rows = backend.read("list downstream jobs", DOWNSTREAM).unprepared().bind(run).rows().await?;
+    let mut jobs: BTreeMap<JobName, DownstreamJob> = BTreeMap::new();
+    let (mut digests, mut unregistered) = (BTreeMap::new(), known.to_vec());
+    for row in &rows {
+        let (name, digest) = (column::<JobName>(row, "job")?, row.text("digest")?);
+        unregistered.retain(|it| it.job != name);
+        // If hosts disagree, the first definition is used.
+        if !column::<bool>(row, "is_defined")? || *digests.entry(name.clone()).or_insert(digest) != digest {
+            continue;
+        }
+        let run = known.iter().find(|it| it.job == name).map_or_else(RunId::generate, |it| it.run);
+        jobs.entry(name).or_insert(downstream_job(row, run)?).upstreams.push(column(row, "upstream")?);
+    }
+    Ok(jobs.into_values().chain(unregistered).collect())
+}
+
+/// Decodes a row of [`DOWNSTREAM`], without the upstream jobs.
+fn downstream_job(row: &impl Row, run: RunId) -> Result<DownstreamJob, StoreError> {
+    let lock: Resource = column(row, "resource")?;
+    Ok(DownstreamJob {
+        run,
+        job: column(row, "job")?,
+        upstreams: Vec::new(),
+        resource: match row.text("target")? {
+            "" => lock,
+            host => lock.on_host(&HostName::new(host).map_err(rows::malformed)?),
+        },
+        start_deadline: column::<Duration>(row, "start_deadline_ms")?,
+        reruns_left: u32::try_from(row.bigint("reruns_left")?).map_err(rows::malformed)?,
+    })
+}
+
+/// The rows for which `condition` holds, except those that another registration is writing.
+fn unlocked(dialect: Dialect, condition: &str) -> String {
+    let lock = dialect.pick("FOR UPDATE SKIP LOCKED", "");
+    format!("(job, digest, upstream) IN (SELECT job, digest, upstream FROM job_policies p WHERE {condition} {lock})")
+}
+
+const IS_IN_USE: &str = "(p.job, p.digest) IN (SELECT job, digest FROM job_definitions)";
+
+const CONFIRM: Sql = Sql::Composed(|dialect| {
+    let condition = format!("seen_at < {} AND {IS_IN_USE}", dialect.plus("cronlatch_now_v1()", "-1 hour"));
+    format!("UPDATE job_policies SET seen_at = cronlatch_now_v1() WHERE {}", unlocked(dialect, &condition))
+});
+
+/// A definition is kept for a week after its last use, so that a run that began before its removal does not queue it.
+const FORGET: Sql = Sql::Composed(|dialect| {
+    let condition = format!("seen_at < {} AND NOT {IS_IN_USE}", dialect.plus("cronlatch_now_v1()", "-7 days"));
+    format!("DELETE FROM job_policies WHERE {}", unlocked(dialect, &condition))
+});
+
+/// Rows are written in key order, so that daemons that start together do not deadlock.
+const REGISTER: Sql = Sql::Composed(|dialect| {
+    let values = dialect.pick(
+        "i.*, c.now FROM cronlatch_now_v1() AS c (now), unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[],
+    $6::bigint[], $7::bigint[], $8::bigint[], $9::bigint[], $10::boolean[], $11::bigint[]) AS i",
+        "value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
+    value ->> 8, value ->> 9, value ->> 10, cronlatch_now_v1() FROM json_each($1)",
+    );
+    let recently = dialect.plus("excluded.seen_at", "-1 hour");
+    format!(
+        "INSERT INTO job_policies (job, digest, upstream, resource, start_deadline_ms, reruns_left, start_delay_ms,
+                          owed_wait_ms, lock_wait_ms, replaces, max_backlog, seen_at)
+SELECT DISTINCT {values} WHERE true ORDER BY 1, 2, 3
+ON CONFLICT (job, digest, upstream) DO UPDATE SET seen_at = excluded.seen_at WHERE job_policies.seen_at < {recently}"
+    )
+});
+
+/// Each definition that names the job of run `$1` in `after`, once for each of its upstream jobs, and whether the cluster
+/// has it. The definition of a dead daemon counts while no live daemon has the job and its host has not restarted.
+const DOWNSTREAM: Sql = Sql::Composed(|dialect| {
+    let stale_at = dialect.plus_millis("h.seen_at", "h.stale_after_ms");
+    format!(
+        "WITH daemons AS (
+    SELECT instance, true AS is_live FROM runs WHERE id = $1
+    UNION ALL
+    SELECT h.instance, {stale_at} > cronlatch_now_v1() FROM hosts h
+    WHERE NOT EXISTS (SELECT 1 FROM hosts n WHERE n.name = h.name AND n.instance <> h.instance AND n.started_at >= h.seen_at)
+)
+SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_left, r.target, coalesce((
+    SELECT is_same FROM (
+        SELECT m.is_live, d.digest = p.digest AS is_same
+        FROM daemons m JOIN job_definitions d ON d.instance = m.instance AND d.job = p.job) AS versions
+    ORDER BY is_live DESC, is_same DESC LIMIT 1), false) AS is_defined
+FROM runs r JOIN job_policies p ON p.upstream = r.job JOIN job_policies u ON u.job = p.job AND u.digest = p.digest
+WHERE r.id = $1 ORDER BY p.job, p.seen_at DESC, p.digest, u.upstream"
+    )
+});
+
+const CLOSED_BY_PAUSE: Sql = Sql::Composed(|dialect| {
+    let request = dialect.pick("cronlatch_request_of_v1(r.origin)", "r.origin");
+    format!(
+        "SELECT r.id, coalesce(q.rerun_at, r.scheduled_at) AS counts_for FROM runs r LEFT JOIN requests q ON q.id = {request}
+WHERE r.job = $1 AND r.state = 'missed' AND r.reason = 'paused' AND r.owed AND r.finished_at >= $2 ORDER BY 2, 1"
+    )
+});

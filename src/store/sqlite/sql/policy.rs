@@ -1,0 +1,72 @@
+//! Statements that apply the waiting policy. They mirror `functions/policy.sql` on PostgreSQL.
+
+/// A column of the policy of a job's most recently registered definition. It is null if the job has the default policy.
+#[rustfmt::skip]
+macro_rules! policy {
+    ($column:literal, $job:literal) => {
+        concat!("(SELECT y.", $column, " FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
+     WHERE d.name = ", $job, ")")
+    };
+}
+
+/// A time plus a number of milliseconds.
+#[rustfmt::skip]
+macro_rules! plus_millis {
+    ($time:expr, $millis:expr) => {
+        concat!("strftime('%Y-%m-%dT%H:%M:%fZ', ", $time, ", (", $millis, " / 1000.0) || ' seconds')")
+    };
+}
+
+/// Whether a pause stops a run that has been due since `$due`. It needs the clock as `c`.
+#[rustfmt::skip]
+macro_rules! is_paused {
+    ($job:literal, $origin:literal, $trigger:literal, $due:expr) => {
+        concat!("(", $trigger, " <> 'retry'
+    AND (EXISTS (SELECT 1 FROM jobs d WHERE d.name = ", $job, " AND d.paused
+                 AND (d.paused_until IS NULL OR d.paused_until > c.now))
+         OR EXISTS (SELECT 1 FROM pauses u WHERE u.job = ", $job, " AND u.paused_until > ", $due, "
+                    AND u.paused_until <= c.now))
+    AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = ", $origin, " AND e.kind = 'start' AND e.even_if_paused))")
+    };
+}
+
+/// Whether an older owed run of the job must start first. It needs the clock as `c`.
+#[rustfmt::skip]
+macro_rules! owes_older {
+    ($job:literal, $target:literal, $scheduled_at:literal, $host:literal) => {
+        concat!("EXISTS (
+    SELECT 1 FROM runs o
+    WHERE o.job = ", $job, " AND o.target = ", $target, " AND o.state IN ('waiting', 'claimed', 'running')
+      AND o.state = 'waiting' AND o.owed AND +o.scheduled_at < ", $scheduled_at, " AND o.wait_until > c.now
+      AND NOT EXISTS (SELECT 1 FROM requests e WHERE e.id = o.origin AND e.host <> ", $host, "))")
+    };
+}
+
+/// Reads a run that has just begun to wait, and has been due since `$2` or else now.
+#[rustfmt::skip]
+pub const WAIT_STATE: &str = concat!("
+SELECT c.now, r.job, r.scheduled_at, r.target, r.origin, r.owed OR r.attempt > 1 AS owed, r.start_by,
+       coalesce(r.not_before, r.created_at) AS since, ", policy!("owed_wait_ms", "r.job"), " AS owed_wait_ms,
+       coalesce(", policy!("replaces", "r.job"), ", false) AS replaces,
+       ", is_paused!("r.job", "r.origin", "r.trigger", "coalesce($2, c.now)"), " AS paused
+FROM cronlatch_now_v1 c JOIN runs r ON r.id = $1 AND r.state = 'waiting'");
+
+pub const MAKE_OWED: &str = "UPDATE runs SET owed = true, wait_until = $2, start_by = $2 WHERE id = $1";
+
+pub const END_WAIT: &str = "UPDATE runs SET state = $2, reason = $3, finished_at = $4, wait_until = NULL WHERE id = $1";
+
+/// Finds another perishable run of the job that waits. An expired run counts only if a unique index still covers it.
+pub const OTHER_WAITS: &str = "
+SELECT id FROM runs
+WHERE job = $2 AND target = $3 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND id <> $1
+  AND NOT owed AND (wait_until > (SELECT now FROM cronlatch_now_v1) OR reason IN ('lock_held', 'replacing'))
+LIMIT 1";
+
+/// Gives a perishable run that joins the queue of its lock the job's `wait_for`, if it has one.
+#[rustfmt::skip]
+pub const WAIT_FOR_LOCK: &str = concat!("
+UPDATE runs SET wait_until = coalesce(", plus_millis!("$2", policy!("lock_wait_ms", "runs.job")), ", wait_until)
+WHERE id = $1 AND NOT owed");
+
+pub const RECORD_HOLDER: &str =
+    "UPDATE runs SET blocked_by = $2, held_by = $3, held_lock = $4, held_since = $5, held_left_ms = $6 WHERE id = $1";
