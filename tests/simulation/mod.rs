@@ -131,7 +131,7 @@ fn the_generator_uses_every_key() {
 
 /// Prints everything that happened in one scenario, given as a file or a seed.
 #[test]
-#[ignore = "needs CRONLATCH_SIMULATION_REPLAY"]
+#[ignore = "subprocess of another test"]
 fn replay() {
     let (template, which) = (Template::new(), env::var("CRONLATCH_SIMULATION_REPLAY").unwrap());
     let scenario = which.parse().map_or_else(|_| read_scenario(Path::new(&which)), |seed| template.generate(seed));
@@ -145,7 +145,7 @@ fn replay() {
 }
 
 #[test]
-#[ignore = "needs to be started by the simulator"]
+#[ignore = "subprocess of another test"]
 fn child() {
     search::play_here();
 }
