@@ -346,7 +346,9 @@ fn jobs_report_their_last_trigger(stage: &Fixture) {
     for (number, job) in (2..).zip(["rare", "often", "often", "often"]) {
         insert_run_at(stage, number, job, &day(number), "failed", "a");
     }
+    // A request that was withdrawn before its time.
     insert_run(stage, 9, "often", 0, "cancelled", "a");
+    stage.database.execute(&format!("UPDATE runs SET trigger = 'manual', finished_at = {end} WHERE origin = '9'"));
     // The command lists the jobs in its own configuration, even if no daemon has them.
     let config = stage.fleet.config_path("reader");
     let define = |schedule: Schedule, name: &str| schedule.job(name, NEVER, "true", &[]);
