@@ -133,16 +133,16 @@ impl RangeJson {
 #[serde(untagged)]
 #[schema(as = HistoryEntry)]
 pub(crate) enum EntryJson {
-    Run(ListedRunJson),
-    Range(RangeJson),
+    Run(Box<ListedRunJson>),
+    Range(Box<RangeJson>),
 }
 
 impl From<&Line> for EntryJson {
     fn from(line: &Line) -> Self {
         let rerun_scheduled_at = line.repeats.map(timestamp::json);
         match &line.entry {
-            Entry::Run(run) => Self::Run(ListedRunJson { run: RunJson::from(&**run), rerun_scheduled_at }),
-            Entry::Range(range) => Self::Range(RangeJson::new(range, line.made_up)),
+            Entry::Run(run) => Self::Run(Box::new(ListedRunJson { run: RunJson::from(&**run), rerun_scheduled_at })),
+            Entry::Range(range) => Self::Range(Box::new(RangeJson::new(range, line.made_up))),
         }
     }
 }
