@@ -28,6 +28,9 @@ mod reports;
 mod schedule;
 mod selftest;
 mod shim;
+// The simulator itself is part of the unit tests.
+#[path = "simulation/postgres.rs"]
+mod simulation;
 mod soak;
 mod store;
 mod support_selftest;

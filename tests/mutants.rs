@@ -5,6 +5,7 @@
 //! | [`postgres`], [`sqlite`] | short | A case of `tests/store` or [`cases`] fails, so the mutated SQL is executed. |
 //! | [`rust`] | short | The mutated Rust code exists outside comments and tests. |
 //! | [`chaos`] | long | `cronlatch selftest --chaos`, or a process test, reports the broken guarantee. |
+//! | [`rules`] | long | The simulator's tests in CI report the broken rule for runs. |
 //!
 //! A mutant is a copy of a built program with some bytes replaced, so the product has no hook for it. SQL mutants need
 //! no build, and the Rust mutants share one.
@@ -17,6 +18,7 @@ mod cases;
 mod chaos;
 mod postgres;
 mod program;
+mod rules;
 mod rust;
 mod sql;
 mod sqlite;

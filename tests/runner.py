@@ -49,7 +49,7 @@ STORE_MUTANTS = tuple(f"mutants::{module}::" for module in ("cases", "postgres",
 
 UNIT_LANE = Lane("cpu", CORES)
 INTEGRATION_LANES = (
-    Lane("cpu", CORES, ("config::", "import::", "layers::", "protocol::", "schedule::")),
+    Lane("cpu", CORES, ("config::", "import::", "layers::", "protocol::", "schedule::", "simulation::")),
     Lane("database", 2 * CORES, ("pooler::", "store::", *STORE_MUTANTS)),
     # Process tests that keep a core busy and would starve the heartbeats of other tests.
     Lane(
@@ -71,7 +71,7 @@ INTEGRATION_LANES = (
         ),
         least=min(CORES + 1, 2 * CORES - 1),
     ),
-    Lane("exclusive", 1, ("million::", "soak::")),
+    Lane("exclusive", 1, ("million::", "mutants::rules::", "soak::")),
     Lane("chaos", 2 * CORES, ("selftest::",), least=2 * CORES - 1),
     # One process, because these tests share a build and the runs of the unmutated program.
     Lane("mutants", CORES + 1, ("mutants::chaos::",)),
@@ -134,6 +134,7 @@ REQUIREMENTS: dict[str, Callable[[], bool]] = {
     "needs Exim": lambda: Path("/usr/sbin/exim4").exists(),
     "needs --long": lambda: "CRONLATCH_TEST_LONG" in os.environ,
     "subprocess of another test": lambda: False,
+    "a tool for debugging": lambda: False,
 }
 
 
@@ -339,9 +340,13 @@ def main() -> int:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # For `tests/run --list | head`.
         print("\n".join(full_names))
         return 0
+    # Ten million inputs and thousands of simulations need an optimised build.
+    optimised = ("--config=profile.dev.opt-level=1", "--target-dir=target/optimised")
     if options.long and selected["fuzz"]:
-        # Ten million inputs need an optimised build.
-        binaries |= build("--test=fuzz", "--config=profile.dev.opt-level=1", "--target-dir=target/fuzz")
+        binaries |= build("--test=fuzz", *optimised)
+    if options.long and any("/simulation::" in name for name in full_names):
+        binaries |= build("--lib", *optimised)
+    os.environ["CRONLATCH_TEST_UNIT_TESTS"] = binaries["cronlatch"]
 
     report = Report()
     for target, names in selected.items():

@@ -5,18 +5,20 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
+use serde_json::Value;
+
 use super::program::{Patch, Program};
-use super::root;
+use super::{root, rules};
 
 #[derive(PartialEq, Eq)]
 pub struct RustMutant {
-    file: &'static str,
-    rule: &'static str,
+    pub file: &'static str,
+    pub rule: &'static str,
     /// Must behave like `rule` unless the condition `MUTATED` is true.
-    replacement: &'static str,
+    pub replacement: &'static str,
 }
 
 pub const NO_LEASE_DEADLINE: RustMutant = RustMutant {
@@ -50,17 +52,21 @@ pub const FAILURES_SUCCEED: RustMutant = RustMutant {
     replacement: "Exit::Signal(_)) => (if MUTATED { RunState::Succeeded } else { RunState::Failed }, None),",
 };
 
-const ALL: [RustMutant; 5] =
+static ALL: [RustMutant; 5] =
     [NO_LEASE_DEADLINE, RUN_ENDS_WITH_MAIN_PROCESS, NO_RECOVERY, NO_CATCH_UP_SCAN, FAILURES_SUCCEED];
 
 impl RustMutant {
     pub fn build(&self) -> Program {
         static BINARY: OnceLock<PathBuf> = OnceLock::new();
-        Program::patched(BINARY.get_or_init(build_all), &[Patch { old: self.switch(0), new: self.switch(1) }])
+        Program::patched(BINARY.get_or_init(build_program), &[self.patch()])
+    }
+
+    pub fn patch(&self) -> Patch {
+        Patch { old: self.switch(0), new: self.switch(1) }
     }
 
     fn switch(&self, position: u8) -> String {
-        let number = ALL.iter().position(|mutant| mutant == self).expect("the mutant is listed in ALL");
+        let number = all().position(|mutant| mutant == self).expect("the mutant is listed");
         format!("cronlatch mutant {number} is switched to {position}")
     }
 
@@ -70,28 +76,41 @@ impl RustMutant {
     }
 }
 
-fn build_all() -> PathBuf {
+fn all() -> impl Iterator<Item = &'static RustMutant> {
+    ALL.iter().chain(rules::rust_mutants())
+}
+
+fn build_program() -> PathBuf {
+    // `--examples` enables the features that the tests add to dependencies, as in the unmutated binary.
+    build(&["build", "--bin", "cronlatch", "--examples"])
+}
+
+/// Builds the unit tests, and with them the simulator.
+pub fn build_unit_tests() -> PathBuf {
+    build(&["test", "--lib", "--no-run"])
+}
+
+/// Runs cargo on a copy of the sources with all mutants, and returns the executable.
+fn build(arguments: &[&str]) -> PathBuf {
     let target = root().join("target/mutants");
     let tree = target.join("tree");
     if tree.exists() {
         fs::remove_dir_all(&tree).unwrap();
     }
     fs::create_dir_all(&tree).unwrap();
-    let parts = ["Cargo.toml", "Cargo.lock", "src", "migrations", "benches", "config", "tests", "README.md"];
+    let parts = ["Cargo.toml", "Cargo.lock", "src", "migrations", "benches", "config", "docs", "tests", "README.md"];
     let copied = Command::new("cp").arg("-r").args(parts.map(|part| root().join(part))).arg(&tree).status().unwrap();
     assert!(copied.success());
-    for mutant in ALL {
+    for mutant in all() {
         fs::write(tree.join(mutant.file), mutant.apply(&read(&tree, mutant.file))).unwrap();
     }
     // Use rustup's proxy on PATH. Without it, a dependency's own `rust-toolchain` file would select the compiler.
     let mut cargo = Command::new("cargo");
-    // `--examples` enables the features that the tests add to dependencies, as in the unmutated binary.
-    cargo
-        .args(["build", "--locked", "--bin", "cronlatch", "--examples", "--target-dir"])
-        .arg(&target)
-        .current_dir(&tree);
-    assert!(cargo.status().unwrap().success(), "the Rust mutants do not compile");
-    target.join("debug/cronlatch")
+    cargo.args(arguments).args(["--locked", "--message-format=json-render-diagnostics", "--target-dir"]).arg(&target);
+    let output = cargo.current_dir(&tree).stderr(Stdio::inherit()).output().unwrap();
+    assert!(output.status.success(), "the Rust mutants do not compile");
+    let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>().map(Result::unwrap);
+    messages.filter_map(|message| message["executable"].as_str().map(PathBuf::from)).last().unwrap()
 }
 
 fn read(tree: &Path, file: &str) -> String {
@@ -109,7 +128,7 @@ fn production_code(source: &str) -> String {
 /// Building is too slow for the short tests. Clippy rejects private code that is never called.
 #[test]
 fn each_mutant_edits_one_place_in_production_code() {
-    for mutant in ALL {
+    for mutant in all() {
         let source = read(root(), mutant.file);
         assert_eq!(source.matches(mutant.rule).count(), 1, "{}: {}", mutant.file, mutant.rule);
         assert!(production_code(&mutant.apply(&source)).contains(&mutant.switch(0)), "{}", mutant.rule);

@@ -58,8 +58,14 @@ struct Generator<'a> {
 /// `directory` is for trying whether a configuration is valid.
 pub fn scenario(seed: u64, directory: &Path) -> Scenario {
     let mut random = Rng::with_seed(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let count = random.usize(2..=5);
-    let themes = random.choose_multiple(THEMES, count);
+    let count = random.usize(2..=4);
+    let mut themes = random.choose_multiple(THEMES, count);
+    for (theme, partner) in [(Chains, Locks), (Chains, Edits), (FullHosts, Locks), (FullHosts, Pauses), (Manual, Locks)]
+    {
+        if themes.contains(&theme) && random.u8(..3) == 0 {
+            themes.push(partner);
+        }
+    }
     let start = parse_time(random.choice(STARTS).unwrap());
     let hosts = ["a", "b", "c"][..random.choice([1, 2, 2, 2, 3]).unwrap()].to_vec();
     let mut generator = Generator { random, themes, start, hosts, files: Files::default(), directory };
@@ -125,8 +131,8 @@ impl Generator<'_> {
             self.files.history =
                 keys(json!({ "keep": self.pick(["2m", "1h", "90d"]), "keep_runs": self.pick([1, 3, 10_000]) }));
         }
-        if self.with(Locks, 35) || self.with(FullHosts, 35) {
-            let slots = self.pick([1, 2, 3]);
+        if self.with(Locks, 35) || self.with(FullHosts, 45) {
+            let slots = self.pick([1, 2, 2, 3]);
             self.files.slots.insert("db".to_owned(), slots);
         }
         for name in &["j", "k", "l", "m"][..self.pick([1, 2, 2, 3, 3, 4])] {
@@ -134,6 +140,9 @@ impl Generator<'_> {
                 if !self.files.jobs.is_empty() && self.with(Chains, 70) { self.chain() } else { self.schedule() };
             for group in [Self::locking, Self::failures, Self::alerts, Self::process] {
                 job.extend(group(self));
+            }
+            if job.contains_key("after") && self.percent(40) {
+                job.extend(self.downstream_keys(&job));
             }
             if self.with(Edits, 20) {
                 job.insert("_absent".to_owned(), true.into());
@@ -151,6 +160,17 @@ impl Generator<'_> {
         let mut job = keys(json!({ "after": upstream }));
         job.extend(self.files.jobs[&upstream[0]].0.get("run_on").map(|it| ("run_on".to_owned(), it.clone())));
         job
+    }
+
+    fn downstream_keys(&mut self, job: &Keys) -> Keys {
+        let can_inherit = Job(job.clone()).list("after").iter().any(|name| self.files.jobs[*name].has("parameters"));
+        chosen([
+            (can_inherit, json!({ "parameters": { "day": { "default": "0", "inherit": true } } })),
+            (
+                self.with(Locks, 90),
+                json!({ "lock": "db", "overlap": "wait", "wait_for": "1h", "start_deadline": "15s" }),
+            ),
+        ])
     }
 
     fn schedule(&mut self) -> Keys {
@@ -266,9 +286,24 @@ impl Generator<'_> {
                 Some(files) => self.files = files,
                 None => {}
             }
+            let sequel = self.sequel(&action).map(|(delay, action)| Step { at: at + delay, action });
             steps.push(Step { at, action });
+            self.files = sequel.as_ref().and_then(|step| self.files.edited(&step.action)).unwrap_or(self.files.clone());
+            steps.extend(sequel);
         }
         steps
+    }
+
+    /// Returns what an operator may well do next, and how much later.
+    fn sequel(&mut self, action: &Action) -> Option<(Time, Action)> {
+        let delay = self.pick([2, 4, 7]) * SECOND;
+        match action.clone() {
+            Action::RerunTimes { job, .. } if self.percent(50) => Some((delay, Action::RerunLatest { job })),
+            Action::Edit { job, keys, skew } if keys.get("_absent") == Some(&json!(true)) => {
+                Some((delay * 5, Action::Edit { job, keys: self::keys(json!({ "_absent": null })), skew }))
+            }
+            _ => None,
+        }
     }
 
     fn action(&mut self, theme: Theme, has_skipped_days: bool) -> Action {
@@ -298,7 +333,7 @@ impl Generator<'_> {
                 Action::Link { host: self.percent(40).then_some(host), fault, lasts }
             }
             (Placement, ..4) | (FullHosts, 1) => Action::Drain { host, lasts },
-            (Reruns, ..7) => Action::RerunTimes { job, skip: self.pick([0, 1]), count: self.pick([1, 1, 3]) },
+            (Reruns, ..7) => Action::RerunTimes { job, skip: self.pick([0, 1, 1]), count: self.pick([1, 1, 3]) },
             (Reruns, _) => Action::RerunLatest { job },
             (Pauses, _) | (Overdue, ..9) | (FullHosts, ..5) => {
                 Action::Pause { job, lasts, ends_by_itself: self.percent(30) }

@@ -30,7 +30,7 @@ use search::{Template, in_parallel};
 /// `FIRST..END`, or one seed.
 const SEEDS_VARIABLE: &str = "CRONLATCH_SIMULATION_SEEDS";
 
-/// The URL of a PostgreSQL server, without a database name. The default is SQLite.
+/// The URL of a PostgreSQL server, with `{database}` in place of a name. The default is SQLite.
 const POSTGRES_VARIABLE: &str = "CRONLATCH_SIMULATION_POSTGRES";
 
 const CI_SEEDS: Range<u64> = 0..100;
@@ -131,7 +131,7 @@ fn the_generator_uses_every_key() {
 
 /// Prints everything that happened in one scenario, given as a file or a seed.
 #[test]
-#[ignore = "subprocess of another test"]
+#[ignore = "a tool for debugging"]
 fn replay() {
     let (template, which) = (Template::new(), env::var("CRONLATCH_SIMULATION_REPLAY").unwrap());
     let scenario = which.parse().map_or_else(|_| read_scenario(Path::new(&which)), |seed| template.generate(seed));

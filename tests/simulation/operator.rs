@@ -7,7 +7,7 @@ use tokio::task::unconstrained;
 
 use super::cluster::Cluster;
 use super::runtime::{Time, now, sleep_until};
-use super::scenario::Action;
+use super::scenario::{Action, SECOND};
 use super::trace::{Inspection, Range, Request, Row, State};
 use crate::fleet::HostName;
 use crate::job::JobName;
@@ -99,6 +99,10 @@ impl Operator {
                 self.rerun(rerun, false).await;
             }
             sleep_until(now() + 200).await;
+        }
+        for _ in 0..2 {
+            sleep_until(now() + 3 * SECOND).await;
+            self.inspect().await;
         }
     }
 

@@ -35,7 +35,7 @@ pub struct Report {
 /// A migrated database, of which each scenario gets a copy.
 pub struct Template {
     directory: TempDir,
-    /// The URL of a PostgreSQL server without a database name, and the template's name.
+    /// The URL of a PostgreSQL server, and the template's name.
     postgres: Option<(String, String)>,
 }
 
@@ -54,12 +54,13 @@ fn postgres_location(url: String) -> Location {
 
 impl Template {
     pub fn new() -> Self {
-        let (directory, server) = (scratch(), env::var(POSTGRES_VARIABLE).ok());
+        let directory = scratch();
+        let server = env::var(POSTGRES_VARIABLE).ok();
         let template = Self { directory, postgres: server.map(|url| (url, format!("template_{}", fastrand::u64(..)))) };
         let location = match &template.postgres {
             Some((server, name)) => {
                 template.administer(format!("CREATE DATABASE {name}"));
-                postgres_location(format!("{server}/{name}"))
+                postgres_location(server.replace("{database}", name))
             }
             None => Location::Sqlite { path: template.directory.path().join("cronlatch.db") },
         };
@@ -78,7 +79,7 @@ impl Template {
 
     fn administer(&self, statement: String) {
         let (server, _) = self.postgres.as_ref().unwrap();
-        block_on(administer_postgres(&format!("{server}/postgres"), &statement));
+        block_on(administer_postgres(&server.replace("{database}", "postgres"), &statement));
     }
 
     pub fn generate(&self, seed: u64) -> Scenario {
@@ -93,7 +94,7 @@ impl Template {
         let copy = format!("simulation_{}_{}", process::id(), COPIES.fetch_add(1, Ordering::Relaxed));
         if let Some((server, template)) = &self.postgres {
             self.administer(format!("CREATE DATABASE {copy} TEMPLATE {template}"));
-            child.env(POSTGRES_VARIABLE, format!("{server}/{copy}"));
+            child.env(POSTGRES_VARIABLE, server.replace("{database}", &copy));
         }
         for file in fs::read_dir(&self.directory).unwrap().map(Result::unwrap) {
             fs::copy(file.path(), directory.path().join(file.file_name())).unwrap();

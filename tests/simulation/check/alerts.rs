@@ -106,23 +106,15 @@ fn recoveries(model: &Model<'_>) {
                 continue;
             };
             let from = success.ended.max(*received);
-            let has_recovered =
-                alerts[index..].iter().any(|(time, event, _)| *event == "recovery" && *time <= from + GRACE);
-            let is_clear = !outcomes
-                .iter()
-                .any(|it| it.verdict != Verdict::Success && (success.ended..=from + GRACE).contains(&it.ended));
-            let is_same = model.stable(job, since, from + GRACE).is_some();
-            let is_calm = is_prompt(model, job, from, from + GRACE)
-                || model.is_calm(from + 2 * GRACE, from + 4 * GRACE)
-                    && from + 4 * GRACE < model.now
-                    && !model.was("", State::ReceiverDown, from - 300 * SECOND, model.now)
-                    && !alerts[index..]
-                        .iter()
-                        .any(|(time, event, _)| *event == "recovery" && *time <= from + 4 * GRACE)
-                    && !outcomes.iter().any(|it| {
-                        it.verdict != Verdict::Success && (success.ended..=from + 4 * GRACE).contains(&it.ended)
-                    });
-            if !has_recovered && is_clear && is_same && is_calm {
+            // After a fault, the cluster gets time to become calm first.
+            let mut limits = [from + GRACE, from + 6 * GRACE].into_iter();
+            let Some(limit) = limits.find(|limit| is_prompt(model, job, limit - GRACE, *limit)) else { continue };
+            if !alerts[index..].iter().any(|(time, event, _)| *event == "recovery" && *time <= limit)
+                && !outcomes
+                    .iter()
+                    .any(|it| it.verdict != Verdict::Success && (success.ended..=limit).contains(&it.ended))
+                && model.stable(job, since, limit).is_some()
+            {
                 let rule = format!("late_recovery_after_{event}");
                 model.report(
                     &rule,

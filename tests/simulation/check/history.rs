@@ -26,14 +26,17 @@ fn results(model: &Model<'_>) {
             model.report("unrecorded_run", format!("{} is not in the history", execution.name()));
             continue;
         };
-        // A job that ignores TERM can exit by itself after it was told to stop.
-        let was_stopped = execution.exit_code.is_none() || execution.definition.has("_ignores_term");
-        let margin = if execution.definition.has("_ignores_term") { 0 } else { 400 };
+        // A job can exit by itself after it was told to stop.
+        let was_stopped = execution.exit_code.is_none() || row.reason == "lease_not_renewed";
         let is_true = match row.state {
             "succeeded" => execution.succeeded(),
             "failed" => !execution.succeeded() || row.reason == "timeout",
-            "cancelled" => was_stopped || margin > 0 && !row.reason.is_empty(),
-            "lost" => was_stopped || !could_record(model, execution) || row.reason == "lease_not_renewed",
+            "cancelled" => match row.reason.as_str() {
+                "drained" => model.was(&execution.host, State::Stopping, execution.start, execution.end),
+                "replaced" => model.ever(&row.job, row.created, execution.end, |job| job.text("overlap") == "replace"),
+                _ => model.was_cancelled(row),
+            },
+            "lost" => was_stopped || !could_record(model, execution) || model.was_cancelled(row),
             "claimed" | "running" => execution.end > model.trace.healed,
             _ => false,
         };
@@ -45,7 +48,9 @@ fn results(model: &Model<'_>) {
     }
     for row in model.rows().filter(|row| matches!(row.state, "succeeded" | "failed") && model.execution(row).is_none())
     {
-        model.report("invented_run", format!("{} never started", row.name()));
+        if !row.reason.starts_with("cannot inherit") {
+            model.report("invented_run", format!("{} never started", row.name()));
+        }
     }
 }
 

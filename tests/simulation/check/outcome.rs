@@ -117,17 +117,8 @@ fn status(model: &Model<'_>) {
                 |(kind, of): &(&str, String)| of == job && ["failed", "missed", "interrupted"].contains(kind);
             let Some((time, verdict)) = latest_at(&outcomes, inspection.time) else { continue };
             let (at, time) = (clock(inspection.time), clock(time));
-            let is_repaired = outcomes.iter().any(|it| {
-                it.ended <= inspection.time
-                    && it.verdict == Verdict::Success
-                    && it.ended
-                        > outcomes
-                            .iter()
-                            .filter(|it| it.ended <= inspection.time)
-                            .max_by_key(|it| it.time)
-                            .unwrap()
-                            .ended
-            });
+            let last = outcomes.iter().rfind(|outcome| outcome.ended <= inspection.time);
+            let is_repaired = last.is_some_and(|outcome| outcome.verdict == Verdict::Success);
             match (verdict, inspection.problems.iter().any(is_failure)) {
                 (Verdict::Failure, false) if !inspection.problems.contains(&("upstream_failed", (*job).to_owned())) => {
                     let rule = if is_repaired { "status_cleared_by_older_time" } else { "status_hides_failure" };

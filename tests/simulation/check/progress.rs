@@ -102,7 +102,10 @@ fn further_attempts(model: &Model<'_>) {
         if last.ended() > model.trace.healed || attempts.iter().any(|row| model.was_cancelled(row)) {
             continue;
         }
-        if last.state == "failed" && always(&|job| job.number("retries", 0) > count(&|row| row.kind == "retry")) {
+        if last.state == "failed"
+            && model.execution(last).is_some()
+            && always(&|job| job.number("retries", 0) > count(&|row| row.kind == "retry"))
+        {
             model.report("not_retried", format!("{} has retries left", last.name()));
         }
         let has_reruns = |job: &Job| {

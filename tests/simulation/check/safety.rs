@@ -43,6 +43,12 @@ fn duplicates(model: &Model<'_>) {
     for attempts in &model.triggers {
         let count = |kind| i64::try_from(attempts.iter().filter(|row| row.kind == kind).count()).unwrap();
         let (first, retries) = (attempts[0], count("retry"));
+        let losses = attempts.iter().rev().skip(1).filter(|row| row.state == "lost").count() as i64;
+        if !model
+            .ever(&first.job, first.at, model.now, |job| job.number("max_reruns", 2) >= losses || job.may_run_offline())
+        {
+            model.report("too_many_reruns", format!("{} was rerun after {losses} losses", first.name()));
+        }
         if retries > 0 && !model.ever(&first.job, first.at, model.now, |job| job.number("retries", 0) >= retries) {
             model.report("too_many_retries", format!("{} has {retries} retries", first.name()));
         }
