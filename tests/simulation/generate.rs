@@ -174,7 +174,8 @@ impl Generator<'_> {
     }
 
     fn schedule(&mut self) -> Keys {
-        let rare = if self.with(Pruning, 40) || self.with(Manual, 25) { self.pick([1, 2]) } else { 0 };
+        let rare =
+            if self.with(Pruning, 40) || self.with(Manual, 25) || self.with(Edits, 15) { self.pick([1, 2]) } else { 0 };
         let mut job = keys(match (rare, self.random.u8(..10)) {
             (1, _) => return keys(json!({ "schedule": [] })),
             (2, _) => json!({ "at": self.some_time(10) }),

@@ -201,11 +201,7 @@ impl<'a> Model<'a> {
             && !is_repaired
             && !self.hosts().any(was_requeued)
             && match row.kind {
-                "after" => {
-                    let upstreams =
-                        self.rows().filter(|it| it.job != row.job && it.at == row.at && it.kind == "catch_up");
-                    upstreams.count() == 0
-                }
+                "after" => !self.jobs().any(|job| self.ever(job, row.at, to, |job| job.text("catch_up") == "all")),
                 "manual" => true,
                 _ => self.always(&row.job, row.at, to, |job| job.text("catch_up") != "all"),
             }

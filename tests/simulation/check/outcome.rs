@@ -37,7 +37,7 @@ impl<'a> Model<'a> {
     /// Returns the outcomes in the order in which they ended. Skipped and withdrawn triggers have none.
     pub fn outcomes(&self, job: &str, target: &str) -> Vec<Outcome<'a>> {
         let missed = |reason: &str| match reason {
-            "start_deadline" | "no_host" | "parameters" => Verdict::Failure,
+            "start_deadline" | "no_host" | "parameters" | "edited" => Verdict::Failure,
             _ => Verdict::Unclear,
         };
         let mut outcomes = Vec::new();

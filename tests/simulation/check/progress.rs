@@ -6,7 +6,7 @@ use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{Row, State, clock, short};
 
-pub const CHECKS: &[Check] = &[due_times, requests, open_runs, further_attempts, downstream];
+pub const CHECKS: &[Check] = &[due_times, times_while_absent, requests, open_runs, further_attempts, downstream];
 
 /// Of a long time without daemons, only this much at each end is examined.
 const EDGE: Time = 600 * SECOND;
@@ -35,11 +35,45 @@ fn due_times(model: &Model<'_>) {
                 continue;
             }
             for target in targets(model, name, job, time) {
-                let has_row =
-                    |row: &Row| row.job == name && row.at == time && row.target == target && row.origin == "schedule";
-                let mut ranges = model.trace.ranges.iter().filter(|range| range.job == name && range.target == target);
-                if !model.rows().any(has_row) && !ranges.any(|range| (range.from..=range.to).contains(&time)) {
+                if !has_record(model, name, target, time) {
                     model.report("no_record", format!("{name}@{} {target} has no record", clock(time)));
+                }
+            }
+        }
+    }
+}
+
+fn has_record(model: &Model<'_>, job: &str, target: &str, time: Time) -> bool {
+    let mut ranges = model.trace.ranges.iter().filter(|range| range.job == job && range.target == target);
+    model.rows().any(|row| row.job == job && row.at == time && row.target == target && row.origin == "schedule")
+        || ranges.any(|range| (range.from..=range.to).contains(&time))
+}
+
+/// Rule 8: so do the times of a job that was briefly missing, and an `at` time that passed just before it was loaded.
+fn times_while_absent(model: &Model<'_>) {
+    let versions = &model.trace.versions;
+    for (name, index) in model.jobs().flat_map(|name| (1..versions.len()).map(move |index| (name, index))) {
+        let ((added, files), (removed, before)) = (&versions[index], &versions[index - 1]);
+        let job = &files.jobs[name];
+        let has_returned =
+            index > 1 && versions[index - 2].1.jobs[name] == *job && model.is_calm(removed - GRACE, *removed);
+        let from = match (has_returned, job.has("at")) {
+            (true, _) => *removed,
+            (false, true) if versions[..index].iter().all(|(_, files)| files.jobs[name].has("_absent")) => {
+                added - 60 * SECOND
+            }
+            _ => continue,
+        };
+        let stays = versions[index..].iter().all(|(_, files)| files.jobs[name] == *job);
+        if before.jobs[name].has("_absent")
+            && job.is_enabled()
+            && !job.runs_everywhere()
+            && stays
+            && model.is_calm(from, added + GRACE)
+        {
+            for time in job.times(from, *added).into_iter().filter(|time| !job.is_on_edge(*time)) {
+                if !has_record(model, name, "", time) {
+                    model.report("no_record_while_absent", format!("{name}@{} has no record", clock(time)));
                 }
             }
         }

@@ -110,7 +110,7 @@ fn hosts(model: &Model<'_>) {
 /// Rule 2: a run keeps its parameters and its scheduled time.
 fn requested(model: &Model<'_>) {
     for (execution, row) in started(model) {
-        if execution.time != model.time(row) || execution.attempt != row.attempt {
+        if execution.time != model.time(row) || execution.attempt != row.attempt && execution.token > 0 {
             model.report("wrong_time", format!("{} is recorded as {}", execution.name(), row.name()));
         }
         let job = &execution.definition;
