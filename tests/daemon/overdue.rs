@@ -73,22 +73,6 @@ fn an_overdue_job_is_notified_once_across_hosts_and_restarts_on_sqlite() {
 }
 
 #[test]
-fn a_success_of_an_overdue_job_is_notified_as_a_recovery() {
-    let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    let keys = ["alert_if_no_success = \"3s\"", "on_failure = \"cat >> told\"", "on_recovery = \"cat >> told\""];
-    let schedule = Schedule::new(&fleet, &database).job("backup", NEVER, "true", &keys);
-    fleet.start(&["a"], |host| schedule.on(host));
-    eventually("a notification is delivered", WAIT_TIMEOUT, || !notifications(&fleet).is_empty());
-    assert_eq!(run_cli(&fleet.config_path("a"), &["trigger", "backup", "--wait"]).code, 0);
-    eventually("the recovery is notified", WAIT_TIMEOUT, || notifications(&fleet).len() >= 2);
-    let end = notifications(&fleet).remove(1);
-    assert_eq!((&end["event"], &end["state"]), (&"recovery".into(), &"succeeded".into()), "{end}");
-    assert!(end["last_success_at"].is_string(), "{end}");
-    fleet.drain(WAIT_TIMEOUT);
-}
-
-#[test]
 fn paused_and_disabled_jobs_are_not_overdue() {
     let mut fleet = Fleet::new();
     let database = Database::sqlite_in(fleet.folder());

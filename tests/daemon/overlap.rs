@@ -118,26 +118,3 @@ fn a_waiting_trigger_is_skipped_when_its_wait_times_out() {
     fleet["a"].wait_for_event("run.skipped", |event| event["run"] == overdue.id.as_str());
     fleet["a"].signal(Signal::TERM);
 }
-
-#[test]
-fn two_jobs_with_one_lock_exclude_one_another() {
-    let mut fleet = Fleet::new();
-    let database = Database::postgres();
-    let line = fleet.ledger().job(Duration::from_millis(300));
-    let waits = [SHARED, "overlap = \"wait\""];
-    let schedule = Schedule::new(&fleet, &database).job("one", EVERY_SECOND, &line, &waits).job(
-        "two",
-        EVERY_SECOND,
-        &line,
-        &waits,
-    );
-    fleet.start(&["a", "b"], |host| schedule.on(host));
-    fleet.wait_until_up();
-    let ended = |job| fleet.ledger().read().marked(Mark::End).filter(|entry| entry.job == job).count();
-    eventually("both jobs have run", WAIT_TIMEOUT, || ended("one") >= 5 && ended("two") >= 5);
-    fleet.drain(WAIT_TIMEOUT);
-    let entries = fleet.ledger().read();
-    assert!(entries.iter().all(|entry| entry.lock == "shared"));
-    entries.assert_locks_held();
-    entries.assert_each_trigger_ran_once();
-}

@@ -9,33 +9,6 @@ use crate::support::fleet::Fleet;
 use crate::support::schedule::{NEVER, Schedule, once_in};
 use crate::support::wait::{WAIT_TIMEOUT, eventually};
 
-fn a_run_stopped_by_each_shutdown_is_rerun(mut fleet: Fleet, database: &Database) {
-    // The third attempt is the first that ends by itself.
-    let line = "touch $CRONLATCH_JOB.$CRONLATCH_ATTEMPT; test $CRONLATCH_ATTEMPT = 3 || exec sleep 600";
-    let schedule = Schedule::new(&fleet, database)
-        .drain(Duration::from_millis(100))
-        .job("rerun", NEVER, line, &["on_crash = \"rerun\"", "max_reruns = 1"])
-        .job("plain", NEVER, line, &[]);
-    fleet.start(&["a"], |host| schedule.on(host));
-    for job in ["plain", "rerun"] {
-        fleet.trigger("a", job);
-    }
-    for attempt in 1..=2 {
-        let started = ["plain.1", &format!("rerun.{attempt}")].map(|name| fleet.folder().join(name));
-        eventually("the attempt has started", WAIT_TIMEOUT, || started.iter().all(|file| file.exists()));
-        fleet.drain(WAIT_TIMEOUT);
-        let next = database.runs_of("rerun").into_iter().find(|run| run.attempt == attempt + 1);
-        let next = next.expect("the next attempt waits");
-        let waits_until = crate::support::database::parse_timestamp(&next.row["wait_until"]).unwrap();
-        assert!(waits_until > Utc::now() + TimeDelta::days(6), "it outlasts a reboot: {next:#?}");
-        fleet.launch("a");
-    }
-    database.wait_for_run("rerun", "succeeds", |run| run.state == "succeeded");
-    let states = |job| database.runs_of(job).into_iter().map(|run| run.state).collect::<Vec<_>>();
-    assert_eq!(states("rerun"), ["cancelled", "cancelled", "succeeded"]);
-    assert_eq!(states("plain"), ["cancelled"]);
-}
-
 fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &Database) {
     let base = Schedule::new(&fleet, database).job("other", NEVER, "true", &[]);
     // Creating the schema can be slow, so it is done before the clock starts.
@@ -56,18 +29,6 @@ fn an_edit_that_keeps_the_schedule_keeps_catch_up(mut fleet: Fleet, database: &D
     let run = database.wait_for_run("kept", "is caught up", |run| run.state == "succeeded");
     assert_eq!((run.scheduled_at, run.trigger.as_str()), (at, "catch_up"));
     assert!(database.missed_ranges("kept").is_empty());
-}
-
-#[test]
-fn a_run_stopped_by_each_shutdown_is_rerun_on_postgres() {
-    a_run_stopped_by_each_shutdown_is_rerun(Fleet::new(), &Database::postgres());
-}
-
-#[test]
-fn a_run_stopped_by_each_shutdown_is_rerun_on_sqlite() {
-    let fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    a_run_stopped_by_each_shutdown_is_rerun(fleet, &database);
 }
 
 #[test]

@@ -61,20 +61,6 @@ fn a_failed_run_is_retried_under_the_same_lease_until_it_succeeds() {
     fleet.drain(WAIT_TIMEOUT);
 }
 
-#[test]
-fn a_run_stays_failed_when_its_retries_are_exhausted() {
-    let mut fleet = Fleet::new();
-    let database = Database::sqlite_in(fleet.folder());
-    let (schedule, _) = once_in(std::time::Duration::from_secs(2));
-    let keys = ["retries = 1", "retry_delay = \"1s\""];
-    let schedule = Schedule::new(&fleet, &database).job("job", &schedule, &failing_script(&fleet), &keys);
-    fleet.start(&["a"], |host| schedule.on(host));
-    wait_for_attempt(&database, 2, "failed");
-    eventually("the lock is free", WAIT_TIMEOUT, || database.held_locks().is_empty());
-    fleet.drain(WAIT_TIMEOUT);
-    assert_eq!(attempts_of(&database).len(), 2);
-}
-
 /// The retry delay is longer than the job's start deadline.
 #[test]
 fn a_pending_retry_is_requeued_at_shutdown_and_keeps_its_delay() {

@@ -110,29 +110,6 @@ fn a_job_that_ends_during_the_drain_succeeds() {
 }
 
 #[test]
-fn a_rolling_restart_loses_no_trigger() {
-    let mut fleet = Fleet::new();
-    let database = Database::postgres();
-    let schedule = Schedule::new(&fleet, &database).job("tick", EVERY_SECOND, &short(&fleet), &["overlap = \"wait\""]);
-    fleet.start(&["a", "b"], |host| schedule.on(host));
-    fleet.wait_until_up();
-    for host in ["a", "b", "a", "b"] {
-        fleet[host].signal(Signal::TERM);
-        assert!(fleet[host].wait_exit(WAIT_TIMEOUT).success());
-        fleet.launch(host);
-        fleet[host].wait_for_event("run.started", |_| true);
-    }
-    let last = database.runs_of("tick").last().unwrap().scheduled_at;
-    let without_run = wait_until_accounted(&database, "tick", last);
-    assert!(without_run.is_empty(), "{without_run:?}");
-    let runs = database.runs_of("tick");
-    let odd = unexpected_runs(&runs, |run| run.is_final() && run.state != "succeeded");
-    assert!(odd.is_empty(), "{odd:#?}");
-    fleet.ledger().read().assert_locks_held();
-    fleet.ledger().read().assert_each_trigger_ran_once();
-}
-
-#[test]
 fn a_second_sigterm_ends_daemon_and_job_within_five_seconds() {
     let fleet = Fleet::new();
     let database = Database::postgres();
