@@ -137,8 +137,15 @@ BEGIN
 
             INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
             SELECT i.job, i.target, i.digest,
-                   CASE WHEN k.job IS NULL THEN t - p_known_for_ms * interval '1 millisecond' ELSE t - interval '10 seconds' - i.delay_ms * interval '1 millisecond' END, t,
-                   i.schedule, i.digest
+                   greatest(
+                       CASE WHEN k.job IS NULL THEN t - p_known_for_ms * interval '1 millisecond'
+                            ELSE t - interval '10 seconds' - i.delay_ms * interval '1 millisecond' END,
+                       -- A trigger that was claimed early under another run_on must not run again.
+                       (SELECT max(r.scheduled_at) FROM runs r
+                        WHERE r.job = i.job AND r.origin = 'schedule' AND (r.target = '') <> (i.target = '')
+                          AND r.scheduled_at BETWEEN t - p_known_for_ms * interval '1 millisecond'
+                                                 AND t + (2000 - p_known_for_ms) * interval '1 millisecond')),
+                   t, i.schedule, i.digest
             FROM unnest(p_names, p_targets, p_digests, p_serves, p_start_delays_ms, p_schedules)
                  AS i (job, target, digest, serves, delay_ms, schedule)
             LEFT JOIN job_progress k ON k.job = i.job AND k.target = i.target

@@ -168,7 +168,7 @@ async fn a_downstream_run_waits_for_its_lock_as_its_job_says(db: &TestDb) {
     assert_eq!(db.count("runs", "held_lock = 'db' AND held_by IS NOT NULL AND held_since IS NOT NULL").await, 2);
     db.freeze_clock(noon() + 59 * MINUTE).await;
     host.store.recover(None).await.unwrap();
-    assert_eq!(states(db, "down").await, ["skipped|wait_timed_out"]);
+    assert_eq!(states(db, "down").await, ["missed|start_deadline"]);
     assert_eq!(states(db, "untaken").await, ["missed|start_deadline"]);
     succeed(&host, &holder).await;
     host.store.give_back(&host.take(runs[1], "db").await, "no_room").await.unwrap();

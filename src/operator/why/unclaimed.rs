@@ -26,7 +26,7 @@ pub(super) fn for_target(target: &str) -> String {
 pub fn describe_missed_reason(reason: MissedReason) -> &'static str {
     match reason {
         MissedReason::Superseded => "no host could run it on time, and a later trigger was caught up instead",
-        MissedReason::StartDeadline => "no host claimed it within `start_deadline`",
+        MissedReason::StartDeadline => "it could not start within `start_deadline`",
         MissedReason::TooOld => "no host could run it on time, and it became older than `catch_up_max_age`",
         MissedReason::NoCatchUp => "no host could run it on time, and the job has `catch_up = \"none\"`",
         MissedReason::Paused => "the job was paused",

@@ -156,6 +156,8 @@ ON CONFLICT (job, digest, upstream) DO UPDATE SET seen_at = excluded.seen_at WHE
 
 /// Each definition that names the job of run `$1` in `after`, once for each of its upstream jobs, and whether the cluster
 /// has it. The definition of a dead daemon counts while no live daemon has the job and its host has not restarted.
+///
+/// A per-host job is left out if the run's host knows it and is not eligible for it. That host then has no watermark.
 const DOWNSTREAM: Sql = Sql::Composed(|dialect| {
     let stale_at = dialect.plus_millis("h.seen_at", "h.stale_after_ms");
     format!(
@@ -169,7 +171,10 @@ SELECT p.job, p.digest, u.upstream, p.resource, p.start_deadline_ms, p.reruns_le
     SELECT is_same FROM (
         SELECT m.is_live, d.digest = p.digest AS is_same
         FROM daemons m JOIN job_definitions d ON d.instance = m.instance AND d.job = p.job) AS versions
-    ORDER BY is_live DESC, is_same DESC LIMIT 1), false) AS is_defined
+    ORDER BY is_live DESC, is_same DESC LIMIT 1), false) AND (
+    r.target = '' OR NOT EXISTS (SELECT 1 FROM job_definitions d WHERE d.job = p.job AND d.instance = r.instance)
+    OR EXISTS (SELECT 1 FROM job_progress w WHERE w.job = p.job AND w.target IN ('', r.target) AND w.digest <> '')
+) AS is_defined
 FROM runs r JOIN job_policies p ON p.upstream = r.job JOIN job_policies u ON u.job = p.job AND u.digest = p.digest
 WHERE r.id = $1 ORDER BY p.job, p.seen_at DESC, p.digest, u.upstream"
     )

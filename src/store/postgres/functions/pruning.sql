@@ -55,6 +55,7 @@ BEGIN
 END $$;
 
 -- Returns whether a finished run must stay however old it is. That is so for
+--   - a run that catch-up has not passed yet, because it could no longer tell which earlier times have no run;
 --   - an earlier attempt at a trigger that is still open;
 --   - a job's latest trigger, latest outcome and latest success, and its latest problem until its downstream jobs succeed;
 --   - a manual rerun, while the record that it repairs exists;
@@ -69,6 +70,10 @@ BEGIN
     SELECT job, target, scheduled_at, finished_at, cronlatch_rank_v1(state, reason) AS rank,
            (SELECT q.rerun_at FROM requests q WHERE q.id = cronlatch_request_of_v1(origin)) AS rerun_at
     INTO r FROM runs WHERE id = p_run;
+    IF EXISTS (SELECT FROM job_progress
+               WHERE job = r.job AND digest <> '' AND schedule IS NOT NULL AND caught_up_through < r.scheduled_at) THEN
+        RETURN true;
+    END IF;
     v_at := coalesce(r.rerun_at, r.scheduled_at);
     is_blocking := r.rank = 1 AND EXISTS (
         SELECT FROM job_upstreams u JOIN jobs j ON j.name = u.job

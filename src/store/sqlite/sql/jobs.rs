@@ -24,13 +24,17 @@ macro_rules! returns {
 
 /// Creates or updates catch-up watermarks. An edited job does not apply its new schedule to the time before the edit.
 /// If its former schedule is known, that time is accounted for with it. Otherwise it is skipped, except for triggers
-/// whose claims may still be in flight.
+/// whose claims may still be in flight. A trigger that was claimed early under another `run_on` does not run again.
 pub const REGISTER_PROGRESS: &str = concat!(
     "
 INSERT INTO job_progress AS p (job, target, digest, caught_up_through, seen_at, schedule, schedule_of)
 SELECT i.value ->> 0, i.value ->> 2, i.value ->> 1,
-       CASE WHEN k.job IS NULL THEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
-            ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || (10 + (i.value ->> 3) / 1000.0) || ' seconds') END,
+       max(CASE WHEN k.job IS NULL THEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || ($2 / 1000.0) || ' seconds')
+                ELSE strftime('%Y-%m-%dT%H:%M:%fZ', c.now, '-' || (10 + (i.value ->> 3) / 1000.0) || ' seconds') END,
+           coalesce((SELECT max(r.scheduled_at) FROM runs r
+                     WHERE r.job = i.value ->> 0 AND r.origin = 'schedule' AND (r.target = '') <> (i.value ->> 2 = '')
+                       AND r.scheduled_at BETWEEN strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (-$2 / 1000.0) || ' seconds')
+                           AND strftime('%Y-%m-%dT%H:%M:%fZ', c.now, (2 - $2 / 1000.0) || ' seconds')), '')),
        c.now, i.value ->> 5, i.value ->> 1
 FROM cronlatch_now_v1 c CROSS JOIN json_each($1) i
 LEFT JOIN job_progress k ON k.job = i.value ->> 0 AND k.target = i.value ->> 2

@@ -54,6 +54,9 @@ macro_rules! is_outdated {
 macro_rules! is_unneeded {
     () => {
         concat!("NOT EXISTS (SELECT 1 FROM open_chains w WHERE w.job = r.job AND w.since <= r.scheduled_at)
+  AND NOT EXISTS (
+      SELECT 1 FROM job_progress p
+      WHERE p.job = r.job AND p.digest <> '' AND p.schedule IS NOT NULL AND p.caught_up_through < r.scheduled_at)
   AND ", is_outdated!("coalesce(q.rerun_at, r.scheduled_at)", "r.finished_at", rank!("r.state", "r.reason"), concat!("
       2 - (", rank!("r.state", "r.reason"), " = 1 AND EXISTS (
           SELECT 1 FROM job_upstreams u JOIN jobs d ON d.name = u.job

@@ -55,8 +55,9 @@ ON CONFLICT DO NOTHING
 RETURNING id";
 
 /// A perishable run that ends in the queue of its lock is skipped, unless the lock is free and no host has confirmed the
-/// run's place. Any other run is missed.
-pub const OVERDUE: &str = "
+/// run's place. Any other run is missed, and so is a downstream run whose job has no `wait_for`.
+#[rustfmt::skip]
+pub const OVERDUE: &str = concat!("
 UPDATE runs
 SET (state, reason) = (
     SELECT iif(is_skipped, 'skipped', 'missed'), iif(is_skipped, 'wait_timed_out', 'start_deadline') FROM (
@@ -64,10 +65,10 @@ SET (state, reason) = (
             SELECT 1 FROM lock_waiters p WHERE p.waiter = runs.id AND (
                 p.seen_at > strftime('%Y-%m-%dT%H:%M:%fZ', runs.wait_until, '-3 seconds')
                 OR EXISTS (SELECT 1 FROM distributed_locks l WHERE l.resource = p.lock AND l.expires_at > runs.wait_until))
-        )) AS is_skipped)),
+        )) AND (runs.trigger <> 'after' OR ", policy!("lock_wait_ms", "runs.job"), " IS NOT NULL) AS is_skipped)),
     finished_at = (SELECT now FROM cronlatch_now_v1)
 WHERE id IN (
     SELECT r.id FROM runs r CROSS JOIN cronlatch_now_v1 c
     WHERE r.state IN ('waiting', 'claimed', 'running') AND r.state = 'waiting' AND r.wait_until <= c.now
     ORDER BY r.wait_until, r.id LIMIT 100)
-RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason";
+RETURNING id, job, scheduled_at, target, origin, attempt, resource, state, reason");
