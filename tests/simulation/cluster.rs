@@ -92,11 +92,12 @@ impl Cluster {
         periods.iter_mut().filter(|it| it.of == of && it.to == NEVER && matches(it.state)).for_each(|it| it.to = now());
     }
 
-    /// Records a period that begins now, and waits for its end.
-    pub async fn period(&self, of: &str, state: State, lasts: Time) {
+    /// Records a period that begins now, waits for its end, and returns its index.
+    pub async fn period(&self, of: &str, state: State, lasts: Time) -> usize {
         let index = self.begin(of, state);
         sleep_until(now() + lasts).await;
         self.trace.lock().periods[index].to = now();
+        index
     }
 
     pub fn is_in(&self, of: &str, state: State) -> bool {
@@ -163,7 +164,7 @@ impl Cluster {
                 };
                 hosts.iter().for_each(|host| host.change_faults(remove));
             }
-            Action::ReceiverDown { lasts } => self.period("", State::ReceiverDown, *lasts).await,
+            Action::ReceiverDown { lasts } => _ = self.period("", State::ReceiverDown, *lasts).await,
             Action::Edit { skew, .. } | Action::Slots { skew, .. } => {
                 let Some(version) = self.add_version(&action) else { return };
                 for (index, host) in self.hosts.iter().enumerate() {

@@ -100,7 +100,7 @@ fn saved_scenarios_follow_the_rules() {
     let reports = in_parallel(&files, |file| template.play(&read_scenario(file)));
     let failed = files.iter().zip(reports).filter(|(_, report)| !report.violations.is_empty());
     let failed: String =
-        failed.map(|(file, it)| format!("{}:\n{}", file.display(), describe(&it.violations))).collect();
+        failed.map(|(file, it)| format!("{}: {}", file.display(), describe(&it.violations).trim_start())).collect();
     assert!(!files.is_empty() && failed.is_empty(), "\n{failed}");
 }
 

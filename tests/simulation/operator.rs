@@ -136,9 +136,11 @@ impl Operator {
         let until = ends_by_itself.then(|| date(now() + lasts));
         let request = PauseRequest { by: USER.to_owned(), reason: None, until };
         if let Paused::Paused { .. } = self.store.pause(&name(job), &request).await.unwrap() {
-            self.cluster.period(job, State::Paused, lasts).await;
-            if !ends_by_itself {
-                self.store.resume(&name(job)).await.unwrap();
+            let index = self.cluster.period(job, State::Paused, lasts).await;
+            match until {
+                // It has ended on time, even if the hosts were suspended.
+                Some(until) => self.cluster.trace.lock().periods[index].to = until.timestamp_millis(),
+                None => drop(self.store.resume(&name(job)).await.unwrap()),
             }
         }
     }

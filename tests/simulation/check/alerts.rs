@@ -77,7 +77,11 @@ fn false_alerts(model: &Model<'_>) {
         let (outcomes, alerts) = (model.outcomes(job, target), alerts(model, job, target));
         for (index, (time, _, alert)) in alerts.iter().enumerate().filter(|(_, alert)| alert.1 == "recovery") {
             let at = clock(*time);
-            if index == 0 || alerts[index - 1].1 == "recovery" {
+            // A late recovery from failures does not end a silence that began with the same success.
+            let field = |back: usize, name: &str| alerts[index.checked_sub(back)?].2[name].as_str().map(parse_time);
+            let is_still_overdue =
+                field(1, "finished_at").zip(field(2, "silent_since")).is_some_and(|(success, since)| success <= since);
+            if index == 0 || alerts[index - 1].1 == "recovery" && !is_still_overdue {
                 model.report("extra_recovery", format!("the recovery of {job} {target} at {at} follows no alert"));
             }
             let Some(end) = outcomes.iter().position(|outcome| alert["id"] == outcome.run) else { continue };

@@ -3,7 +3,7 @@
 use super::Check;
 use super::model::Model;
 use crate::simulation::runtime::Time;
-use crate::simulation::scenario::SECOND;
+use crate::simulation::scenario::{Job, SECOND};
 use crate::simulation::trace::{State, clock};
 
 pub const CHECKS: &[Check] = &[status, rerun_of_latest];
@@ -34,7 +34,7 @@ impl<'a> Model<'a> {
         Vec::from_iter(rows.chain(ranges).collect::<std::collections::BTreeSet<_>>())
     }
 
-    /// Returns the outcomes in the order in which they ended. Skipped and withdrawn triggers have none.
+    /// Returns the outcomes in the order in which they ended. Skipped, paused and withdrawn triggers have none.
     pub fn outcomes(&self, job: &str, target: &str) -> Vec<Outcome<'a>> {
         let missed = |reason: &str| match reason {
             "start_deadline" | "no_host" | "parameters" | "edited" => Verdict::Failure,
@@ -47,6 +47,7 @@ impl<'a> Model<'a> {
                 "succeeded" => Verdict::Success,
                 "failed" | "lost" if !self.was_cancelled(last) => Verdict::Failure,
                 "cancelled" if last.reason == "drained" => Verdict::Failure,
+                "missed" if attempts.len() == 1 && last.reason == "paused" => continue,
                 "missed" => missed(&last.reason),
                 "skipped" if attempts.len() == 1 && last.reason != "wait_timed_out" => continue,
                 "cancelled" if last.ended() < last.at => continue,
@@ -84,7 +85,10 @@ impl<'a> Model<'a> {
             !self.was(host, State::Cut, time - 60 * SECOND, time)
                 && !self.was(host, State::Degraded, time - 20 * SECOND, time)
         };
-        self.always(job, time - 20 * SECOND, time, |it| it.runs_everywhere() != target.is_empty())
+        let has_target = |it: &Job| {
+            if target.is_empty() { !it.runs_everywhere() } else { it.runs_everywhere() && self.admits(it, target) }
+        };
+        self.always(job, time - 20 * SECOND, time, has_target)
             && self.hosts().all(is_connected)
             && self.hosts().any(|host| (target.is_empty() || host == target) && self.is_healthy(host, time, time))
             && !self.was(job, State::Paused, time - SECOND, time)
@@ -116,6 +120,9 @@ fn status(model: &Model<'_>) {
             let is_failure =
                 |(kind, of): &(&str, String)| of == job && ["failed", "missed", "interrupted"].contains(kind);
             let Some((time, verdict)) = latest_at(&outcomes, inspection.time) else { continue };
+            // Rule 8: a miss of an older time that is recorded only after that time is still news.
+            let is_miss = |it: &Outcome<'_>| model.trace.rows.get(it.run).is_none_or(|row| row.state == "missed");
+            let is_news = outcomes.iter().any(|it| is_miss(it) && (time..=inspection.time).contains(&it.ended));
             let (at, time) = (clock(inspection.time), clock(time));
             let last = outcomes.iter().rfind(|outcome| outcome.ended <= inspection.time);
             let is_repaired = last.is_some_and(|outcome| outcome.verdict == Verdict::Success);
@@ -124,7 +131,7 @@ fn status(model: &Model<'_>) {
                     let rule = if is_repaired { "status_cleared_by_older_time" } else { "status_hides_failure" };
                     model.report(rule, format!("status at {at} does not show that {job}@{time} {target} failed"));
                 }
-                (Verdict::Success, true) if is_only_target => {
+                (Verdict::Success, true) if is_only_target && !is_news => {
                     model.report(
                         "status_invents_failure",
                         format!("status at {at} warns although {job}@{time} succeeded"),

@@ -31,7 +31,7 @@ fn due_times(model: &Model<'_>) {
             let is_due =
                 model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
             let is_same_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
-            if !is_due || !model.always(name, time, model.now, is_same_kind) {
+            if !is_due || !model.always(name, time, model.now, is_same_kind) || is_recorded_later(model, name, time) {
                 continue;
             }
             for target in targets(model, name, job, time) {
@@ -41,6 +41,15 @@ fn due_times(model: &Model<'_>) {
             }
         }
     }
+}
+
+/// A blackout is recorded once a time follows it. A time that no host is eligible for stays open for one that may come.
+fn is_recorded_later(model: &Model<'_>, name: &str, time: Time) -> bool {
+    model.ever(name, model.now, model.now, |job| {
+        let is_followed = || job.times(time, model.now.min(time + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
+        job.is_blacked_out(time) && job.has("dst_fold") && !is_followed()
+            || !model.hosts().any(|host| model.admits(job, host))
+    })
 }
 
 fn has_record(model: &Model<'_>, job: &str, target: &str, time: Time) -> bool {

@@ -1,7 +1,7 @@
 //! What must never happen: duplicates, overlap, the wrong host, and runs that a pause or the schedule excludes.
 
 use super::Check;
-use super::model::Model;
+use super::model::{GRACE, Model};
 use crate::simulation::scenario::SECOND;
 use crate::simulation::trace::{Execution, Row, State, clock};
 
@@ -34,7 +34,9 @@ fn duplicates(model: &Model<'_>) {
         let may_rerun = model.ever(&first.job, first.at, later.start, |job| job.text("on_crash") == "rerun");
         let may_retry = model.ever(&first.job, first.at, later.start, |job| job.has("retries"));
         let is_unrecorded = !model.is_healthy(&earlier.host, earlier.start, earlier.end + SECOND);
-        let is_repeated = may_rerun && is_unrecorded || !earlier.succeeded() && (may_rerun || may_retry);
+        let has_timed_out = job.duration("timeout").is_some_and(|timeout| earlier.end - earlier.start >= timeout);
+        let has_failed = !earlier.succeeded() || has_timed_out;
+        let is_repeated = may_rerun && is_unrecorded || has_failed && (may_rerun || may_retry);
         let is_attempt = first.origin == second.origin && first.attempt < second.attempt && is_repeated;
         if !(is_per_host && earlier.host != later.host || is_requested || is_attempt) {
             model.report("duplicate", format!("{} repeats {}", later.name(), earlier.name()));
@@ -153,7 +155,7 @@ fn pauses(model: &Model<'_>) {
         let claimed = row.claimed.unwrap_or(execution.start);
         for pause in model.periods(&row.job, State::Paused).filter(|pause| pause.from + SECOND < claimed) {
             let waited_since = if row.kind == "catch_up" { row.created } else { due };
-            if pause.from < due && due < pause.to && row.attempt == 1 {
+            if pause.from < due && due + execution.definition.splay() < pause.to && row.attempt == 1 {
                 model.report("due_in_pause", format!("{} fell due during a pause", execution.name()));
             } else if claimed < pause.to || waited_since < pause.from {
                 model.report("waited_in_pause", format!("{} waited during a pause", execution.name()));
@@ -163,6 +165,12 @@ fn pauses(model: &Model<'_>) {
 }
 
 fn chains(model: &Model<'_>) {
+    for row in model.rows().filter(|row| row.kind == "after" && !row.target.is_empty()) {
+        let job = model.stable(&row.job, row.at - GRACE, row.created).filter(|job| job.runs_everywhere());
+        if job.is_some_and(|job| !model.admits(job, &row.target)) {
+            model.report("ineligible_target", format!("{} was queued for {}", row.name(), row.target));
+        }
+    }
     for (execution, _) in started(model).filter(|(_, row)| row.kind == "after") {
         for upstream in execution.definition.list("after") {
             let is_success = |it: &Execution| {

@@ -75,9 +75,11 @@ fn queues(model: &Model<'_>) {
         if !has_host || !is_held_throughout(model, row, from, to) {
             continue;
         }
+        // Rule 8: no setting of the user's excuses this wait.
+        let is_missed = row.kind == "after" && matches!(job.text("overlap"), "" | "skip");
         if job.text("overlap") == "wait" && row.kind != "catch_up" && to - from < job.wait_for() - SECOND {
             model.report("wait_for", format!("{} waited only {} s for its lock", row.name(), (to - from) / SECOND));
-        } else if !row.names_holder || row.reason == "start_deadline" {
+        } else if !row.names_holder || (row.reason == "start_deadline") != is_missed {
             model.report("holder_not_named", format!("{} waited for its lock", row.name()));
         }
     }
