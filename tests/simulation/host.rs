@@ -211,7 +211,7 @@ fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
             duration: Duration::from_millis(50),
             exit_code: 0,
             ignores_term: false,
-            on_exit: Box::new(drop),
+            on_exit: Box::new(|_, _| ()),
         };
     };
     let required = |name: &str| variable(&format!("CRONLATCH_{name}")).unwrap();
@@ -228,6 +228,7 @@ fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
         start: now(),
         end: NEVER,
         exit_code: None,
+        had_term: false,
     };
     let mut hasher = DefaultHasher::new();
     let is_late = now() - execution.time > 20 * SECOND;
@@ -239,9 +240,9 @@ fn script(cluster: &Arc<Cluster>, request: &SpawnRequest) -> Script {
     let (exit_code, ignores_term) = (i32::from(random.i64(0..100) < job.number("_fails", 0)), job.has("_ignores_term"));
     let (cluster, index) = (cluster.clone(), trace.executions.len());
     trace.executions.push(execution);
-    let on_exit = Box::new(move |exit| {
+    let on_exit = Box::new(move |exit, had_term| {
         let execution = &mut cluster.trace.lock().executions[index];
-        execution.end = now();
+        (execution.end, execution.had_term) = (now(), had_term);
         execution.exit_code = if let Exit::Code(code) = exit { Some(code) } else { None };
     });
     Script { duration, exit_code, ignores_term, on_exit }

@@ -72,6 +72,8 @@ pub struct Execution {
     pub end: Time,
     /// `None` while it runs, and if a signal ended it.
     pub exit_code: Option<i32>,
+    /// A job can exit by itself after it was told to stop.
+    pub had_term: bool,
 }
 
 /// A manual trigger or rerun that was accepted.

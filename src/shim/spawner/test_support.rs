@@ -28,7 +28,8 @@ pub(crate) struct Script {
     pub duration: Duration,
     pub exit_code: i32,
     pub ignores_term: bool,
-    pub on_exit: Box<dyn FnOnce(Exit) + Send + Sync>,
+    /// Also gets whether the process was told to stop.
+    pub on_exit: Box<dyn FnOnce(Exit, bool) + Send + Sync>,
 }
 
 type Author = Box<dyn Fn(&SpawnRequest) -> Script + Send + Sync>;
@@ -83,8 +84,8 @@ impl Machine {
         let ((controls, received), (report, end)) = (mpsc::unbounded_channel(), watch::channel(None));
         let (script, request, power) = ((self.author)(request), request.clone(), self.power.clone());
         self.tasks.lock().spawn(async move {
-            let ended = power.run_until_cancelled(supervise(&script, &request, received)).await;
-            (script.on_exit)(ended.map_or(Exit::Signal(9), |ended| ended.exit));
+            let (ended, had_term) = power.run_until_cancelled(supervise(&script, &request, received)).await.unzip();
+            (script.on_exit)(ended.map_or(Exit::Signal(9), |ended| ended.exit), had_term == Some(true));
             report.send_replace(Some(ended.map_or(ChildEvent::Vanished, ChildEvent::Ended)));
         });
         self.processes.lock().push(Process { controls, end });
@@ -114,7 +115,12 @@ pub(super) fn snapshot(pid: i32, to: &mut Descriptors) -> ChildSnapshot {
     ChildSnapshot { pid, shim: pid, channel: to.keep(fs::File::open("/dev/null").unwrap()) }
 }
 
-async fn supervise(script: &Script, request: &SpawnRequest, mut controls: mpsc::UnboundedReceiver<Control>) -> Ended {
+/// Also returns whether the process got TERM.
+async fn supervise(
+    script: &Script,
+    request: &SpawnRequest,
+    mut controls: mpsc::UnboundedReceiver<Control>,
+) -> (Ended, bool) {
     let (mut exit_at, mut exit) = (Instant::now() + script.duration, Exit::Code(script.exit_code));
     let (mut kill_at, mut has_term, mut by_itself) = (request.deadline, false, None);
     let until = |at: BootInstant| sleep(at.remaining().min(script.duration + STOP_TIME));
@@ -141,5 +147,5 @@ async fn supervise(script: &Script, request: &SpawnRequest, mut controls: mpsc::
             (exit_at, exit) = (Instant::now() + STOP_TIME, Exit::Signal(15));
         }
     }
-    Ended { exit, by_itself, cpu: Duration::ZERO, memory_peak_kib: 0 }
+    (Ended { exit, by_itself, cpu: Duration::ZERO, memory_peak_kib: 0 }, has_term)
 }

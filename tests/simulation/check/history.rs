@@ -26,8 +26,7 @@ fn results(model: &Model<'_>) {
             model.report("unrecorded_run", format!("{} is not in the history", execution.name()));
             continue;
         };
-        // A job can exit by itself after it was told to stop.
-        let was_stopped = execution.exit_code.is_none() || row.reason == "lease_not_renewed";
+        let was_stopped = execution.exit_code.is_none() || execution.had_term || row.reason == "lease_not_renewed";
         let is_true = match row.state {
             "succeeded" => execution.succeeded(),
             "failed" => !execution.succeeded() || row.reason == "timeout",

@@ -1,6 +1,7 @@
 //! What must happen once the faults have ended: every due time, request, retry and downstream run gets its turn.
 
 use super::Check;
+use super::definition::WEEK;
 use super::model::{GRACE, Model};
 use crate::simulation::runtime::Time;
 use crate::simulation::scenario::{Job, SECOND};
@@ -31,7 +32,7 @@ fn due_times(model: &Model<'_>) {
             let is_due =
                 model.always(name, time - 2 * SECOND, time + 2 * SECOND, |it| !it.times(time, time).is_empty());
             let is_same_kind = |it: &Job| it.runs_everywhere() == job.runs_everywhere();
-            if !is_due || !model.always(name, time, model.now, is_same_kind) || is_recorded_later(model, name, time) {
+            if !is_due || !model.always(name, time, model.now, is_same_kind) || is_recorded_later(model, name) {
                 continue;
             }
             for target in targets(model, name, job, time) {
@@ -43,11 +44,13 @@ fn due_times(model: &Model<'_>) {
     }
 }
 
-/// A blackout is recorded once a time follows it. A time that no host is eligible for stays open for one that may come.
-fn is_recorded_later(model: &Model<'_>, name: &str, time: Time) -> bool {
+/// A blackout, with a pause that it overlaps, is recorded once a time follows it, which `dst_fold` can delay by an hour.
+/// A time that no host is eligible for stays open for one that may come.
+fn is_recorded_later(model: &Model<'_>, name: &str) -> bool {
     model.ever(name, model.now, model.now, |job| {
-        let is_followed = || job.times(time, model.now.min(time + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
-        job.is_blacked_out(time) && job.has("dst_fold") && !is_followed()
+        let is_followed =
+            |from: Time| job.times(from, model.now.min(from + EDGE)).iter().any(|it| !job.is_blacked_out(*it));
+        job.has("dst_fold") && job.blackout().is_some_and(|(from, _)| !is_followed(from))
             || !model.hosts().any(|host| model.admits(job, host))
     })
 }
@@ -103,7 +106,14 @@ fn targets<'a>(model: &Model<'a>, name: &str, job: &Job, time: Time) -> Vec<&'a 
     };
     let mut hosts = model.hosts().filter(has_registered);
     if job.runs_everywhere() {
-        return hosts.filter(|host| model.always(name, time, model.now, |job| model.admits(job, host))).collect();
+        // Pruning may forget a host that is absent for more than a week.
+        let is_forgotten = |host| {
+            let mut absences = model.periods(host, State::Suspended).chain(model.periods(host, State::Down));
+            model.scenario.files.history.contains_key("keep")
+                && absences.any(|it| it.to - it.from > WEEK && it.to >= time)
+        };
+        let is_eligible = |host| model.always(name, time, model.now, |job| model.admits(job, host));
+        return hosts.filter(|host| is_eligible(host) && !is_forgotten(host)).collect();
     }
     Vec::from_iter(hosts.next().map(|_| ""))
 }

@@ -155,9 +155,11 @@ fn pauses(model: &Model<'_>) {
         let claimed = row.claimed.unwrap_or(execution.start);
         for pause in model.periods(&row.job, State::Paused).filter(|pause| pause.from + SECOND < claimed) {
             let waited_since = if row.kind == "catch_up" { row.created } else { due };
+            // A host that has claimed a run early cannot requeue it while it is cut off.
+            let is_held_by_host = row.created < row.at && !model.is_calm(pause.from, pause.from);
             if pause.from < due && due + execution.definition.splay() < pause.to && row.attempt == 1 {
                 model.report("due_in_pause", format!("{} fell due during a pause", execution.name()));
-            } else if claimed < pause.to || waited_since < pause.from {
+            } else if claimed < pause.to || waited_since < pause.from && !is_held_by_host {
                 model.report("waited_in_pause", format!("{} waited during a pause", execution.name()));
             }
         }
