@@ -71,6 +71,14 @@ pub enum StoreError {
     Unusable(String),
 }
 
+impl StoreError {
+    /// Whether the request contained a character that the database's encoding lacks.
+    pub(crate) fn is_untranslatable(&self) -> bool {
+        let Self::Refused { source, .. } = self else { return false };
+        source.as_database_error().is_some_and(|error| error.code().as_deref() == Some("22P05"))
+    }
+}
+
 /// The reason why this binary cannot use the database's schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {

@@ -194,7 +194,7 @@ fn a_paused_job_runs_manually_only_with_even_if_paused() {
     assert_eq!(cli(&["trigger", "holder"]).code, 0);
     wait_for_beat(&fleet, "holder");
     let queued = cli(&["trigger", "job"]);
-    assert!(queued.code == 0 && queued.stdout.contains("No host has claimed the run yet"), "{queued:?}");
+    assert!(queued.code == 0 && queued.stderr.contains("is waiting (no_room)"), "{queued:?}");
     assert_eq!(cli(&["pause", "job"]).code, 0);
     finish_first_runs(&fleet);
     let missed = database.wait_for_run("job", "is missed", |run| run.state == "missed");

@@ -7,9 +7,8 @@ use rustix::process::Signal;
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, short, wait_for_beat};
 use crate::support::database::{Database, Run};
 use crate::support::fleet::Fleet;
-use crate::support::ledger::Mark;
 use crate::support::schedule::{EVERY_SECOND, Schedule};
-use crate::support::wait::{WAIT_TIMEOUT, eventually, stays};
+use crate::support::wait::{WAIT_TIMEOUT, stays};
 
 const SHARED: &str = "lock = \"shared\"";
 

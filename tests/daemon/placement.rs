@@ -2,9 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use chrono::Utc;
-use rustix::process::Signal;
-
 use crate::daemon::jobs::short;
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;

@@ -124,7 +124,8 @@ fn a_rerun_that_waits_for_its_lock_keeps_its_rerun_variables() {
     assert_eq!(cronlatch(&config, &["start", "holder"]).code, 0);
     wait_for_beat(&fleet, "holder");
     let waits = cronlatch(&config, &["rerun", &failed.id]);
-    assert!(waits.code == 0 && waits.stderr.contains("is waiting (lock_held)"), "{waits:?}");
+    let blocked = format!("is waiting (rerun), blocked by run {}.", newest(&database, "holder").id);
+    assert!(waits.code == 0 && waits.stderr.contains(&blocked), "{waits:?}");
     finish_first_runs(&fleet);
     eventually("it runs", WAIT_TIMEOUT, || recorded_lines(&fleet).len() == 2);
     let lines = recorded_lines(&fleet);

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use chrono::{DateTime, Timelike, Utc};
 use rustix::process::Signal;
 
-use crate::daemon::accounting::{unexpected_runs, wait_until_accounted};
 use crate::daemon::jobs::{finish_first_runs, first_run_holds, first_run_ignores_term, run_of, short, wait_for_beat};
 use crate::support::database::Database;
 use crate::support::fleet::Fleet;

@@ -162,6 +162,8 @@ async fn a_pause_outlasts_pruning_while_it_excuses_a_job(db: &TestDb) {
     let retention = Retention { keep: TTL, keep_runs: 100, horizon: TTL, after: None };
     db.freeze_clock(minute(20_000)).await;
     host.beat().await;
+    // Catch-up has accounted for both pauses, so only the overdue check needs them.
+    db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(minute(20)))).await;
     host.store.prune(&retention).await.unwrap();
     assert_eq!(quiet_minutes(db, &host, 20_000).await, 19_980);
     end(db, &host, 20_000, None, Succeeded).await;

@@ -242,6 +242,9 @@ async fn old_pauses_are_pruned_but_an_active_one_is_kept(db: &TestDb) {
     assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up may still need the old pause");
     db.freeze_clock(noon() + 3 * week).await;
     host.store.prune(&retention).await.unwrap();
+    assert_eq!(db.count("pauses", "1 = 1").await, 2, "catch-up has not accounted for the old pause");
+    assert!(host.store.catch_up(&watermark_plan(watermark(&host).await, noon() + SECOND)).await.unwrap());
+    host.store.prune(&retention).await.unwrap();
     assert_eq!(db.count("pauses", "paused_until IS NULL").await, 1);
     assert_eq!(db.count("pauses", "1 = 1").await, 1);
 }

@@ -25,13 +25,32 @@ pub(crate) struct Registrar {
 }
 
 impl Registrar {
+    /// Registers the waiting policies. A job whose lock the database's encoding cannot represent never runs, so its policy
+    /// is left out and does not keep the other jobs from being registered.
+    async fn register_policies(&self, jobs: &JobSet) -> Result<(), StoreError> {
+        let (extensions, definitions) = (self.db.extensions(), jobs.definitions());
+        match extensions.policies().register_policies(&definitions).await {
+            Err(error) if error.is_untranslatable() => {}
+            result => return result,
+        }
+        let (ascii, others): (Vec<_>, Vec<_>) =
+            definitions.into_iter().partition(|(job, _)| job.resource.as_str().is_ascii());
+        for definition in others {
+            match extensions.policies().register_policies(&[definition]).await {
+                Err(error) if error.is_untranslatable() => {}
+                result => result?,
+            }
+        }
+        extensions.policies().register_policies(&ascii).await
+    }
+
     /// Registers `new` in place of `old`. The triggers of new jobs are accounted for from `since` on.
     pub(crate) async fn register(&self, new: &JobSet, old: &JobSet, since: BootInstant) -> Result<(), StoreError> {
         let Context { host, instance, .. } = &*self.ctx;
         self.zones.synchronize().await?;
         let extensions = self.db.extensions();
         // These come first, so that a definition is never in force without its policy.
-        extensions.policies().register_policies(&new.definitions()).await?;
+        self.register_policies(new).await?;
         let known_for = BootInstant::now().since(since);
         self.db.store.register(*instance, &new.registrations(host, old), known_for).await?;
         extensions.chains().register_upstreams(&new.upstreams()).await?;
