@@ -639,6 +639,40 @@ BEGIN
                              p_followers);
 END $$;
 
+-- Requeues a claimed run that never started, or cancels it if that was requested, and releases its lock.
+-- Earlier daemons do not call cronlatch_give_back_v4, so the runs that are always owed become so here.
+CREATE OR REPLACE FUNCTION cronlatch_give_back_v2(
+    p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text
+) RETURNS boolean LANGUAGE plpgsql
+SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    PERFORM set_config('lock_timeout', '500ms', true);
+    PERFORM FROM runs
+    WHERE id = p_run AND owner = p_public_owner AND token = p_token AND state = 'claimed' FOR UPDATE;
+    IF NOT FOUND THEN
+        RETURN false;
+    END IF;
+    IF cronlatch_is_cancelled_v1(p_run) THEN
+        UPDATE runs
+        SET state = 'cancelled', finished_at = cronlatch_now_v1(),
+            reason = (SELECT CASE WHEN replaced_by IS NULL THEN 'cancelled' ELSE 'replaced' END
+                      FROM requests WHERE run = p_run AND kind = 'cancel')
+        WHERE id = p_run;
+    ELSE
+        UPDATE runs
+        SET state = 'waiting', reason = p_reason, owner = NULL, host = NULL, instance = NULL, token = NULL,
+            claimed_at = NULL, wait_until = start_by
+        WHERE id = p_run;
+    END IF;
+    UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()
+    WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL;
+    PERFORM cronlatch_free_forced_v1(p_resource, p_token);
+    IF p_reason IN ('draining', 'upgrading') OR (SELECT attempt > 1 FROM runs WHERE id = p_run) THEN
+        PERFORM cronlatch_wait_v1(p_run, true, cronlatch_now_v1());
+    END IF;
+    RETURN true;
+END $$;
+
 -- cronlatch_give_back_v2, after which the run waits as the policy says. p_owed makes a perishable run owed.
 -- A retry needs no advisory lock, and its caller may already have locked rows.
 CREATE OR REPLACE FUNCTION cronlatch_give_back_v4(

@@ -25,6 +25,34 @@ CREATE TABLE job_policies (
 );
 CREATE INDEX job_policies_by_upstream ON job_policies (upstream);
 
+-- Earlier daemons do not set `owed`, so these triggers do it for them, and give the run the deadline of an owed one.
+-- A late run comes from catch_up = "all" if it is spaced out or may wait for longer than its start deadline.
+CREATE TRIGGER runs_owe_queued AFTER INSERT ON runs
+WHEN NEW.state = 'waiting' AND NOT NEW.owed AND (
+    NEW.attempt > 1 OR NEW.reason = 'repair' OR NEW.reason = 'catch_up' AND (
+        NEW.not_before IS NOT NULL
+        OR NEW.wait_until > strftime('%Y-%m-%dT%H:%M:%fZ', NEW.created_at, (NEW.start_deadline_ms / 1000.0) || ' seconds')))
+BEGIN
+    UPDATE runs SET owed = true, backlog = backlog OR attempt = 1, start_by = max(start_by, coalesce(strftime(
+        '%Y-%m-%dT%H:%M:%fZ', coalesce(not_before, created_at), (coalesce((
+            SELECT y.owed_wait_ms FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
+            WHERE d.name = NEW.job), 604800000) / 1000.0) || ' seconds'), '9999-12-31T23:59:59.999Z'))
+    WHERE id = NEW.id;
+    UPDATE runs SET wait_until = start_by WHERE id = NEW.id;
+END;
+
+CREATE TRIGGER runs_owe_requeued AFTER UPDATE OF state ON runs
+WHEN NEW.state = 'waiting' AND OLD.state = 'claimed' AND NOT NEW.owed
+ AND (NEW.attempt > 1 OR NEW.reason IN ('draining', 'upgrading'))
+BEGIN
+    UPDATE runs SET owed = true, start_by = max(start_by, coalesce(strftime(
+        '%Y-%m-%dT%H:%M:%fZ', coalesce(not_before, created_at), (coalesce((
+            SELECT y.owed_wait_ms FROM jobs d JOIN job_policies y ON y.job = d.name AND y.digest = d.digest
+            WHERE d.name = NEW.job), 604800000) / 1000.0) || ' seconds'), '9999-12-31T23:59:59.999Z'))
+    WHERE id = NEW.id;
+    UPDATE runs SET wait_until = start_by WHERE id = NEW.id;
+END;
+
 -- A retry is ready during a pause, and no run is ready while its job is active under another `run_on`.
 DROP VIEW cronlatch_queue_v1;
 CREATE VIEW cronlatch_queue_v1 AS

@@ -11,7 +11,7 @@ use cronlatch::store::{
 use cronlatch::trigger::{ManualDetails, Origin, RerunOf, RunId, Target, TriggerKind};
 use uuid::Uuid;
 
-use super::database::TestDb;
+use super::database::{TestDb, text};
 use super::fixtures::*;
 
 on_both_databases!(
@@ -21,6 +21,8 @@ on_both_databases!(
     a_replacing_downstream_run_displaces_older_ones,
     a_crash_rerun_waits_behind_a_held_lock_for_seven_days,
     a_requested_host_outlasts_every_wait,
+    runs_that_an_earlier_daemon_requeues_are_owed,
+    runs_that_an_earlier_daemon_queues_are_owed,
     manual_reruns_queue_in_order,
     a_second_perishable_run_does_not_wait,
     a_trigger_from_a_pause_does_not_start_after_it,
@@ -223,6 +225,66 @@ async fn a_requested_host_outlasts_every_wait(db: &TestDb) {
     db.let_expire("job:up").await;
     let rerun = other.store.recover(None).await.unwrap().lost[0].rerun.unwrap();
     take(rerun).await;
+}
+
+/// Returns `OWED|BACKLOG|WAITS_FOR_A_WEEK` of a run that has been waiting since noon.
+async fn debt(db: &TestDb, run: RunId) -> String {
+    let week = format!("wait_until = '{}' AND start_by = wait_until", text(noon() + WEEK));
+    let columns = ["owed", "backlog", &week].map(|it| format!("CASE WHEN {it} THEN 'yes' ELSE 'no' END")).join(", ");
+    db.sql(format!("SELECT {columns} FROM runs WHERE id = '{run}' AND state = 'waiting'")).await.concat()
+}
+
+async fn runs_that_an_earlier_daemon_requeues_are_owed(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    for (name, version, is_retry, reason, expected) in [
+        ("a", 2, true, "no_room", "yes|no|yes"),
+        ("b", 3, true, "draining", "yes|no|yes"),
+        ("c", 3, false, "draining", "yes|no|yes"),
+        ("d", 2, false, "upgrading", "yes|no|yes"),
+        ("e", 3, false, "no_room", "no|no|no"),
+    ] {
+        let mut key = host.run(&host.claim(name, noon())).await;
+        if is_retry {
+            let retry = next_attempt(&key);
+            host.store.retry(&key, &failure(), retry.run, Duration::ZERO).await.unwrap();
+            key = retry;
+        }
+        let run = key.run;
+        db.sql(match db {
+            TestDb::Postgres(_) => format!(
+                "SELECT cronlatch_give_back_v{version}(r.id, l.owner, r.owner, r.resource, r.token, '{reason}')::text \
+                 FROM runs r JOIN distributed_locks l USING (resource) WHERE r.id = '{run}'"
+            ),
+            TestDb::Sqlite(_) => format!(
+                "UPDATE runs SET state = 'waiting', reason = '{reason}', owner = NULL, host = NULL, instance = NULL, \
+                 token = NULL, claimed_at = NULL, wait_until = start_by WHERE id = '{run}'"
+            ),
+        })
+        .await;
+        assert_eq!(debt(db, run).await, expected, "job {name}");
+    }
+}
+
+async fn runs_that_an_earlier_daemon_queues_are_owed(db: &TestDb) {
+    // On PostgreSQL, earlier daemons queue these runs through the same functions as this version.
+    let TestDb::Sqlite(_) = db else { return };
+    host_with(db, &[UP]).await;
+    for (age, attempt, trigger, reason, minutes, expected) in [
+        (1, 2, "rerun", "rerun", 1, "yes|no|yes"),
+        (2, 1, "after", "repair", 1, "yes|yes|yes"),
+        (3, 1, "catch_up", "catch_up", 60, "yes|yes|yes"),
+        (4, 1, "catch_up", "catch_up", 1, "no|no|no"),
+        (5, 1, "after", "after", 1, "no|no|no"),
+    ] {
+        let (run, at, now, until) = (RunId::generate(), text(ago(age)), text(noon()), text(noon() + minutes * MINUTE));
+        db.sql(format!(
+            "INSERT INTO runs (id, job, scheduled_at, attempt, trigger, state, reason, created_at, wait_until, resource, \
+             start_deadline_ms, start_by) VALUES ('{run}', 'up', '{at}', {attempt}, '{trigger}', 'waiting', '{reason}', \
+             '{now}', '{until}', 'job:up', 60000, '{until}')"
+        ))
+        .await;
+        assert_eq!(debt(db, run).await, expected, "{reason} for {minutes} minutes");
+    }
 }
 
 async fn manual_reruns_queue_in_order(db: &TestDb) {

@@ -254,6 +254,7 @@ BEGIN
 END $$;
 
 -- Requeues a claimed run that never started, or cancels it if that was requested, and releases its lock.
+-- Earlier daemons do not call cronlatch_give_back_v4, so the runs that are always owed become so here.
 CREATE OR REPLACE FUNCTION cronlatch_give_back_v2(
     p_run uuid, p_owner text, p_public_owner text, p_resource text, p_token bigint, p_reason text
 ) RETURNS boolean LANGUAGE plpgsql
@@ -280,6 +281,9 @@ BEGIN
     UPDATE distributed_locks SET expires_at = 'epoch', released_at = cronlatch_now_v1()
     WHERE resource = p_resource AND owner = p_owner AND token = p_token AND released_at IS NULL;
     PERFORM cronlatch_free_forced_v1(p_resource, p_token);
+    IF p_reason IN ('draining', 'upgrading') OR (SELECT attempt > 1 FROM runs WHERE id = p_run) THEN
+        PERFORM cronlatch_wait_v1(p_run, true, cronlatch_now_v1());
+    END IF;
     RETURN true;
 END $$;
 
