@@ -27,6 +27,7 @@ on_both_databases!(
     a_second_perishable_run_does_not_wait,
     a_trigger_from_a_pause_does_not_start_after_it,
     a_pause_closes_runs_and_requests_but_not_retries,
+    a_request_that_a_pause_closes_gets_a_run_id_of_that_time,
     a_success_reaches_the_downstream_jobs_that_the_cluster_defines,
     a_change_of_run_on_does_not_let_a_job_overlap,
 );
@@ -369,8 +370,28 @@ async fn a_pause_closes_runs_and_requests_but_not_retries(db: &TestDb) {
     assert_eq!(states(db, "up").await, ["failed|", "waiting|draining", closed, closed, closed]);
     assert_eq!(host.store.open_starts().await.unwrap().len(), 2);
     let listed = host.store.policies().unwrap().closed_by_pause(&job("up"), noon()).await.unwrap();
-    assert_eq!(listed, [(RunId::from_uuid(rerun.request), ago(20)), (owed.run, ago(8))]);
+    let closed_rerun = db.sql(format!("SELECT CAST(id AS text) FROM runs WHERE origin = '{}'", rerun.request)).await;
+    assert_eq!(listed, [(RunId::from_uuid(closed_rerun[0].parse().unwrap()), ago(20)), (owed.run, ago(8))]);
     host.take(retry.run, "job:up").await;
+}
+
+async fn a_request_that_a_pause_closes_gets_a_run_id_of_that_time(db: &TestDb) {
+    let host = host_with(db, &[UP]).await;
+    // The ID of a request with an Idempotency-Key is a hash.
+    for hash in [u128::MAX, u128::MAX - 1] {
+        submit(&host, &ManualRequest { request: Uuid::from_u128(hash), ..request() }).await;
+    }
+    let now = noon() + Duration::from_millis(1_089);
+    db.freeze_clock(now).await;
+    host.store.pause(&job("up"), &pause_request()).await.unwrap();
+    assert_eq!(db.count("requests", "done_at IS NOT NULL AND outcome = 'missed'").await, 2);
+    let ids = db.sql("SELECT CAST(id AS text) FROM runs").await;
+    assert_eq!(ids.len(), 2);
+    for text in ids {
+        let id: Uuid = text.parse().unwrap();
+        assert_eq!((id.get_version_num(), id.get_variant(), id.to_string()), (7, uuid::Variant::RFC4122, text));
+        assert_eq!(i64::try_from(id.as_u128() >> 80), Ok(now.timestamp_millis()));
+    }
 }
 
 async fn a_success_reaches_the_downstream_jobs_that_the_cluster_defines(db: &TestDb) {

@@ -240,7 +240,10 @@ BEGIN
         RETURNING q.*)
     INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
                       start_deadline_ms, start_by, owed)
-    SELECT q.id, p_job, coalesce(q.start_at, q.made_at),
+    -- Runs are ordered and pruned by their UUIDv7, which the ID of a request need not be.
+    SELECT (lpad(to_hex(floor(extract(epoch FROM p_now) * 1000)::bigint), 12, '0') || '7'
+            || substr(gen_random_uuid()::text, 16))::uuid,
+           p_job, coalesce(q.start_at, q.made_at),
            coalesce((SELECT w.target FROM job_progress w WHERE w.job = p_job AND w.target = q.host AND w.digest <> ''), ''),
            q.id::text, 'manual', 'missed', 'paused', p_now, p_now, 'job:' || p_job, 0, p_now, q.rerun_at IS NOT NULL
     FROM due q

@@ -128,7 +128,8 @@ UPDATE jobs SET paused = true, paused_by = $2, paused_reason = $3, paused_until 
 pub const RESUME: &str =
     "UPDATE jobs SET paused = false, paused_at = coalesce(paused_at, $2), paused_until = $2 WHERE name = $1";
 
-/// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes.
+/// See `cronlatch_close_waiting_v1` in `postgres/functions`. Returns a row for each run that it closes. The last
+/// statement closes only the requests whose runs the second has inserted, each with a new UUIDv7.
 pub const CLOSE_WAITING: &str = "
 UPDATE runs SET state = 'missed', reason = 'paused', finished_at = $2
 WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiting' AND trigger <> 'retry' AND NOT EXISTS (
@@ -136,16 +137,21 @@ WHERE job = $1 AND state IN ('waiting', 'claimed', 'running') AND state = 'waiti
 RETURNING id;
 INSERT INTO runs (id, job, scheduled_at, target, origin, trigger, state, reason, created_at, finished_at, resource,
                   start_deadline_ms, start_by, owed)
-SELECT q.id, $1, coalesce(q.start_at, q.made_at),
+SELECT printf('%08x-%04x-7%03x-%04x-%012x', c.ms >> 16, c.ms & 0xffff, random() & 0xfff, 0x8000 | (random() & 0x3fff),
+              random() & 0xffffffffffff),
+       $1, coalesce(q.start_at, q.made_at),
        coalesce((SELECT p.target FROM job_progress p WHERE p.job = $1 AND p.target = q.host AND p.digest <> ''), ''),
        q.id, 'manual', 'missed', 'paused', $2, $2, 'job:' || $1, 0, $2, q.rerun_at IS NOT NULL
-FROM requests q
+FROM (SELECT strftime('%s', $2) * 1000 + substr($2, 21, 3) AS ms) c CROSS JOIN requests q
 WHERE q.done_at IS NULL AND q.kind = 'start' AND q.job = $1 AND NOT q.even_if_paused
   AND coalesce(q.start_at, q.made_at) <= $2 AND NOT EXISTS (
       SELECT 1 FROM runs r WHERE r.job = $1 AND r.scheduled_at = coalesce(q.start_at, q.made_at) AND r.origin = q.id)
 RETURNING id;
 UPDATE requests SET done_at = $2, outcome = 'missed'
-WHERE done_at IS NULL AND job = $1 AND EXISTS (SELECT 1 FROM runs r WHERE r.id = requests.id AND r.state = 'missed')";
+WHERE done_at IS NULL AND kind = 'start' AND job = $1 AND EXISTS (
+    SELECT 1 FROM runs r
+    WHERE r.job = $1 AND r.scheduled_at = coalesce(requests.start_at, requests.made_at) AND r.origin = requests.id
+      AND r.state = 'missed' AND r.created_at = $2 AND r.start_deadline_ms = 0)";
 
 macro_rules! pause_columns {
     () => {
