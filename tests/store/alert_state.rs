@@ -24,6 +24,7 @@ on_both_databases!(
     a_pause_outlasts_pruning_while_it_excuses_a_job,
     a_job_that_returns_within_a_week_counts_as_edited,
     a_time_that_passed_before_its_job_was_loaded_is_recorded_once,
+    a_host_that_joins_after_a_time_has_run_elsewhere_records_no_miss,
 );
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -212,4 +213,23 @@ async fn a_time_that_passed_before_its_job_was_loaded_is_recorded_once(db: &Test
     load(db, &host, 22, &[]).await;
     assert!(!load_once(23, 20).await, "and one that returns");
     assert_eq!(db.sql("SELECT kind, reason FROM trigger_ranges").await, ["missed|edited"; 2]);
+}
+
+async fn a_host_that_joins_after_a_time_has_run_elsewhere_records_no_miss(db: &TestDb) {
+    let join = async |host: &Host, now| {
+        let (target, once) = (Target::of_host(&host.name), Schedule::at(minute(1), chrono_tz::UTC));
+        load(db, host, now, &[JobRegistration { target: target.clone(), ..scheduled("backup", &once) }]).await;
+        let records = host.store.alerts().unwrap();
+        records.record_passed(&job("backup"), &target, minute(1), Duration::ZERO, SECOND).await.unwrap()
+    };
+    let first = Host::new(db, "web-1");
+    assert!(!join(&first, 0).await);
+    db.freeze_clock(minute(1)).await;
+    let mut claim = first.claim("backup", minute(1));
+    claim.trigger.target = Target::of_host(&first.name);
+    first.store.finish(&first.run(&claim).await, &success(), &[]).await.unwrap();
+    assert!(!join(&Host::new(db, "web-2"), 5).await);
+    assert_eq!(db.count("trigger_ranges", "1 = 1").await, 0);
+    db.sql("DELETE FROM runs").await;
+    assert!(join(&Host::new(db, "web-3"), 6).await, "no host ran it");
 }

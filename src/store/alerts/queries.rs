@@ -199,7 +199,8 @@ WHERE notices.failed_through IS NULL OR notices.failed_through <= $4 OR notices.
 });
 
 /// A new job's watermark starts when it was loaded, whereas `edited_at` is when an edit was registered. `passed_at`
-/// lets only one host record the time.
+/// lets only one host record the time. A run for any target shows that the job was loaded in time, so a host that joins
+/// later has missed nothing.
 const RECORD_PASSED: Sql = Sql::Composed(|dialect| {
     let due = dialect.plus_millis("$3", "$4");
     let due_at_registration = dialect.plus_millis(&due, "$5");
@@ -208,7 +209,7 @@ const RECORD_PASSED: Sql = Sql::Composed(|dialect| {
   AND (p.caught_up_through >= {due}
        OR p.edited_at >= {due_at_registration} AND p.former_schedule IS DISTINCT FROM p.schedule)
   AND NOT EXISTS (SELECT 1 FROM jobs WHERE name = $1 AND pruned_through >= $3)
-  AND NOT EXISTS (SELECT 1 FROM runs WHERE job = $1 AND scheduled_at = $3 AND target = $2)"
+  AND NOT EXISTS (SELECT 1 FROM runs WHERE job = $1 AND scheduled_at = $3)"
     );
     let insert = |source: &str| {
         format!(
