@@ -110,6 +110,8 @@ impl Claimer {
 
     /// Retries until the database answers, the trigger is stale or the daemon stops. Updates `due` after a reload.
     pub(super) async fn send_until_answered(&self, pending: &mut PendingClaim, due: &mut DueTrigger) -> ClaimOutcome {
+        // The wait for a run slot says nothing about the database.
+        let asking_since = BootInstant::now();
         loop {
             if self.ctx.stop_level() >= StopLevel::Terminate {
                 return ClaimOutcome::LeftToCatchUp;
@@ -124,7 +126,7 @@ impl Claimer {
                 }
             }
             // If an earlier attempt was granted, it is the same run, and is found when the offline run is recorded.
-            let is_unanswered = || BootInstant::now().since(pending.late_from) > OFFLINE_AFTER;
+            let is_unanswered = || BootInstant::now().since(pending.late_from.max(asking_since)) > OFFLINE_AFTER;
             if pending.may_run_offline && (!self.db.health.is_reachable() || is_unanswered()) && !self.ctx.is_stopping()
             {
                 return ClaimOutcome::RunOffline;
