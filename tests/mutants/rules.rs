@@ -39,7 +39,7 @@ static RULES: &[(&str, Removal)] = &[
         "owed runs start oldest first",
         Sqlite(&[
             ("AND o.owed AND +o.scheduled_at < ", "AND 0 AND +o.scheduled_at < "),
-            ("AND (NOT r.owed OR f.scheduled_at IS NULL", "AND (true OR f.scheduled_at IS NULL"),
+            ("c.now)\n  AND (NOT r.owed OR f.scheduled_at IS NULL", "c.now) AND (true OR f.scheduled_at IS NULL"),
         ]),
     ),
     (

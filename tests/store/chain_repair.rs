@@ -133,6 +133,8 @@ impl Pipeline {
     /// Prunes all that can be pruned, by count and by age.
     async fn prune(&self, db: &TestDb) {
         db.freeze_clock(noon() + TimeDelta::seconds(5)).await;
+        // As catch-up would. It keeps the runs that it has not passed.
+        db.sql(format!("UPDATE job_progress SET caught_up_through = '{}'", text(noon()))).await;
         for keep in [100 * DAY, Duration::ZERO] {
             let retention = Retention { keep, keep_runs: 0, horizon: Duration::ZERO, after: None };
             self.host.store.prune(&retention).await.unwrap();
