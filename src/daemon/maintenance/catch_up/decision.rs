@@ -85,7 +85,7 @@ pub(super) fn decide(
     let watermark = progress.caught_up_through;
     let cannot_run = (!host.may_run(job)).then_some(MissedReason::NoHost);
     let bounds = Bounds { cannot_run: cannot_run.or(bounds.cannot_run), ..bounds };
-    let mut builder = PlanBuilder { job, history, host, progress, bounds, ranges: Vec::new(), is_paused: false };
+    let mut builder = PlanBuilder { job, history, host, progress, bounds, ranges: Vec::new(), paused_from: None };
     if watermark - bounds.now > MAX_WATERMARK_LEAD {
         return Some(builder.plan(bounds.through, Vec::new()));
     }
@@ -126,7 +126,8 @@ struct PlanBuilder<'a> {
     progress: &'a JobProgress,
     bounds: Bounds,
     ranges: Vec<TriggerRange>,
-    is_paused: bool,
+    /// The start of the first pause that the plan stops at, if the job is paused now.
+    paused_from: Option<DateTime<Utc>>,
 }
 
 impl PlanBuilder<'_> {
@@ -138,7 +139,8 @@ impl PlanBuilder<'_> {
             return before_blackout;
         };
         // A paused job gets no late runs.
-        self.is_paused = self.progress.pauses.iter().any(|pause| continues_at(self.bounds.now)(&pause));
+        let is_paused = self.progress.pauses.iter().any(|pause| continues_at(self.bounds.now)(&pause));
+        self.paused_from = is_paused.then_some(pause.from);
         self.limit_to_before_blackout(settled, before_blackout.min(pause.from))
     }
 
@@ -171,9 +173,26 @@ impl PlanBuilder<'_> {
         through: DateTime<Utc>,
     ) -> DateTime<Utc> {
         let (from, until) = (from.min(until), until.min(through));
-        self.account(schedule, after, from.min(through), RangeKind::Missed, MissedReason::Paused);
+        self.account_before_pause(schedule, from, after, from.min(through));
         self.account(schedule, from.max(after), until, RangeKind::Paused, MissedReason::Paused);
         until.max(after)
+    }
+
+    /// Records the triggers before a pause as missed. The pause excuses only those that could still have started.
+    fn account_before_pause(
+        &mut self,
+        schedule: &Schedule,
+        paused_from: DateTime<Utc>,
+        after: DateTime<Utc>,
+        through: DateTime<Utc>,
+    ) {
+        let then = Bounds::of(self.job, paused_from, ScanKind::Periodic);
+        let (lost_through, reason) = match self.job.catch_up {
+            CatchUp::None => (then.through, MissedReason::NoCatchUp),
+            CatchUp::Latest | CatchUp::All { .. } => (then.since.min(then.through), MissedReason::TooOld),
+        };
+        self.account(schedule, after, lost_through.min(through), RangeKind::Missed, reason);
+        self.account(schedule, lost_through.max(after), through, RangeKind::Missed, MissedReason::Paused);
     }
 
     /// Records the triggers before an edit as missed. They are computed from the schedules that applied at the time: those
@@ -224,6 +243,10 @@ impl PlanBuilder<'_> {
 
     /// Returns the triggers to run late, oldest first, and records the others as one range.
     fn choose_late_runs(&mut self, settled: DateTime<Utc>, through: DateTime<Utc>) -> Vec<DateTime<Utc>> {
+        if let (Some(paused_from), None) = (self.paused_from, self.bounds.cannot_run) {
+            self.account_before_pause(&self.job.schedule, paused_from, settled, through);
+            return Vec::new();
+        }
         let most = match self.job.catch_up {
             CatchUp::None => 0,
             CatchUp::Latest => 1,
@@ -237,7 +260,6 @@ impl PlanBuilder<'_> {
         let late: Vec<_> = recent.iter().copied().rev().take(most).filter(|at| self.may_be_late(*at)).collect();
         let reason = match (self.bounds.cannot_run, self.job.catch_up) {
             (Some(why), _) => why,
-            (None, _) if self.is_paused => MissedReason::Paused,
             (None, CatchUp::None) => MissedReason::NoCatchUp,
             (None, CatchUp::Latest) if recent.is_empty() => MissedReason::TooOld,
             (None, CatchUp::Latest) => MissedReason::Superseded,
@@ -256,7 +278,6 @@ impl PlanBuilder<'_> {
             rows.find(|row| **row <= self.bounds.now).is_some_and(|newest| *newest > at)
         };
         self.bounds.cannot_run.is_none()
-            && !self.is_paused
             && (matches!(self.job.catch_up, CatchUp::All { .. })
                 || !has_newer() && until_next(self.job, at, self.bounds.now).is_none_or(|left| left > MIN_WAIT))
     }

@@ -58,6 +58,21 @@ fn only_the_triggers_before_an_open_pause_are_recorded() {
 }
 
 #[test]
+fn a_pause_does_not_excuse_triggers_that_were_lost_before_it() {
+    let no_catch_up = Job { catch_up: CatchUp::None, ..job(HOURLY, DAY) };
+    let short_lived = job(HOURLY, Duration::from_secs(600));
+    for (job, reason) in [(no_catch_up, MissedReason::NoCatchUp), (short_lived, MissedReason::TooOld)] {
+        for until in [None, Some(clock("03:20:00"))] {
+            let pauses = vec![Pause { from: clock("03:00:10"), until }];
+            let progress = JobProgress { pauses, ..progress(clock("00:30:00"), &[]) };
+            let plan = decided(&job, &progress, clock("03:30:00")).expect("there are gaps");
+            let found: Vec<_> = plan.ranges.iter().map(|range| (range.to, range.count, range.reason)).collect();
+            assert_eq!(found, [(clock("02:00:00"), 2, reason), (clock("03:00:00"), 1, MissedReason::Paused)]);
+        }
+    }
+}
+
+#[test]
 fn triggers_in_a_blackout_are_recorded_and_never_run() {
     let blackout = Blackout::between(clock("02:00:00"), clock("04:00:00"));
     let mut job = job(HOURLY, DAY);
