@@ -101,7 +101,7 @@ impl Host {
     /// Builds a claim for a new trigger that is due now.
     fn claim(&self, job: &str) -> Claim {
         // Scheduled times are stored in milliseconds, and a whole run can take less than one.
-        std::thread::sleep(Duration::from_millis(1));
+        self.runtime.block_on(async { tokio::time::sleep(Duration::from_millis(1)).await });
         Claim {
             run: RunId::generate(),
             trigger: Trigger::scheduled(JobName::new(job).unwrap(), Utc::now()),

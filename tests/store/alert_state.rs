@@ -40,7 +40,7 @@ async fn end(db: &TestDb, host: &Host, at: i64, repeats: Option<i64>, state: Run
             "INSERT INTO requests ({columns}) VALUES ('{id}', 'start', 'backup', '{at}', '{at}', '{repeats}')"
         ))
         .await;
-        claim.trigger = Trigger { origin: Origin::from_column(&id.to_string()), ..claim.trigger };
+        claim.trigger = Trigger { origin: Origin::from_column(id.to_string()), ..claim.trigger };
     }
     let run = host.run(&claim).await;
     host.store.finish(&run, &RunResult { finished_at: minute(at), ..run_result(state) }, &[]).await.unwrap();
