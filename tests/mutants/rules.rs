@@ -28,7 +28,11 @@ static RULES: &[(&str, Removal)] = &[
         rust(
             "src/store/sqlite/runs.rs",
             "self.apply_policy(rerun, true, None).await?;",
-            "if !MUTATED { self.apply_policy(rerun, true, None).await?; }",
+            // A trigger of the schema marks it too, so the mutant has to undo that.
+            "self.apply_policy(rerun, true, None).await?;
+            let perishable = \"UPDATE runs SET owed = false, wait_until = strftime(
+                '%Y-%m-%dT%H:%M:%fZ', created_at, (start_deadline_ms / 1000) || ' seconds') WHERE id = $1\";
+            if MUTATED { self.all(sqlx::query(perishable).bind(rerun.to_string())).await?; }",
         ),
     ),
     (
@@ -40,6 +44,7 @@ static RULES: &[(&str, Removal)] = &[
         Sqlite(&[
             ("AND o.owed AND +o.scheduled_at < ", "AND 0 AND +o.scheduled_at < "),
             ("c.now)\n  AND (NOT r.owed OR f.scheduled_at IS NULL", "c.now) AND (true OR f.scheduled_at IS NULL"),
+            ("p.waiter = r.id), r.created_at), r.id LIMIT", "p.waiter = r.id), 0), r.id DESC LIMIT"),
         ]),
     ),
     (

@@ -91,7 +91,7 @@ fn random_scenarios_follow_the_rules() {
     );
 }
 
-/// Each file is the shortened scenario of a fault that the search once found.
+/// Each file is a case that the seeds of CI do not reach: a fault that the search found, or a rule that needs one.
 #[test]
 fn saved_scenarios_follow_the_rules() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/simulation/scenarios");

@@ -39,7 +39,8 @@ fn owed_runs_are_ordered(model: &Model<'_>) {
         model.rows().filter(|row| row.attempt == 1 && row.claimed.is_some() && model.is_owed(row)).filter(is_free);
     for (first, second) in pairs(&owed.collect::<Vec<_>>()) {
         let is_older = first.kind == second.kind && model.time(first) < model.time(second);
-        if is_older && second.claimed < first.claimed && model.is_calm(first.created, first.waited_until()) {
+        // A backlog is queued just after a fault, so only a fault during the wait is an excuse.
+        if is_older && second.claimed < first.claimed && model.is_calm(first.created + GRACE, first.waited_until()) {
             model.report("owed_order", format!("{} started before {}", second.name(), first.name()));
         }
     }
@@ -102,7 +103,7 @@ fn backlog(model: &Model<'_>) {
 
 /// A run does not wait while its lock is free and a host has room. A retry delay takes no room.
 fn promptness(model: &Model<'_>) {
-    for row in model.rows().filter(|row| row.attempt == 1 && row.kind != "catch_up") {
+    for row in model.rows().filter(|row| row.attempt == 1) {
         let from = if row.kind == "after" { row.created } else { row.at };
         let Some(job) = model.stable(&row.job, from - GRACE, row.waited_until()) else { continue };
         let to = from + job.splay() + GRACE;
