@@ -193,10 +193,11 @@ pub fn play_here() {
     let (trace, violations) = play(scenario, location, directory);
     let mut active = 0;
     for period in trace.periods.iter().filter(|period| matches!(period.state, State::Loaded(_))) {
-        active += (period.to.min(now()) - period.from.max(covered)).max(0);
-        covered = covered.max(period.to.min(now()));
+        let (from, to) = (period.from.max(covered), period.to.min(now()));
+        let suspensions = trace.periods.iter().filter(|it| it.state == State::Suspended);
+        active += (to - from).max(0) - suspensions.map(|it| (it.to.min(to) - it.from.max(from)).max(0)).sum::<Time>();
+        covered = covered.max(to);
     }
-    active -= trace.periods.iter().filter(|it| it.state == State::Suspended).map(|it| it.to - it.from).sum::<Time>();
     let report = Report { violations, timeline: trace.timeline(), active, executions: trace.executions.len() };
     fs::write(directory.join("report.json"), serde_json::to_vec(&report).unwrap()).unwrap();
 }
