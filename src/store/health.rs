@@ -92,8 +92,10 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
     };
     let (of_progress, of_latest) = (of("p"), of("l"));
     let is_outcome = format!("{} AND NOT {}", is_decisive("q"), is_continued("q"));
+    // PostgreSQL expects a bare `IS NULL` to match almost nothing, and would then sort the job's whole history.
     let newest = format!(
-        "{of_progress} AND {is_outcome} AND {} IS NULL ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
+        "{of_progress} AND CASE WHEN {} IS NULL THEN {is_outcome} ELSE false END
+        ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
         repeats(dialect, "q")
     );
     let outcomes = format!("{of_latest} AND q.scheduled_at >= l.since AND {is_outcome}");
