@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 
 use super::backend::{Backend, Dialect, Sql};
-use super::outcomes::{is_continued, is_decisive, is_unexcused, repeats};
+use super::outcomes::{is_continued, is_decisive, is_original, is_unexcused};
 use super::rows::{self, ATTEMPT_COLUMNS, RUN_COLUMNS};
 use super::{Attempt, MissedRow, StoreError};
 use crate::fleet::HostName;
@@ -92,11 +92,9 @@ pub(super) fn latest_runs(dialect: Dialect, is_covered: &str) -> String {
     };
     let (of_progress, of_latest) = (of("p"), of("l"));
     let is_outcome = format!("{} AND NOT {}", is_decisive("q"), is_continued("q"));
-    // PostgreSQL expects a bare `IS NULL` to match almost nothing, and would then sort the job's whole history.
     let newest = format!(
-        "{of_progress} AND CASE WHEN {} IS NULL THEN {is_outcome} ELSE false END
-        ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
-        repeats(dialect, "q")
+        "{of_progress} AND CASE WHEN {} THEN {is_outcome} END ORDER BY q.scheduled_at DESC, q.attempt DESC LIMIT 1",
+        is_original(dialect, "q")
     );
     let outcomes = format!("{of_latest} AND q.scheduled_at >= l.since AND {is_outcome}");
     let displaced = format!(

@@ -74,3 +74,9 @@ pub(super) fn repeats(dialect: Dialect, run: &str) -> String {
     };
     format!("(SELECT request.rerun_at FROM requests request WHERE request.id = {request})")
 }
+
+/// Whether the run is not a manual rerun. PostgreSQL expects a bare `IS NULL` to match almost nothing, and would sort a
+/// job's whole history instead of stopping at the first match.
+pub(super) fn is_original(dialect: Dialect, run: &str) -> String {
+    format!("CASE WHEN {} IS NULL THEN true ELSE false END", repeats(dialect, run))
+}

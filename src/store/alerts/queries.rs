@@ -9,7 +9,7 @@ use super::series::{Entry, Outcomes, Place};
 use super::{AlertRecords, FailureSeries, Standing};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, Sql};
-use crate::store::outcomes::repeats;
+use crate::store::outcomes::{is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{NotifiedState, OutcomeSubject, Silence, StoreError, TriggerOutcome, silences};
 use crate::trigger::outcome::{Verdict, latest_outcome};
@@ -162,7 +162,8 @@ LEFT JOIN notices series ON series.job = $1 AND series.target = $2 AND series.fa
 /// The inner limits bound the work for a job that is skipped repeatedly, and the outer ones for a job that keeps
 /// failing. A rerun's row is later than the time that it counts for, so no rerun of a selected time is left out.
 const RECENT: Sql = Sql::Composed(|dialect| {
-    let (run_columns, repeats, latest_time) = (run_columns(dialect), repeats(dialect, "r"), latest_time(dialect));
+    let (run_columns, is_original, latest_time) =
+        (run_columns(dialect), is_original(dialect, "r"), latest_time(dialect));
     let newest = |condition: &str| {
         format!(
             "(SELECT scheduled_at, target, origin, attempt, state, reason, finished_at FROM runs
@@ -175,7 +176,7 @@ const RECENT: Sql = Sql::Composed(|dialect| {
         "WITH start AS MATERIALIZED (
     SELECT coalesce((
         SELECT r.scheduled_at FROM {earlier}
-        WHERE r.target = $2 AND r.state = 'succeeded' AND r.finished_at < $4 AND {repeats} IS NULL
+        WHERE r.target = $2 AND r.state = 'succeeded' AND r.finished_at < $4 AND {is_original}
         ORDER BY r.scheduled_at DESC LIMIT 1), $5) AS at
 ), attempts AS (
     SELECT r.origin, r.attempt, {run_columns} FROM {recent}

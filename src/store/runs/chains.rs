@@ -12,7 +12,7 @@ use chrono::{DateTime, Utc};
 use crate::job::JobName;
 use crate::store::backend::{Backend, Dialect, List, Sql};
 use crate::store::health::IS_COVERED;
-use crate::store::outcomes::repeats;
+use crate::store::outcomes::{is_original, repeats};
 use crate::store::rows::{self, RUN_COLUMNS, Row, column};
 use crate::store::{MissedRow, RunRow, StoreError};
 use crate::trigger::{Origin, Target};
@@ -214,13 +214,14 @@ WHERE q.rerun_at >= $2 AND q.rerun_at <= $3 AND q.job {in_jobs} AND r.job = q.jo
 /// Only the reruns since the newest other success can count for a later time than it does.
 const LATEST_SUCCESSES: Sql = Sql::Composed(|dialect| {
     let (repeats, until) = (repeats(dialect, "r"), dialect.plus("(SELECT cronlatch_now_v1())", "1 minute"));
+    let is_original = is_original(dialect, "r");
     let successes = format!(
         "FROM runs r WHERE r.job = p.job AND r.target = p.target AND r.state = 'succeeded' AND r.scheduled_at <= {until}"
     );
     format!(
         "SELECT p.job, p.target, (
     SELECT max(coalesce({repeats}, r.scheduled_at)) {successes} AND r.scheduled_at >= coalesce(
-        (SELECT r.scheduled_at {successes} AND {repeats} IS NULL ORDER BY r.scheduled_at DESC LIMIT 1),
+        (SELECT r.scheduled_at {successes} AND {is_original} ORDER BY r.scheduled_at DESC LIMIT 1),
         '1970-01-01T00:00:00.000Z')) AS counts_for
 FROM job_progress p
 WHERE {IS_COVERED} AND p.job IN (SELECT job FROM job_upstreams UNION SELECT upstream FROM job_upstreams)"
